@@ -10,9 +10,9 @@ use std::hint::black_box;
 use std::path::Path;
 
 use cachewright::check::{self, Checked};
+use cachewright::diagnostic::Diagnostics;
 use cachewright::model;
 use cachewright::render::{RenderOptions, emit_to};
-use cachewright::spec::diag::Findings;
 use cachewright::spec::{self, Date, ReadText};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
@@ -42,20 +42,20 @@ fn fleet_of(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize) {
     group.sample_size(10).throughput(Throughput::Elements(u64::try_from(nodes).unwrap()));
 
     group.bench_with_input(BenchmarkId::new("load", nodes), &reader, |bencher, reader| {
-        bencher.iter(|| spec::load(path, reader, &mut Findings::default()));
+        bencher.iter(|| spec::load(path, reader, &mut Diagnostics::default()));
     });
-    let layers = spec::load(path, &reader, &mut Findings::default());
+    let layers = spec::load(path, &reader, &mut Diagnostics::default());
     group.bench_with_input(BenchmarkId::new("decode", nodes), &layers, |bencher, layers| {
-        bencher.iter(|| spec::decode(layers, &mut Findings::default()));
+        bencher.iter(|| spec::decode(layers, &mut Diagnostics::default()));
     });
-    let decoded = spec::decode(&layers, &mut Findings::default()).unwrap();
+    let decoded = spec::decode(&layers, &mut Diagnostics::default()).unwrap();
     group.bench_with_input(BenchmarkId::new("lower", nodes), &decoded, |bencher, decoded| {
-        bencher.iter(|| model::lower(decoded, &layers, &mut Findings::default()));
+        bencher.iter(|| model::lower(decoded, &layers, &mut Diagnostics::default()));
     });
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let lowered = model::lower(&decoded, &layers, &mut findings);
     group.bench_with_input(BenchmarkId::new("check", nodes), &lowered, |bencher, lowered| {
-        bencher.iter(|| check::check(lowered, TODAY));
+        bencher.iter(|| check::check(lowered));
     });
     let checked = Checked::new(lowered, &findings).unwrap();
     group.bench_with_input(BenchmarkId::new("emit", nodes), &checked, |bencher, checked| {

@@ -4,6 +4,7 @@ pub mod analyze;
 pub mod change;
 pub mod check;
 pub mod cli;
+pub mod diagnostic;
 pub mod import;
 pub mod learn;
 pub mod live;
@@ -13,3 +14,5 @@ pub mod render;
 pub mod report;
 pub mod servers;
 pub mod spec;
+#[cfg(test)]
+mod testing;

@@ -8,14 +8,13 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 
 use cachewright::check::Checked;
+use cachewright::diagnostic::{Diagnostics, Span};
 use cachewright::model::{
     self, Assigned, Derivation, Model, Origin, Setting, Settings, Shard, ShardId, SlotRange, Slots, Topology,
 };
 use cachewright::render::{Install, RenderOptions, Secret, SecretSource, emit};
 use cachewright::servers::catalog::{self, Engine};
 use cachewright::servers::value::Value;
-use cachewright::spec::diag::Findings;
-use cachewright::spec::source::Span;
 use cachewright::spec::{self, ReadText, SecretRef};
 use support::interrupt;
 use support::launch::Launch;
@@ -96,7 +95,7 @@ impl<'s> Plan<'s> {
              [{engine}.fleet.config]\nsave = []\nrepl-diskless-sync-delay = 0\n{config}\n",
             server.version
         );
-        let mut findings = Findings::default();
+        let mut findings = Diagnostics::default();
         let layers = spec::load(Path::new("test.toml"), &Text(text), &mut findings);
         let spec = spec::decode(&layers, &mut findings).expect("a spec");
         let mut model = model::lower(&spec, &layers, &mut findings);
@@ -128,7 +127,7 @@ impl<'s> Plan<'s> {
     fn start(self) -> Fleet {
         let Plan { server, password, starts, model, .. } = self;
         let names: Vec<String> = model.deployments[0].nodes.iter().map(|node| node.id.0.clone()).collect();
-        let checked = Checked::new(model, &Findings::default()).expect("nothing was found");
+        let checked = Checked::new(model, &Diagnostics::default()).expect("nothing was found");
         let artifacts = emit(
             &checked,
             &RenderOptions {

@@ -48,7 +48,7 @@ fn findings_in_real_files() {
         let compiled = check_existing(&Files::read(kind, path, text, &Disk), None, today);
         clean += usize::from(compiled.findings.is_empty());
         for finding in compiled.findings.iter() {
-            *counts.entry(finding.code.name()).or_default() += 1;
+            *counts.entry(finding.rule.name).or_default() += 1;
         }
         let secrets = compiled.secrets();
         let options = Options { color: false, redact: &secrets };

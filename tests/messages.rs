@@ -3,22 +3,22 @@
 
 use std::fmt::Write as _;
 
-use cachewright::check::{RULES, RuleGroup};
+use cachewright::diagnostic::{Rule, RuleGroup};
 use cachewright::pipeline::example::messages;
 
 #[test]
 fn messages_read_well() {
     let mut page = String::new();
     let mut shown = 0;
-    for group in RuleGroup::ALL {
+    for group in RuleGroup::iter() {
         writeln!(page, "\n================ {} ================\n", group.name()).unwrap();
-        for rule in RULES.iter().filter(|rule| rule.group == *group) {
+        for rule in Rule::all().filter(|rule| rule.group == group) {
             let text = messages(&rule.failing());
-            assert!(text.contains(&format!("[{}]", rule.code.name())), "{}", rule.code.name());
+            assert!(text.contains(&format!("[{}]", rule.name)), "{}", rule.name);
             writeln!(page, "{text}").unwrap();
             shown += 1;
         }
     }
-    assert_eq!(shown, RULES.len());
+    assert_eq!(shown, Rule::all().count());
     insta::assert_snapshot!(page);
 }

@@ -428,7 +428,7 @@ fn works(server: &Server, user: Option<&str>, login: &str, password: &str) -> bo
             assert!(!why.contains(password) || password == "plain", "a secret in a message: {why}");
             return false;
         }
-        Err(NoSite::Findings(why)) => panic!("{why}"),
+        Err(NoSite::Diagnostics(why)) => panic!("{why}"),
     };
     let deployment = &site.model.deployments[0];
     let node = &deployment.nodes[0];

@@ -1,8 +1,7 @@
 //! Messages as users see them: each snapshot shows the texts and then the messages about them.
 
+use cachewright::diagnostic::{Diagnostic, Diagnostics, Place, Rule, SourceId, Sources, Span, builtin};
 use cachewright::report::{self, Options, human};
-use cachewright::spec::diag::{Code, Finding, Findings, Place};
-use cachewright::spec::source::{SourceId, Sources, Span};
 
 const SHOP: &str = r#"format = 1
 name = "shop"
@@ -27,13 +26,13 @@ const BASE: &str = "[hosts]\ncache-a1 = { address = \"10.0.1.11\" }\n";
 
 struct Case {
     sources: Sources,
-    findings: Findings,
+    findings: Diagnostics,
     redact: Vec<Span>,
 }
 
 impl Case {
     fn new() -> Self {
-        Case { sources: Sources::default(), findings: Findings::default(), redact: Vec::new() }
+        Case { sources: Sources::default(), findings: Diagnostics::default(), redact: Vec::new() }
     }
 
     fn shop() -> (Self, SourceId) {
@@ -79,8 +78,8 @@ impl Case {
 fn one_place() {
     let (mut case, shop) = Case::shop();
     case.findings.push(
-        Finding::new(
-            Code::UnavailableDirective,
+        Diagnostic::new(
+            builtin::UNAVAILABLE_DIRECTIVE,
             case.at(shop, "maxmemory-clients"),
             "`maxmemory-clients` needs Redis 7.0, and `sessions` runs 6.2",
         )
@@ -94,8 +93,8 @@ fn one_place() {
 fn two_places() {
     let (mut case, shop) = Case::shop();
     case.findings.push(
-        Finding::new(
-            Code::UnavailableDirective,
+        Diagnostic::new(
+            builtin::UNAVAILABLE_DIRECTIVE,
             case.at(shop, "maxmemory-clients"),
             "`maxmemory-clients` needs Redis 7.0, and `sessions` runs 6.2",
         )
@@ -111,8 +110,8 @@ fn two_files() {
     let (mut case, shop) = Case::shop();
     let base = case.sources.add("base.toml", BASE);
     case.findings.push(
-        Finding::new(
-            Code::PortClash,
+        Diagnostic::new(
+            builtin::PORT_CLASH,
             case.at(shop, "host = \"cache-a1\""),
             "two servers on port 6379 of `cache-a1`",
         )
@@ -120,8 +119,8 @@ fn two_files() {
         .related(case.at(base, "cache-a1"), "the host is declared here")
         .related(case.at(shop, "[redis.sessions]"), "the deployment"),
     );
-    case.findings.push(Finding::new(
-        Code::UnusedHost,
+    case.findings.push(Diagnostic::new(
+        builtin::UNUSED_HOST,
         case.at(base, "cache-a1"),
         "nothing runs on `cache-a1`",
     ));
@@ -133,7 +132,7 @@ fn several_lines() {
     let (mut case, shop) = Case::shop();
     let list = "[\n  \"900 1\",\n  \"300 10\",\n  \"sixty 10000\",\n]";
     case.findings.push(
-        Finding::new(Code::InvalidValue, case.at(shop, list), "`save` takes pairs of numbers")
+        Diagnostic::new(builtin::INVALID_VALUE, case.at(shop, list), "`save` takes pairs of numbers")
             .label("the third is none")
             .related(case.at(shop, "\"sixty 10000\""), "`sixty` is not a number"),
     );
@@ -145,24 +144,24 @@ fn no_span() {
     let mut case = Case::new();
     let base = case.sources.add("base.toml", BASE);
     case.findings.push(
-        Finding::at(
-            Code::UnreadableLayer,
+        Diagnostic::at(
+            builtin::UNREADABLE_LAYER,
             Place::Named("prod/\u{1b}[31mshop.toml".into()),
             "cannot read the spec",
         )
         .note("No such file or directory (os error 2)"),
     );
     case.findings.push(
-        Finding::at(
-            Code::Unrepresentable,
+        Diagnostic::at(
+            builtin::UNREPRESENTABLE,
             Place::Output { path: "cache-a1/redis.conf".into(), line: 17 },
             "the template changed `maxmemory`",
         )
         .related(case.at(base, "address"), "the host of the file")
         .help("remove the line from the template"),
     );
-    case.findings.push(Finding::at(
-        Code::UnpinnedNode,
+    case.findings.push(Diagnostic::at(
+        Rule::from_name("unpinned-node").unwrap(),
         Place::Named("prod/shop.toml".into()),
         "no more to say",
     ));
@@ -173,7 +172,8 @@ fn no_span() {
 fn a_fix() {
     let (mut case, shop) = Case::shop();
     let value = case.at(shop, "\"volatile-lur\"");
-    let finding = Finding::new(Code::InvalidValue, value, "`maxmemory-policy` has no choice `volatile-lur`");
+    let finding =
+        Diagnostic::new(builtin::INVALID_VALUE, value, "`maxmemory-policy` has no choice `volatile-lur`");
     case.findings.push(finding.clone().fix(value, "\"volatile-lru\""));
     case.findings.push(finding.clone().fix(case.at(shop, "maxmemory-policy"), "policy"));
     case.findings.push(finding.clone().fix(case.at(shop, "maxmemory-clients = \"10%\"\n"), ""));
@@ -185,8 +185,11 @@ fn a_fix() {
 #[test]
 fn many_helps() {
     let (mut case, shop) = Case::shop();
-    let mut finding =
-        Finding::new(Code::DoesNotSurvive, case.at(shop, "standalone"), "`sessions` dies with its host");
+    let mut finding = Diagnostic::new(
+        builtin::DOES_NOT_SURVIVE,
+        case.at(shop, "standalone"),
+        "`sessions` dies with its host",
+    );
     for help in ["run a replica", "run a cluster", "say `survives = \"nothing\"`:\nthen nobody is surprised"]
     {
         finding = finding.help(help);
@@ -200,17 +203,17 @@ fn crlf_tabs_and_wide_characters() {
     let mut case = Case::new();
     let id = case.sources.add("dos.toml", "[hosts]\r\n\t漢字 =\t{ addres = \"größe\" }\t# x\r\n\tb = 1\r\n");
     case.findings.push(
-        Finding::new(Code::UnknownKey, case.at(id, "addres"), "no key `addres`")
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "addres"), "no key `addres`")
             .label("here")
             .related(case.at(id, "漢字"), "of this host"),
     );
-    case.findings.push(Finding::new(
-        Code::WrongType,
+    case.findings.push(Diagnostic::new(
+        builtin::WRONG_TYPE,
         case.at(id, "b = 1\r\n"),
         "the line break is not marked",
     ));
-    case.findings.push(Finding::new(
-        Code::WrongType,
+    case.findings.push(Diagnostic::new(
+        builtin::WRONG_TYPE,
         case.at(id, "\"größe\""),
         "umlauts are one column wide",
     ));
@@ -224,8 +227,9 @@ fn the_end_of_a_text_and_an_empty_one() {
     let open = case.sources.add("open.toml", "a = 1");
     let empty = case.sources.add("empty.toml", "");
     for (id, at) in [(closed, 6..6), (open, 5..5), (empty, 0..0), (open, 90..99), (closed, 5..6)] {
-        case.findings
-            .push(Finding::new(Code::MissingKey, Sources::span(id, at), "`format` is missing").label("here"));
+        case.findings.push(
+            Diagnostic::new(builtin::MISSING_KEY, Sources::span(id, at), "`format` is missing").label("here"),
+        );
     }
     insta::assert_snapshot!(case.snapshot());
 }
@@ -238,12 +242,12 @@ fn long_lines() {
     let id = case.sources.add("hosts.json", format!("[{}]\n", text.join(", ")));
     for needle in ["\"cache-00\"", "\"cache-15\"", "\"cache-29\""] {
         case.findings.push(
-            Finding::new(Code::UnusedHost, case.at(id, needle), format!("nothing runs on {needle}"))
+            Diagnostic::new(builtin::UNUSED_HOST, case.at(id, needle), format!("nothing runs on {needle}"))
                 .label("this one"),
         );
     }
     case.findings.push(
-        Finding::new(Code::PortClash, case.at(id, "\"cache-20\""), "far apart")
+        Diagnostic::new(builtin::PORT_CLASH, case.at(id, "\"cache-20\""), "far apart")
             .label("this one")
             .related(case.at(id, "\"cache-02\""), "too far to be seen"),
     );
@@ -257,26 +261,36 @@ fn secrets_are_not_shown() {
     let id = case.sources.add("shop.toml", text);
     case.redact = vec![case.at(id, "\"hunter2-geheim\""), case.at(id, "'''\nfirst-part\nsecond-part'''")];
     let (one, many) = (case.redact[0], case.redact[1]);
-    case.findings
-        .push(Finding::new(Code::LiteralSecret, one, "a password stands in the spec").label("this one"));
-    case.findings.push(Finding::new(Code::UnknownKey, case.at(id, "# rules"), "on the same line, behind it"));
     case.findings.push(
-        Finding::new(Code::UnknownKey, case.at(id, "password"), "on the same line, before `hunter2-geheim`")
-            .label("not first-part")
-            .help("not second-part")
-            .note("not hunter2-geheim")
-            .fix(one, "hunter2-geheim + 1"),
+        Diagnostic::new(builtin::LITERAL_SECRET, one, "a password stands in the spec").label("this one"),
     );
-    case.findings.push(Finding::new(
-        Code::UnknownKey,
+    case.findings.push(Diagnostic::new(
+        builtin::UNKNOWN_KEY,
+        case.at(id, "# rules"),
+        "on the same line, behind it",
+    ));
+    case.findings.push(
+        Diagnostic::new(
+            builtin::UNKNOWN_KEY,
+            case.at(id, "password"),
+            "on the same line, before `hunter2-geheim`",
+        )
+        .label("not first-part")
+        .help("not second-part")
+        .note("not hunter2-geheim")
+        .fix(one, "hunter2-geheim + 1"),
+    );
+    case.findings.push(Diagnostic::new(
+        builtin::UNKNOWN_KEY,
         Sources::span(id, one.range().start + 3..one.range().end - 3),
         "within it",
     ));
-    case.findings.push(Finding::new(Code::LiteralSecret, many, "on several lines").label("all of it"));
+    case.findings.push(Diagnostic::new(builtin::LITERAL_SECRET, many, "on several lines").label("all of it"));
+    case.findings.push(
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "# end"), "behind the last line").fix(many, "x"),
+    );
     case.findings
-        .push(Finding::new(Code::UnknownKey, case.at(id, "# end"), "behind the last line").fix(many, "x"));
-    case.findings
-        .push(Finding::new(Code::UnknownKey, case.at(id, "rules = "), "the line below").fix(one, "y"));
+        .push(Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "rules = "), "the line below").fix(one, "y"));
 
     let json = report::json::render(&case.findings, &case.sources, &case.options());
     for part in ["hunter2", "geheim", "first", "second"] {
@@ -296,8 +310,12 @@ fn secrets_on_long_lines_are_not_shown() {
         let text = format!("\"{padding}\" \"{}\" here {tail}", "s3cr3t".repeat(60));
         let id = case.sources.add("hosts.json", text);
         case.redact = vec![case.at(id, &format!("\"{}\"", "s3cr3t".repeat(60)))];
-        case.findings.push(Finding::new(Code::UnknownKey, case.at(id, "here"), "behind a long secret"));
-        case.findings.push(Finding::new(Code::UnknownKey, Sources::span(id, 0..1), "before it"));
+        case.findings.push(Diagnostic::new(
+            builtin::UNKNOWN_KEY,
+            case.at(id, "here"),
+            "behind a long secret",
+        ));
+        case.findings.push(Diagnostic::new(builtin::UNKNOWN_KEY, Sources::span(id, 0..1), "before it"));
         let text = case.human();
         assert!(!text.contains("s3") && !text.contains("3t"), "{before}:\n{text}");
         assert!(text.contains("•••\" here y"), "{before}:\n{text}");
@@ -308,7 +326,7 @@ fn secrets_on_long_lines_are_not_shown() {
 fn colors() {
     let (mut case, shop) = Case::shop();
     case.findings.push(
-        Finding::new(Code::RenamedDirective, case.at(shop, "maxmemory-policy"), "an old name")
+        Diagnostic::new(builtin::RENAMED_DIRECTIVE, case.at(shop, "maxmemory-policy"), "an old name")
             .label("old")
             .related(case.at(shop, "\"6.2\""), "since this version")
             .help("use the new one"),
@@ -330,13 +348,13 @@ fn no_findings_print_nothing() {
 fn the_summary_counts_levels_and_files() {
     let (mut case, shop) = Case::shop();
     let base = case.sources.add("base.toml", BASE);
-    case.findings.push(Finding::new(Code::UnusedHost, Sources::span(base, 0..1), "a"));
+    case.findings.push(Diagnostic::new(builtin::UNUSED_HOST, Sources::span(base, 0..1), "a"));
     assert_eq!(
         human::summary(&case.findings, &case.sources),
         "1 warning in 1 file\nrun `cachewright explain unused-host` for more\n"
     );
-    case.findings.push(Finding::new(Code::Syntax, Sources::span(shop, 0..1), "b"));
-    case.findings.push(Finding::new(Code::Syntax, Sources::span(shop, 1..2), "c"));
+    case.findings.push(Diagnostic::new(builtin::SYNTAX, Sources::span(shop, 0..1), "b"));
+    case.findings.push(Diagnostic::new(builtin::SYNTAX, Sources::span(shop, 1..2), "c"));
     assert_eq!(
         human::summary(&case.findings, &case.sources),
         "2 errors, 1 warning in 2 files\nrun `cachewright explain RULE` for more\n"
@@ -351,16 +369,20 @@ mod json {
         let (mut case, shop) = Case::shop();
         let policy = case.at(shop, "\"volatile-lur\"");
         case.findings.push(
-            Finding::new(Code::InvalidValue, policy, "`maxmemory-policy` has no choice `volatile-lur`")
-                .label("not one of the 8 choices")
-                .related(case.at(shop, "\"6.2\""), "the version is set here")
-                .help("did you mean `volatile-lru`?")
-                .note("a 6.2 server refuses to start with it")
-                .guess(policy, "\"volatile-lru\"")
-                .of("sessions"),
+            Diagnostic::new(
+                builtin::INVALID_VALUE,
+                policy,
+                "`maxmemory-policy` has no choice `volatile-lur`",
+            )
+            .label("not one of the 8 choices")
+            .related(case.at(shop, "\"6.2\""), "the version is set here")
+            .help("did you mean `volatile-lru`?")
+            .note("a 6.2 server refuses to start with it")
+            .guess(policy, "\"volatile-lru\"")
+            .of("sessions"),
         );
-        case.findings.push(Finding::at(
-            Code::UnexpandedPlaceholder,
+        case.findings.push(Diagnostic::at(
+            builtin::UNEXPANDED_PLACEHOLDER,
             Place::Output { path: "cache-a1/sessions/redis.conf".into(), line: 12 },
             "`{{ zone }}` is still there after rendering",
         ));
@@ -460,11 +482,11 @@ mod any_span {
             let a = sources.add("a.toml", first);
             let b = sources.add("b.toml", second);
             let redact = [Sources::span(a, at..at + SECRET.len()), Sources::span(b, other_at..other_at + SECRET.len())];
-            let mut finding = Finding::new(Code::Syntax, place, "title").label("label").fix(fix, "new");
+            let mut finding = Diagnostic::new(builtin::SYNTAX, place, "title").label("label").fix(fix, "new");
             for span in related {
                 finding = finding.related(span, "related");
             }
-            let findings: Findings = [finding].into_iter().collect();
+            let findings: Diagnostics = [finding].into_iter().collect();
             let options = Options { color, redact: &redact };
             let human = human::render(&findings, &sources, &options);
             prop_assert!(human.contains("title"));

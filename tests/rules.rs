@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use cachewright::check::{RULES, Rule, RuleGroup};
+use cachewright::diagnostic::{Enabled, Level, Rule, RuleGroup};
 use cachewright::pipeline::example::{level, messages};
-use cachewright::spec::diag::CodeKind;
 
 #[test]
 fn pages_match_the_program() {
@@ -21,8 +20,8 @@ fn pages_match_the_program() {
             std::fs::write(path, wanted).unwrap();
         }
     };
-    for rule in RULES {
-        let name = format!("{}.md", rule.code.name());
+    for rule in Rule::all() {
+        let name = format!("{}.md", rule.name);
         check(&name, page(rule));
         names.insert(name);
     }
@@ -35,14 +34,14 @@ fn pages_match_the_program() {
 
 /// A rule's page with its current level, group and messages.
 fn page(rule: &Rule) -> String {
-    let name = rule.code.name();
-    let level = match rule.code.kind() {
-        CodeKind::Hard => "Always an error",
-        CodeKind::Error => "An error, unless `[lints]` says otherwise",
-        CodeKind::Warn => "A warning, unless `[lints]` says otherwise",
-        CodeKind::Allow => "Off, until `[lints]` asks for it",
+    let name = rule.name;
+    let level = match (rule.enabled, rule.level) {
+        (Enabled::Always, _) => "Always an error",
+        (Enabled::ByDefault, Level::Error) => "An error, unless `[lints]` says otherwise",
+        (Enabled::ByDefault, _) => "A warning, unless `[lints]` says otherwise",
+        (Enabled::OptIn, _) => "Off, until `[lints]` asks for it",
     };
-    let parts: Vec<&str> = rule.page().splitn(4, "\n\n").collect();
+    let parts: Vec<&str> = rule.page.splitn(4, "\n\n").collect();
     let [title, summary, old, rest] = parts[..] else { panic!("{name}: the page has too few paragraphs") };
     assert!(
         title == format!("# {name}") && old.starts_with('*'),
@@ -60,11 +59,11 @@ fn page(rule: &Rule) -> String {
 /// The page that lists the rules by group, below its introduction.
 fn contents(old: &str) -> String {
     let mut out = old.split_once("\n## ").map_or(old, |(words, _)| words).to_owned();
-    for group in RuleGroup::ALL {
+    for group in RuleGroup::iter() {
         // Writing to a String cannot fail.
         let _ = writeln!(out, "\n## {}\n\n| rule | level | finds |\n|---|---|---|", group.name());
-        for rule in RULES.iter().filter(|rule| rule.group == *group) {
-            let name = rule.code.name();
+        for rule in Rule::all().filter(|rule| rule.group == group) {
+            let name = rule.name;
             let _ = writeln!(out, "| [{name}]({name}.md) | {} | {} |", level(rule), rule.summary());
         }
     }

@@ -2,9 +2,9 @@
 
 use time::OffsetDateTime;
 
+use crate::diagnostic::Span;
 use crate::live::{Error, Key, Reading, Refusal, Route, Sample, ServerState, State};
 use crate::model::{AnyNode, Deployment, Running};
-use crate::spec::source::Span;
 
 /// Two readings of a node, and what else was measured between them.
 #[derive(Debug)]

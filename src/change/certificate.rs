@@ -5,9 +5,9 @@ use rustls::pki_types::pem::PemObject;
 use time::{Date, OffsetDateTime};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
+use crate::diagnostic::At;
 use crate::live::Served;
 use crate::spec::TlsSpec;
-use crate::spec::source::At;
 
 use super::types::{Action, Change, Class, Side, Subject};
 

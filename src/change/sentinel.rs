@@ -1,10 +1,10 @@
 //! Compares a sentinel with the model: its version, its own settings, its users, and what it should not watch.
 
+use crate::diagnostic::Span;
 use crate::live::{Identity, SentinelState, Settings};
 use crate::model::{Assigned, Model, Sentinel, SentinelSet, Setting};
 use crate::servers::catalog::sentinel::{Scope, SentinelDirective, SentinelFacts, behaviour, directives};
 use crate::servers::catalog::{Version, directive};
-use crate::spec::source::Span;
 
 use super::secrets::{Secrets, missing};
 use super::server;

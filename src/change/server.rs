@@ -1,9 +1,9 @@
 //! Compares a Redis or Valkey server with the model.
 
+use crate::diagnostic::Span;
 use crate::live::{Identity, ServerState};
 use crate::model::{Deployment, Node};
 use crate::servers::catalog::Target;
-use crate::spec::source::Span;
 
 use super::secrets::Secrets;
 use super::types::{Action, Change, Class, Side, Subject};

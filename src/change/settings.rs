@@ -1,11 +1,11 @@
 //! Compares the settings in `CONFIG GET` with the model, by canonical values.
 
+use crate::diagnostic::Span;
 use crate::live::{Identity, Settings};
 use crate::model::{Assigned, Deployment, Expected, Node, Row, Service, Surroundings, readable};
 use crate::servers::catalog::{Facts, Version};
 use crate::servers::value::{Value, observed};
 use crate::spec::SecretRef;
-use crate::spec::source::Span;
 
 use super::hazards::hazard;
 use super::secrets::{Secrets, missing};

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use crate::diagnostic::Span;
 use crate::spec::SecretRef;
-use crate::spec::source::Span;
 
 /// What a difference is about. Reports are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

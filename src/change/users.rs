@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::diagnostic::{Span, counted};
 use crate::live::Identity;
 use crate::model::users::{Access, Rights, rights};
 use crate::model::{Assigned, Deployment, Node, Sentinel, SentinelSet, Setting, User};
@@ -10,8 +11,7 @@ use crate::render::{password_hash, password_place, sha256_hex};
 use crate::servers::catalog::{Catalog, Engine, Version, acl};
 use crate::servers::text::acl::{AclFile, AclRule, Sensitive, write_rule};
 use crate::servers::value::Value;
-use crate::spec::source::Span;
-use crate::spec::{UserPassword, counted};
+use crate::spec::UserPassword;
 
 use super::secrets::{Secrets, missing};
 use super::settings::LETS_IN;

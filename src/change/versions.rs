@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use crate::check::is_allowed;
+use crate::diagnostic::{Owner, counted};
 use crate::live::{ServerState, State};
 use crate::model::{AnyNode, Model};
-use crate::report::counted;
 use crate::servers::catalog::vulnerability::exposure;
 use crate::servers::catalog::{Engine, Target, Version, directive, supported};
 use crate::spec::Date;
-use crate::spec::diag::{Code, Owner};
 
 /// A warning for each version with serious known security holes, and for each with settings that the catalogue lacks.
 pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> Vec<String> {
@@ -31,7 +30,7 @@ pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> 
             AnyNode::Sentinel(set, _) => Owner::Sentinels(set.name.value.as_str()),
             other => Owner::Deployment(other.declared().value.as_str()),
         };
-        is_allowed(model, today, Code::ExposedVersion, owner)
+        is_allowed(model, today, crate::check::rules::exposed_version::RULE, owner)
     };
     let mut warnings = Vec::new();
     for ((engine, version), states) in running {

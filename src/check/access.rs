@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
+use crate::diagnostic::Span;
 use crate::model::users::{Access, Rights};
 use crate::model::{Assigned, Deployment, Model, Node, Origin, Setting, Settings, User};
 use crate::servers::catalog::Version;
 use crate::servers::text::acl::AclRule;
 use crate::servers::text::acl::write_rule;
 use crate::servers::value::Value;
-use crate::spec::source::Span;
 
 /// The user of connections without a login.
 pub(super) const DEFAULT: &str = "default";

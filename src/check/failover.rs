@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::running::{those, watching};
+use crate::diagnostic::Span;
 use crate::model::{Deployment, HostId, Model, Node, Running, SentinelSet, Servers, Topology, Watch};
 use crate::spec::Survives;
 use crate::spec::raw::Raw;
-use crate::spec::source::Span;
 
 /// Hosts that fail together.
 pub(super) struct Domain<'m> {

@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::failover::{groups, may_lead};
+use crate::diagnostic::{At, Span};
 use crate::model::{Deployment, HostId, Memcached, Model, Node, SentinelSet, Servers};
 use crate::servers::catalog::Version;
 use crate::servers::catalog::memcached::option;
 use crate::servers::value::{Value, rounded};
-use crate::spec::source::{At, Span};
 
 /// Resident memory of an empty server in addition to its used memory: 9 to 14 MB, measured on Redis 6.0.16 to 8.0.6
 /// and Valkey 8.0.1 to 9.1.2 with jemalloc.

@@ -2,26 +2,29 @@
 
 use std::collections::BTreeSet;
 
-use super::rules::{rule_of, tables, unused};
+use super::rules::expired_lint;
+use super::rules::invalid_lint::tables;
+use super::rules::unused_lint_level::unused;
+use crate::diagnostic::Enabled;
+use crate::diagnostic::{Diagnostic, Diagnostics, Level, Owner, Rule, Span};
 use crate::model::Model;
-use crate::spec::diag::{Code, CodeKind, Finding, Findings, Level, Owner};
-use crate::spec::source::Span;
 use crate::spec::{Date, Lint, LintLevel, Named};
 
 /// Sets the level of every lint. A deployment's level overrides the spec's, a rule's that of its group, and expired
 /// levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes findings that
 /// follow from an error.
-pub fn apply_lints(model: &Model, today: Date, findings: &mut Findings) {
+pub fn apply_lints(model: &Model, today: Date, findings: &mut Diagnostics) {
+    expired_lint::check(model, today, findings);
     let mut silenced = BTreeSet::new();
     findings.retain_mut(|finding| settle(model, today, finding, &mut silenced));
-    let errors: BTreeSet<(Code, Span)> = findings
+    let errors: BTreeSet<(&'static Rule, Span)> = findings
         .iter()
         .filter(|finding| finding.level == Level::Error)
-        .filter_map(|finding| Some((finding.code, finding.span()?)))
+        .filter_map(|finding| Some((finding.rule, finding.span()?)))
         .collect();
     findings.retain_mut(|finding| finding.cause.is_none_or(|cause| !errors.contains(&cause)));
     // If the model is incomplete, a lint level without findings may still be needed.
-    if findings.iter().any(|finding| !finding.code.kind().is_lint()) {
+    if findings.iter().any(|finding| !finding.rule.is_lint()) {
         return;
     }
     let mut unused = unused(model, today, &silenced);
@@ -30,14 +33,14 @@ pub fn apply_lints(model: &Model, today: Date, findings: &mut Findings) {
 }
 
 /// Whether `[lints]` silences a rule for a deployment or a set of sentinels.
-pub fn is_allowed(model: &Model, today: Date, code: Code, owner: Owner<&str>) -> bool {
+pub fn is_allowed(model: &Model, today: Date, code: &'static Rule, owner: Owner<&str>) -> bool {
     matches!(level_of(model, today, code, Some(owner)), Some((LintLevel::Allow, _)))
 }
 
 /// Gives a finding its level; whether it stays. Notes the entry of `[lints]` that silences it.
-fn settle(model: &Model, today: Date, finding: &mut Finding, silenced: &mut BTreeSet<Span>) -> bool {
-    match level_of(model, today, finding.code, finding.owner.as_ref().map(Owner::as_deref)) {
-        None => return finding.code.kind() != CodeKind::Allow,
+fn settle(model: &Model, today: Date, finding: &mut Diagnostic, silenced: &mut BTreeSet<Span>) -> bool {
+    match level_of(model, today, finding.rule, finding.owner.as_ref().map(Owner::as_deref)) {
+        None => return finding.rule.enabled != Enabled::OptIn,
         Some((LintLevel::Allow, entry)) => {
             silenced.insert(entry);
             return false;
@@ -49,25 +52,30 @@ fn settle(model: &Model, today: Date, finding: &mut Finding, silenced: &mut BTre
 }
 
 /// The level that the spec sets for a rule, with the place of the entry that does.
-fn level_of(model: &Model, today: Date, code: Code, owner: Option<Owner<&str>>) -> Option<(LintLevel, Span)> {
-    if !code.kind().is_lint() {
+fn level_of(
+    model: &Model,
+    today: Date,
+    code: &'static Rule,
+    owner: Option<Owner<&str>>,
+) -> Option<(LintLevel, Span)> {
+    if !code.is_lint() {
         return None;
     }
-    let group = rule_of(code).map(|rule| rule.group.name());
+
     let named = |lints: &Named<Lint>, name: &str| {
         let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
         let level = lint.level.filter(|_| !lint.is_over(today))?;
         Some((level.value, key.span))
     };
-    let said = |lints: &Named<Lint>| named(lints, code.name()).or_else(|| named(lints, group?));
+    let said = |lints: &Named<Lint>| named(lints, code.name).or_else(|| named(lints, code.group.name()));
     let own = tables(model).find(|(other, _)| owner.is_some() && *other == owner);
     own.and_then(|(_, lints)| said(lints)).or_else(|| said(&model.lints))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
-    use crate::spec::diag::{Code, Finding, Level, Owner};
+    use crate::diagnostic::{Diagnostic, Level, Owner};
+    use crate::testing::diagnose;
 
     /// The findings for a spec with an unused host and these lint levels.
     fn found(lints: &str) -> Vec<(&'static str, Level)> {
@@ -75,7 +83,7 @@ mod tests {
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{lints}"
         );
-        findings_of(&spec, &[]).iter().map(|finding| (finding.code.name(), finding.level)).collect()
+        diagnose(&spec).iter().map(|finding| (finding.rule.name, finding.level)).collect()
     }
 
     #[test]
@@ -97,9 +105,9 @@ mod tests {
                 [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nsurvives = \"nothing\"\n\
                 sentinel = { set = \"s\", quorum = 1 }\nconfig.tcp-keepalive = 0\n";
             let lints = "lints.no-keepalive = \"allow\"";
-            let found = findings_of(&spec.replace(table, &format!("{table}\n{lints}")), &[]);
-            let of = |finding: &Finding| finding.owner.clone().unwrap();
-            found.iter().filter(|finding| finding.code == Code::NoKeepalive).map(of).collect::<Vec<_>>()
+            let found = diagnose(&spec.replace(table, &format!("{table}\n{lints}")));
+            let of = |finding: &Diagnostic| finding.owner.clone().unwrap();
+            found.iter().filter(|finding| finding.rule.name == "no-keepalive").map(of).collect::<Vec<_>>()
         };
         assert_eq!(spec("[redis.s]"), [Owner::Sentinels("s".to_owned())]);
         assert_eq!(spec("[sentinels.s]"), [Owner::Deployment("s".to_owned())]);

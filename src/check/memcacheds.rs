@@ -1,10 +1,10 @@
 //! Helpers for rules about memcached: the effective options of its servers, and their places.
 
 use super::access::{Reach, reach_of};
+use crate::diagnostic::Span;
 use crate::model::{HostId, Memcached, Model, Node, Setting};
 use crate::servers::catalog::memcached::{OptionFacts, option};
 use crate::servers::value::WITHOUT_TLS;
-use crate::spec::source::Span;
 
 /// A server of a memcached deployment.
 #[derive(Debug, Clone, Copy)]

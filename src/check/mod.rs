@@ -9,30 +9,49 @@ mod footprint;
 mod level;
 mod memcacheds;
 mod page;
-mod rule;
-mod rules;
+pub(crate) mod rules;
 mod running;
 
 pub use level::{apply_lints, is_allowed};
 pub use page::Example;
-pub use rule::{Rule, RuleGroup, Stage};
-pub use rules::{RULES, rule};
 
+use crate::diagnostic::{Diagnostics, Rule};
 use crate::model::Model;
-use crate::spec::Date;
-use crate::spec::diag::{Code, Findings};
 
-/// Runs every rule for the whole model; `today` decides which lint levels have expired.
-pub fn check(model: &Model, today: Date) -> Findings {
-    let mut findings = Findings::default();
-    for rule in RULES {
-        match rule.stage {
-            Stage::Model(run) => run(model, &mut findings),
-            Stage::Dated(run) => run(model, today, &mut findings),
-            Stage::Reading | Stage::Lowering | Stage::Leveling | Stage::Rendering => {}
-        }
+/// A rule with the function that checks it.
+struct Check {
+    rule: &'static Rule,
+    run: fn(&Model, &mut Diagnostics),
+}
+
+inventory::collect!(Check);
+
+/// Declares the `RULE` of a file in `rules/`, and registers the file's `check` function. The first form is for a rule
+/// that an earlier stage also reports.
+macro_rules! rule {
+    ($declared:path) => {
+        use $declared as RULE;
+        inventory::submit!($crate::check::Check { rule: RULE, run: check });
+    };
+    ($($declaration:tt)*) => {
+        $crate::diagnostic::declare_rule!(RULE, $($declaration)*);
+        inventory::submit!($crate::check::Check { rule: RULE, run: check });
+    };
+}
+use rule;
+
+/// Runs every rule. The diagnostics have their default levels, and are not sorted.
+pub fn check(model: &Model) -> Diagnostics {
+    let mut findings = Diagnostics::default();
+    for check in inventory::iter::<Check> {
+        (check.run)(model, &mut findings);
     }
     findings
+}
+
+/// Whether [`check`] runs this rule, rather than only an earlier or later stage.
+pub fn is_model_rule(rule: &Rule) -> bool {
+    inventory::iter::<Check>().any(|check| check.rule == rule)
 }
 
 /// A model without errors.
@@ -43,9 +62,8 @@ pub struct Checked<M> {
 
 impl Checked<Model> {
     /// Accepts a model whose findings are all lints; `None` if there is an error.
-    pub fn new(model: Model, findings: &Findings) -> Option<Self> {
-        let hard = |code: Code| !code.kind().is_lint();
-        (!findings.iter().any(|finding| hard(finding.code))).then_some(Checked { model })
+    pub fn new(model: Model, findings: &Diagnostics) -> Option<Self> {
+        findings.iter().all(|finding| finding.rule.is_lint()).then_some(Checked { model })
     }
 }
 

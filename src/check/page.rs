@@ -1,7 +1,7 @@
 //! The page of a rule, `docs/rules/NAME.md`. It is written by hand and is the only documentation of the rule. Its
 //! last `toml` block is a spec with the finding, its last `diff` block the fix.
 
-use super::rule::Rule;
+use crate::diagnostic::Rule;
 
 /// A spec on a rule's page.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,16 +13,6 @@ pub struct Example {
 }
 
 impl Rule {
-    /// The whole page.
-    pub const fn page(&self) -> &'static str {
-        self.code.page()
-    }
-
-    /// What the rule finds, in one line without a final period.
-    pub fn summary(&self) -> &'static str {
-        self.page().lines().nth(2).unwrap_or_default().trim_end_matches('.')
-    }
-
     /// A spec that has exactly this finding.
     pub fn failing(&self) -> Example {
         Example::read(self.block("toml"))
@@ -35,7 +25,7 @@ impl Rule {
 
     fn block(&self, language: &str) -> &'static str {
         let start = format!("\n```{language}\n");
-        let block = self.page().rsplit_once(&start).and_then(|(_, rest)| rest.split_once("```\n"));
+        let block = self.page.rsplit_once(&start).and_then(|(_, rest)| rest.split_once("```\n"));
         block.map(|(block, _)| block).unwrap_or_default()
     }
 }

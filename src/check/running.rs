@@ -3,11 +3,11 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
+use crate::diagnostic::{At, Span, listed};
 use crate::model::{Deployment, HostId, Model, Node, Running, SentinelSet, Servers, Topology};
 use crate::servers::text::sysctl::dotted;
 use crate::servers::value::{FileProblem, file_rules, tls_problem};
-use crate::spec::source::{At, Span};
-use crate::spec::{Purpose, listed};
+use crate::spec::Purpose;
 
 /// Servers that share a fault, by the place where they have it from.
 pub(super) fn faults<'m>(

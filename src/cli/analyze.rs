@@ -100,7 +100,7 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
         if !args.watch || output.is_closed() {
             let exits = report.nodes().map(|one| match one.problems().next() {
                 _ if !one.node.is_checked() => Exit::Unchecked,
-                Some(_) => Exit::Findings,
+                Some(_) => Exit::Diagnostics,
                 None => Exit::Clean,
             });
             return exits.fold(Exit::Clean, Exit::and);

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use similar::{ChangeTag, TextDiff};
 
 use super::masked::masked;
+use crate::diagnostic::counted;
 use crate::model::Model;
 use crate::render::tree::{Comparison, Difference, TreeError, compare};
 use crate::render::{Artifact, MANIFEST, versions};
-use crate::report::counted;
 
 /// How many unchanged lines to show around a change.
 const CONTEXT: usize = 3;

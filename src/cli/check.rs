@@ -8,14 +8,13 @@ use super::exit::Exit;
 use super::files::{check_command, compile_any, fix_specs, is_stdin, rewrite};
 use super::layers;
 use super::output::Output;
+use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::pipeline::Compiled;
 use crate::pipeline::example;
 use crate::pipeline::fix::Fixed;
 use crate::report::json::Report;
-use crate::report::{self, Options, Redaction};
+use crate::report::{self, Options};
 use crate::servers::catalog::Release;
-use crate::spec::diag::{Findings, Level};
-use crate::spec::source::Span;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CheckArgs {
@@ -175,10 +174,10 @@ fn exit_of(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    if fails(&compiled.findings, deny_warnings) { Exit::Findings } else { Exit::Clean }
+    if fails(&compiled.findings, deny_warnings) { Exit::Diagnostics } else { Exit::Clean }
 }
 
-fn fails(findings: &Findings, deny_warnings: bool) -> bool {
+fn fails(findings: &Diagnostics, deny_warnings: bool) -> bool {
     findings.iter().any(|finding| finding.level == Level::Error || deny_warnings)
 }
 

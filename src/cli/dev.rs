@@ -54,7 +54,7 @@ fn verify_catalog(args: &VerifyCatalogArgs, output: &mut Output) -> Exit {
                 output.out(format!("{found}\n"));
             }
             output.err(format!("{}\n", report.summary()));
-            if report.disagreements.is_empty() { Exit::Clean } else { Exit::Findings }
+            if report.disagreements.is_empty() { Exit::Clean } else { Exit::Diagnostics }
         }
     }
 }

@@ -8,13 +8,13 @@ use super::files::compile_spec;
 use super::output::Output;
 use super::revision;
 use crate::change::{Diff, Rendered, diff};
-use crate::check::{Checked, Stage, rule};
+use crate::check::{Checked, is_model_rule};
+use crate::diagnostic::Diagnostic;
 use crate::model::Model;
 use crate::pipeline::{Compiled, template_findings};
 use crate::render::{Artifact, RenderOptions, emit};
 use crate::report::diff::{Format, Report};
 use crate::report::{self, Options};
-use crate::spec::diag::Finding;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DiffArgs {
@@ -74,7 +74,7 @@ pub(super) fn print(diff: &Diff<'_>, new: &Side, args: &ChangesArgs, output: &mu
         Format::Github => output.exact(text),
         _ => output.out(text),
     }
-    if diff.is_empty() || args.exit_zero { Exit::Clean } else { Exit::Findings }
+    if diff.is_empty() || args.exit_zero { Exit::Clean } else { Exit::Diagnostics }
 }
 
 /// One of the two specs.
@@ -89,10 +89,7 @@ impl Side {
     /// spec, whatever the rules say now.
     pub(super) fn of(mut compiled: Compiled, is_judged: bool, output: &mut Output) -> Result<Self, Exit> {
         if !is_judged {
-            let is_judgement = |finding: &Finding| {
-                let stage = rule(finding.code.name()).map(|rule| rule.stage);
-                matches!(stage, Some(Stage::Model(_) | Stage::Dated(_)))
-            };
+            let is_judgement = |finding: &Diagnostic| is_model_rule(finding.rule);
             let findings = std::mem::take(&mut compiled.findings);
             compiled.findings = findings.into_iter().filter(|finding| !is_judgement(finding)).collect();
         }

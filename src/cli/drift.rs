@@ -18,11 +18,11 @@ use super::progress::Progress;
 use super::secrets::Secrets;
 use crate::change::{self, Context, Copies, NodeReport, Tally};
 use crate::check::Checked;
+use crate::diagnostic::Sources;
 use crate::live::{self, Access, Route};
 use crate::model::{AnyNode, Model};
 use crate::report::drift::{AppliedBaseline, Format, HumanOptions, Report};
 use crate::report::{self, Options};
-use crate::spec::source::Sources;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
@@ -91,7 +91,7 @@ pub(super) fn checked(path: &Path, reading: &ReadingArgs, output: &mut Output) -
         return Err(Exit::Usage);
     }
     output.err("no server was checked: fix the errors in the spec first\n");
-    Err(Exit::Findings)
+    Err(Exit::Diagnostics)
 }
 
 pub(super) fn run_on(args: &DriftArgs, (model, sources): &CheckedSpec, output: &mut Output) -> Exit {
@@ -179,7 +179,7 @@ fn ask<'m>(
 fn exit(tally: &Tally) -> Exit {
     match (tally.unknown(), tally.drift) {
         (1.., _) => Exit::Unchecked,
-        (0, 1..) => Exit::Findings,
+        (0, 1..) => Exit::Diagnostics,
         (0, 0) => Exit::Clean,
     }
 }

@@ -3,10 +3,9 @@
 use super::exit::Exit;
 use super::output::Output;
 use crate::analyze;
-use crate::check::RULES;
+use crate::diagnostic::{Rule, nearest};
 use crate::pipeline::example;
 use crate::servers::errors;
-use crate::spec::nearest;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ExplainArgs {
@@ -29,7 +28,7 @@ pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
         output.out(text);
         return Exit::Clean;
     };
-    let of_check = RULES.iter().map(|rule| (rule.code.name(), rule.page()));
+    let of_check = Rule::all().map(|rule| (rule.name, rule.page));
     let of_analyze = analyze::RULES.iter().map(|rule| (rule.name, rule.page));
     let pages = of_check.chain(of_analyze).chain(errors::PAGES.iter().copied());
     match pages.clone().find(|(known, _)| known == name).or_else(|| errors::find(name)) {

@@ -9,6 +9,7 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
 use super::args::ReadingArgs;
+use crate::diagnostic::Edit;
 use crate::import::{Files, Kind, contained, is_manifest};
 use crate::model::placement::repin;
 use crate::pipeline::existing::check_existing;
@@ -18,7 +19,6 @@ pub(super) use crate::render::tree::reason;
 use crate::render::tree::{replace_by_way_of, write_by_way_of};
 use crate::servers::catalog::Release;
 use crate::servers::text::shell::quote;
-use crate::spec::diag::Edit;
 use crate::spec::{Date, ReadText};
 
 /// The name of standard input in arguments.

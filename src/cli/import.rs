@@ -7,9 +7,9 @@ use super::args::{ReadingArgs, TlsArgs};
 use super::exit::Exit;
 use super::files::{read_configurations, today, write_whole};
 use super::output::Output;
+use crate::diagnostic::counted;
 use crate::live::Address;
 use crate::pipeline::import::import;
-use crate::report::counted;
 use crate::report::table::Table;
 use crate::servers::catalog::Release;
 

@@ -5,12 +5,12 @@ use std::collections::{BTreeSet, VecDeque};
 use super::drift::access::{password, tls};
 use super::import::ImportArgs;
 use super::output::Output;
+use crate::diagnostic::counted;
 use crate::import::{Files, from_state};
 use crate::live::{
     Address, Error, Limits, Login, Protocol, Server, State, TlsClient, observe_unknown, reported,
     sentinels_of,
 };
-use crate::report::counted;
 
 /// The most servers that are read: a cluster can have a thousand nodes.
 const MOST: usize = 1024;

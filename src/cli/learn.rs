@@ -6,10 +6,10 @@ use super::drift::access::password;
 use super::exit::Exit;
 use super::files::{refuse_foreign, write_whole};
 use super::output::Output;
+use crate::diagnostic::counted;
 use crate::learn::{FIRST_LINE, facts_file, learn_program, learn_server};
 use crate::live::redis::Login;
 use crate::live::{Address, Protocol};
-use crate::report::counted;
 use crate::servers::catalog::{Changes, Learned};
 
 #[derive(Debug, clap::Args)]

@@ -6,10 +6,11 @@ use super::args::ReadingArgs;
 use super::exit::Exit;
 use super::files::{compile_repinned, compile_spec, reason, write_whole};
 use super::output::Output;
+use crate::diagnostic::counted;
 use crate::model::placement::pins_of;
 use crate::model::{Deployment, Model, Topology};
 use crate::report::table::Table;
-use crate::report::{self, Options, counted};
+use crate::report::{self, Options};
 
 /// The start of every layer of pins. Other files are not overwritten.
 const HEADER: &str = "# Pins of cluster nodes, written by `cachewright place --write`. Commit this file and name it in the\n\
@@ -44,7 +45,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
         if args.write.is_some() {
             output.err(NOT_WRITTEN);
         }
-        return Exit::Findings;
+        return Exit::Diagnostics;
     };
     let clusters: Vec<&Deployment> = checked
         .deployments

@@ -10,14 +10,14 @@ use super::files::compile_spec;
 use super::output::Output;
 use super::secrets::Secrets;
 use crate::check::Checked;
+use crate::diagnostic::{counted, nearest};
 use crate::model::Model;
 use crate::pipeline::{Compiled, template_findings};
 use crate::render::tree::{Staging, Summary, TreeError};
 use crate::render::{
     Artifact, Layout, RenderError, RenderOptions, SecretSource, Stopped, emit, emit_one, emit_to, versions,
 };
-use crate::report::{self, Options, counted};
-use crate::spec::nearest;
+use crate::report::{self, Options};
 
 /// How many files to list if one was not found.
 const LISTED: usize = 20;
@@ -79,9 +79,9 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
         return Exit::Usage;
     }
     if compiled.findings.has_errors() {
-        return Exit::Findings;
+        return Exit::Diagnostics;
     }
-    let Some(model) = compiled.take_checked() else { return Exit::Findings };
+    let Some(model) = compiled.take_checked() else { return Exit::Diagnostics };
     let secrets = match args.with_secrets.then(Secrets::read).transpose() {
         Ok(secrets) => secrets,
         Err(why) => return output.usage(&why),
@@ -179,7 +179,7 @@ impl Rendering<'_> {
         let report = changes.report(output.color_out());
         output.out(report.text);
         data.warnings().for_each(|warning| output.err(warning));
-        if report.clean { Exit::Clean } else { Exit::Findings }
+        if report.clean { Exit::Clean } else { Exit::Diagnostics }
     }
 
     fn stopped(&self, stopped: Stopped<TreeError>, output: &mut Output) -> Exit {
@@ -198,7 +198,7 @@ impl Rendering<'_> {
         for error in errors.iter().filter(|error| error.finding().is_none()) {
             output.err(format!("error: {error}\n"));
         }
-        Exit::Findings
+        Exit::Diagnostics
     }
 }
 

@@ -52,7 +52,7 @@ fn learned(spec: &Path, reading: &ReadingArgs, output: &mut Output) -> Result<Ve
         let secrets = compiled.secrets();
         let options = Options { color: output.color_err(), redact: &secrets };
         output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
-        return Err(if compiled.unreadable { Exit::Usage } else { Exit::Findings });
+        return Err(if compiled.unreadable { Exit::Usage } else { Exit::Diagnostics });
     };
     let servers = model.deployments.iter().map(|deployment| &deployment.target);
     let targets = servers.chain(model.sentinels.iter().map(|sentinels| &sentinels.target));

@@ -10,12 +10,11 @@ use super::args::ReadingArgs;
 use super::exit::Exit;
 use super::files::compile_spec;
 use super::output::Output;
+use crate::diagnostic::{Redaction, Sources, Span, listed, nearest};
 use crate::model::{AnyNode, Model, Node, Origin, SentinelSet, Setting, Settings};
 use crate::pipeline::Compiled;
-use crate::report::{self, Options, Redaction};
+use crate::report::{self, Options};
 use crate::servers::catalog;
-use crate::spec::source::{Sources, Span};
-use crate::spec::{listed, nearest};
 use sentinel::Question;
 use unset::{Unset, wrong};
 
@@ -65,7 +64,7 @@ pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
     // The setting in question may be one of those with an error.
     let options = Options { color: output.color_err(), redact: &secrets };
     output.err(report::human::render(&spec.findings, &spec.sources, &options));
-    if spec.unreadable { Exit::Usage } else { exit.and(Exit::Findings) }
+    if spec.unreadable { Exit::Usage } else { exit.and(Exit::Diagnostics) }
 }
 
 fn explain(compiled: &Spec, model: &Model, args: &WhyArgs, output: &mut Output) -> Exit {

@@ -7,11 +7,11 @@ use glob::Pattern;
 
 use super::Kind;
 use super::live::Running;
+use crate::diagnostic::{SourceId, Sources, Span};
 use crate::servers::catalog::Release;
 use crate::servers::text::acl::AclFile;
 use crate::servers::text::conf::{Arg, ConfDoc, Directive, split_args};
 use crate::spec::ReadText;
-use crate::spec::source::{SourceId, Sources, Span};
 
 /// The configuration files of one server.
 #[derive(Debug)]

@@ -7,10 +7,10 @@ use super::Kind;
 use super::groups::{Group, groups, name_of};
 use super::instance::Instance;
 use super::tables::{put, table_of, text_node};
+use crate::diagnostic::Span;
 use crate::servers::catalog::Modules;
 use crate::spec::TopologyKind;
 use crate::spec::raw::{Raw, Table};
-use crate::spec::source::Span;
 
 /// A higher quorum is a mistake, and no reason to invent more sentinels.
 const MAX_SENTINELS: i64 = 15;

@@ -8,9 +8,9 @@ use super::sentinel::{Watched, watched};
 use super::server::{Server, server};
 use super::tables::as_text;
 use super::{Files, Kind, memcached};
+use crate::diagnostic::Span;
 use crate::servers::catalog::Target;
 use crate::spec::raw::{Raw, Table};
-use crate::spec::source::Span;
 
 /// A server whose configuration was read.
 #[derive(Debug)]

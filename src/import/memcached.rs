@@ -1,13 +1,13 @@
 //! memcached's arguments: a command line, Debian's memcached.conf, or the variables of a sysconfig file.
 
 use super::at;
+use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::memcached::{self, MemcachedOption, OptionFacts, OptionValue, Spelling};
 use crate::servers::text::argv::{Item, OptionSpec, Place, Takes, read_argv, read_sub_options};
 use crate::servers::text::env_file::EnvFile;
 use crate::servers::text::memcached_conf::MemcachedConf;
 use crate::servers::text::{Problem, Span as TextSpan, Word};
 use crate::spec::raw::{Node, Raw, Table};
-use crate::spec::source::{SourceId, Span};
 
 /// The variables of a sysconfig file, and the option that its unit makes of each.
 const VARIABLES: [(&str, &str); 4] =

@@ -27,9 +27,9 @@ pub use secrets::Secrets;
 pub use single::{Problem, spec};
 pub(crate) use tables::{as_text, put, put_at};
 
+use crate::diagnostic::{SourceId, Span};
 use crate::servers::text::conf::{Arg, Directive};
 use crate::servers::text::{self, Span as TextSpan};
-use crate::spec::source::{SourceId, Span};
 
 fn at(source: SourceId, span: text::Span) -> Span {
     Span { source, start: span.start, end: span.end }

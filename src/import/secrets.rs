@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use crate::diagnostic::Span;
 use crate::spec::raw::{Node, Raw, Table};
-use crate::spec::source::Span;
 
 /// The passwords that were found, by value, with the variables that stand for them.
 #[derive(Default)]

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::secrets::Secrets;
 use super::server::{Located, secret_name};
 use super::{at, span_of};
+use crate::diagnostic::{At, Span};
 use crate::servers::catalog::sentinel::{Scope, SentinelRepeat, directive};
 use crate::servers::catalog::{Owner, Target};
 use crate::servers::text::conf::quote_conf;
 use crate::spec::raw::{Node, Raw, Table};
 use crate::spec::secrets::may_hold_secret;
-use crate::spec::source::{At, Span};
 
 /// A primary that a sentinel watches.
 #[derive(Debug, Default)]

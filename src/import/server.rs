@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::secrets::Secrets;
 use super::{Files, Kind, at, span_of};
+use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{self, Directive, Facts, Repeat, Target, Version};
 use crate::servers::text;
 use crate::servers::text::acl::{AclRule, AclUser, read_conf_user, write_rule};
@@ -11,7 +12,6 @@ use crate::servers::text::conf::Directive as Line;
 use crate::servers::value::{line_text, size_text, takes_list};
 use crate::spec::raw::{Entry, Node, Raw, Table};
 use crate::spec::secrets::may_hold_secret;
-use crate::spec::source::{SourceId, Span};
 
 /// The `config` and `users` tables of a deployment.
 #[derive(Debug, Default)]

@@ -4,12 +4,12 @@ use super::secrets::Secrets;
 use super::sentinel::watched;
 use super::server::{Server, server};
 use super::{Files, Kind, memcached};
+use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{Engine, Modules, Target, Version};
 use crate::servers::text;
 use crate::servers::text::conf::Directive;
 use crate::spec::raw::{Node, Raw, Table};
 use crate::spec::secrets::may_hold_secret;
-use crate::spec::source::{SourceId, Span};
 
 /// The name of the host that the server runs on: its file does not have it.
 const HOST: &str = "server";

@@ -1,7 +1,7 @@
 //! Builds the tables of a spec.
 
+use crate::diagnostic::Span;
 use crate::spec::raw::{Node, Raw, Table};
-use crate::spec::source::Span;
 
 /// Sets an entry in nested tables, which are created if needed.
 pub(crate) fn put(table: &mut Table, path: &[&str], value: Raw) {

@@ -15,12 +15,12 @@ use super::route::Route;
 use super::sentinel::{SentinelState, observe_sentinel};
 use super::tls::{Served, TlsClient, TlsSettings};
 use super::{Address, Error, Protocol};
+use crate::diagnostic::At;
 use crate::model::{AnyNode, Assigned, Model, Node, Setting, Topology, hidden};
 use crate::render::SecretSource;
 use crate::servers::text::acl::Sensitive;
 use crate::servers::value::Value;
 use crate::spec::TlsSpec;
-use crate::spec::source::At;
 
 /// What one node answered.
 #[derive(Debug, Clone)]

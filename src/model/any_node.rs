@@ -1,7 +1,7 @@
 //! A server of any kind, for code that handles all of them.
 
+use crate::diagnostic::At;
 use crate::spec::TlsSpec;
-use crate::spec::source::At;
 
 use super::settings::Setting;
 use super::topology::{Deployment, HostId, Memcached, Model, Node, NodeId, Sentinel, SentinelSet};

@@ -1,6 +1,6 @@
 //! The user's own templates and the files rendered from them.
 
-use crate::spec::source::At;
+use crate::diagnostic::At;
 use crate::spec::{ArtifactEngine, Per, TemplateFolder};
 
 /// The user's own templates, and the additional files rendered from them.

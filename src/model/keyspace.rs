@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Deployment, Model, User};
-use crate::spec::source::{At, Span};
+use crate::diagnostic::{At, Span};
 use crate::spec::{DataType, KeyTemplate, KeyspaceSpec, Strategy, UserSpec};
 
 /// What a server needs for a key with a TTL, besides its name and value: about this much on Redis 7.0, less on Valkey 8.1.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::spec::source::Span;
+use crate::diagnostic::Span;
 
 /// Where a value came from. It is small, so that every value can have one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

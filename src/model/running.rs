@@ -3,12 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::diagnostic::{At, Owner, Span};
 use crate::model::{Assigned, Deployment, Model, Node, SentinelSet, Setting, Settings, Topology};
 use crate::servers::catalog::{Directive, Target, directive};
 use crate::servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 use crate::spec::TlsSpec;
-use crate::spec::diag::Owner;
-use crate::spec::source::{At, Span};
 
 /// The servers of a deployment or a set of sentinels, which read a redis.conf or a sentinel.conf.
 #[derive(Debug, Clone, Copy)]

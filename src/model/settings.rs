@@ -3,10 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::diagnostic::Span;
 use crate::servers::catalog::Directive;
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
-use crate::spec::source::Span;
 
 use super::origin::Origin;
 

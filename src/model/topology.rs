@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use crate::diagnostic::{At, Span};
 use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
-use crate::spec::source::{At, Span};
 use crate::spec::{
     HostSpec, Lint, McpSpec, MemcachedSpec, Named, Purpose, RedisSpec, SecretRef, SentinelsSpec, UserPassword,
 };

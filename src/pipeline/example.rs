@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::check::{Example, RULES, Rule, RuleGroup};
+use crate::check::Example;
+use crate::diagnostic::{Enabled, Level, Rule, RuleGroup};
 use crate::pipeline::{Compiled, compile};
 use crate::report::table::Table;
 use crate::report::{self, Options};
-use crate::spec::diag::CodeKind;
 use crate::spec::{Date, ReadText};
 
 /// The file name of an example's spec.
@@ -61,20 +61,20 @@ pub fn messages(example: &Example) -> String {
 
 /// The rule's level, as shown in lists.
 pub fn level(rule: &Rule) -> &'static str {
-    match rule.code.kind() {
-        CodeKind::Hard => "error, always",
-        CodeKind::Error => "error",
-        CodeKind::Warn => "warn",
-        CodeKind::Allow => "allow",
+    match (rule.enabled, rule.level) {
+        (Enabled::Always, _) => "error, always",
+        (Enabled::ByDefault, Level::Error) => "error",
+        (Enabled::ByDefault, _) => "warn",
+        (Enabled::OptIn, _) => "allow",
     }
 }
 
 /// A table of all rules.
 pub fn list() -> Table {
     let mut table = Table::with_header(["RULE", "GROUP", "LEVEL", "WHAT IT FINDS"]);
-    for group in RuleGroup::ALL {
-        for rule in RULES.iter().filter(|rule| rule.group == *group) {
-            table.row([rule.code.name(), group.name(), level(rule), rule.summary()]);
+    for group in RuleGroup::iter() {
+        for rule in Rule::all().filter(|rule| rule.group == group) {
+            table.row([rule.name, group.name(), level(rule), rule.summary()]);
         }
     }
     table

@@ -3,12 +3,11 @@
 
 use super::{Compiled, compile_layers};
 use crate::check::conf::{ConfReader, LineProblem, LineVerdict, judge_conf};
+use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Place, SourceId, Span, builtin};
 use crate::import::{self, Files, Kind, Secrets};
 use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, supported};
 use crate::servers::text::conf::write_directive;
 use crate::servers::value::FileProblem;
-use crate::spec::diag::{Code, CodeKind, Finding, Findings, Place};
-use crate::spec::source::{SourceId, Span};
 use crate::spec::{Date, Layers};
 
 /// Checks the files of one server, for a version or for the newest one that starts with them. If none does, the one with
@@ -36,9 +35,9 @@ pub fn check_existing(files: &Files, wanted: Option<Release>, today: Date) -> Co
     for (engine, versions) in releases {
         let release = Release { engine, versions };
         let mut compiled = compile(files, release, today);
-        let errors = compiled.findings.iter().filter(|finding| finding.code.kind() == CodeKind::Hard).count();
+        let errors = compiled.findings.iter().filter(|finding| !finding.rule.is_lint()).count();
         if newest.is_none() {
-            let error = compiled.findings.iter().find(|finding| finding.code.kind() == CodeKind::Hard);
+            let error = compiled.findings.iter().find(|finding| !finding.rule.is_lint());
             newest = error.map(|error| format!("; {release} does not: {}", error.title));
         }
         if best.as_ref().is_none_or(|(fewest, _)| errors < *fewest) {
@@ -66,7 +65,7 @@ pub(super) fn compile(files: &Files, Release { engine, versions }: Release, toda
         let title = format!("{} {versions} is not supported", engine.title());
         let name = files.sources.get(files.start().source).name.clone();
         let known: Vec<String> = supported(engine).iter().map(|minor| minor.range.to_string()).collect();
-        let finding = Finding::at(Code::UnsupportedVersion, Place::Named(name), title)
+        let finding = Diagnostic::at(builtin::UNSUPPORTED_VERSION, Place::Named(name), title)
             .help(format!("the supported versions are {}", known.join(", ")));
         return Compiled {
             sources: files.sources.clone(),
@@ -86,18 +85,19 @@ pub(super) fn compile(files: &Files, Release { engine, versions }: Release, toda
         existing: true,
         ..Layers::default()
     };
-    let mut compiled = compile_layers(layers, Findings::default(), None, today, |_| ());
+    let mut compiled = compile_layers(layers, Diagnostics::default(), None, today, |_| ());
     compiled.passwords = secrets.places;
     let findings = std::mem::take(&mut compiled.findings);
     compiled.findings = findings.into_iter().filter_map(|finding| for_file(finding, files)).collect();
-    let refused =
-        problems.into_iter().map(|(span, problem)| Finding::new(Code::Syntax, span, problem.to_string()));
+    let refused = problems
+        .into_iter()
+        .map(|(span, problem)| Diagnostic::new(builtin::SYNTAX, span, problem.to_string()));
     compiled.findings.extend(refused);
     let reader = if files.kind == Kind::Sentinel { ConfReader::Sentinel } else { ConfReader::Server };
     if matches!(files.kind, Kind::Server | Kind::Sentinel) {
         for (id, doc) in &files.docs {
-            let errors = compiled.findings.iter().filter(|finding| finding.code.kind() == CodeKind::Hard);
-            let spans = errors.filter_map(Finding::span);
+            let errors = compiled.findings.iter().filter(|finding| !finding.rule.is_lint());
+            let spans = errors.filter_map(Diagnostic::span);
             let reported: Vec<Span> = spans.filter(|span| span.source == *id).collect();
             let verdict = judge_conf(doc, &target, reader);
             let is_new = |line: &&LineVerdict| {
@@ -105,38 +105,38 @@ pub(super) fn compile(files: &Files, Release { engine, versions }: Release, toda
                 !reported.iter().any(|other| place.start <= other.start && other.start < place.end)
             };
             let refused = verdict.lines.iter().filter(is_new);
-            let refused: Vec<Finding> = refused.filter_map(|line| refusal(*id, line, files)).collect();
+            let refused: Vec<Diagnostic> = refused.filter_map(|line| refusal(*id, line, files)).collect();
             compiled.findings.extend(refused);
             if verdict.combinations.contains(&FileProblem::UsersAndAclFile) {
                 let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
                 let place = Place::Named(files.sources.get(*id).name.clone());
-                compiled.findings.push(Finding::at(Code::ContradictorySettings, place, title));
+                compiled.findings.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, place, title));
             }
         }
     }
     // A user can only be declared once (6.x takes the last line; measured on 7.0.15).
     if versions.first >= Version::new(7, 0, 0) {
         let twice = files.users_declared_twice().map(|(span, name)| {
-            Finding::new(Code::InvalidAcl, span, format!("the user `{name}` is declared twice"))
+            Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))
         });
         compiled.findings.extend(twice);
     }
     compiled.findings.extend(files.missing.iter().map(|(span, why)| {
         let title = format!("cannot check the settings that this line includes: {why}");
-        Finding::new(Code::UnseenInclude, *span, title)
+        Diagnostic::new(crate::check::rules::unseen_include::RULE, *span, title)
     }));
     compiled.findings.sort();
     compiled
 }
 
 /// The finding for a line that the server refuses.
-fn refusal(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Finding> {
+fn refusal(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Diagnostic> {
     let problem = line.problem.as_ref()?;
     let code = match problem {
-        LineProblem::Syntax(_) => Code::Syntax,
-        LineProblem::UnknownDirective(_) => Code::UnknownDirective,
-        LineProblem::User(_) | LineProblem::Rule(_) => Code::InvalidAcl,
-        _ => Code::InvalidValue,
+        LineProblem::Syntax(_) => builtin::SYNTAX,
+        LineProblem::UnknownDirective(_) => builtin::UNKNOWN_DIRECTIVE,
+        LineProblem::User(_) | LineProblem::Rule(_) => builtin::INVALID_ACL,
+        _ => builtin::INVALID_VALUE,
     };
     let span = Span { source, start: line.span.start, end: line.span.end };
     let mut words = files.sources.slice(span).split_whitespace();
@@ -148,88 +148,56 @@ fn refusal(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Findin
         LineProblem::Refused(reason) => format!("wrong value for `{name}`: {reason}"),
         _ => problem.to_string(),
     };
-    Some(Finding::new(code, span, title))
+    Some(Diagnostic::new(code, span, title))
 }
 
 /// The rules that one server's file can answer. Help that is about specs has a replacement.
-const RULES: &[(Code, Option<&str>)] = &[
-    (Code::ClientLimitAboveMaxmemory, None),
-    (Code::ClientsLockedOut, Some("set `requirepass`, and give the password to the clients")),
-    (Code::ContradictorySettings, None),
-    (Code::CrashingStatistics, None),
-    (Code::EndlessAof, None),
-    (Code::EndlessFailover, None),
-    (Code::EndlessScripts, None),
-    (Code::EvictionsDisabled, None),
-    (Code::FailedSnapshotIgnored, None),
-    (Code::FsyncLeftToKernel, None),
-    (Code::HastyFailover, None),
-    (Code::IgnoredDirective, None),
-    (Code::IgnoredRequirepass, Some("remove it, and give the user `default` its password in the ACL file")),
-    (Code::IncompleteTls, Some("set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`")),
-    (Code::IneffectiveSetting, None),
-    (Code::InvalidAcl, None),
-    (Code::InvalidValue, None),
-    (Code::LargeHashTable, None),
-    (Code::LogFileCalledStdout, None),
-    (Code::LogsEveryCommand, None),
-    (Code::LowHz, None),
-    (Code::ManyDatabases, None),
-    (Code::MaxmemoryTooSmall, None),
-    (Code::MemoryBelowSlabClasses, None),
-    (Code::NoFreeConnection, None),
-    (Code::NoKeepalive, None),
-    (Code::NoSlowLog, None),
+const RULES: &[(&str, Option<&str>)] = &[
+    ("clients-locked-out", Some("set `requirepass`, and give the password to the clients")),
+    ("ignored-requirepass", Some("remove it, and give the user `default` its password in the ACL file")),
+    ("incomplete-tls", Some("set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`")),
     (
-        Code::OpenClusterBus,
+        "open-cluster-bus",
         Some(
             "set `tls-cluster yes` on all nodes; or, if a firewall lets only trusted hosts reach the bus port, `cluster-bus-port-protected-mode no`",
         ),
     ),
-    (Code::OpenServer, Some("set `requirepass`, or let it listen only where trusted clients are (`bind`)")),
-    (Code::OpenUdp, None),
-    (Code::OpenUser, Some("remove `nopass`, and add a password: `>PASSWORD`")),
+    ("open-server", Some("set `requirepass`, or let it listen only where trusted clients are (`bind`)")),
+    ("open-user", Some("remove `nopass`, and add a password: `>PASSWORD`")),
     (
-        Code::PowerlessUser,
+        "powerless-user",
         Some("give it a password (`>PASSWORD`), commands (`+@read`) and keys (`~cart:*`), or turn it `off`"),
     ),
-    (Code::ReinterpretedValue, None),
-    (Code::RightsBeyondKeys, None),
-    (Code::StorageWithoutPath, None),
-    (Code::TinySlabChunks, None),
-    (Code::UnavailableDirective, None),
-    (Code::UnboundedSubscribers, None),
-    (Code::UndoneRule, None),
-    (Code::UnexpandedPlaceholder, Some("fill it in before the server reads the file")),
-    (Code::UnfitLogLevel, None),
-    (Code::UnknownDirective, None),
-    (Code::UnlockedCommands, Some("write `local`, which only lets clients on the same host use it")),
-    (Code::UnreadableLayer, None),
-    (Code::WatchdogLeftOn, None),
-    (Code::WeakTls, None),
+    ("unexpanded-placeholder", Some("fill it in before the server reads the file")),
+    ("unlocked-commands", Some("write `local`, which only lets clients on the same host use it")),
 ];
 
 /// Lines of the redis.conf that older versions came with. Nobody wrote them on purpose.
 const SHIPPED: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
 /// A finding in the words of configuration files. `None` if one file cannot answer the rule.
-fn for_file(mut finding: Finding, files: &Files) -> Option<Finding> {
-    let (_, help) = RULES.iter().find(|(code, _)| *code == finding.code)?;
-    if finding.code == Code::IgnoredRequirepass && !files.declares_default_user() {
+fn for_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
+    if finding.rule.needs != Needs::Settings {
+        return None;
+    }
+    let help = RULES.iter().find(|(name, _)| *name == finding.rule.name).and_then(|(_, help)| *help);
+    if finding.rule == crate::check::rules::ignored_requirepass::RULE && !files.declares_default_user() {
         return None;
     }
     // Without `bind`, a server that only serves its own host is what its owner expects.
-    if finding.code == Code::ClientsLockedOut && !files.lines().any(|(_, line)| line.is("bind")) {
+    if finding.rule == crate::check::rules::clients_locked_out::RULE
+        && !files.lines().any(|(_, line)| line.is("bind"))
+    {
         return None;
     }
     let line = finding.span().map(|span| files.sources.line(span));
-    if finding.code == Code::IgnoredDirective && line.is_some_and(|line| SHIPPED.contains(&line)) {
+    if finding.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| SHIPPED.contains(&line)) {
         return None;
     }
-    finding.help = match help {
-        Some(help) => vec![(*help).to_owned()],
-        None => finding.help.iter().map(|help| as_directives(help)).collect(),
-    };
+    match help {
+        Some(help) => finding.help = vec![help.into()],
+        None => finding.help.iter_mut().for_each(|help| help.text = as_directives(&help.text)),
+    }
     // What the spec around the settings says is not in the file.
     let is_real = |span: Span| span.start < span.end;
     finding.related.retain(|related| is_real(related.span));

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use crate::diagnostic::{
+    Certainty, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, Span, builtin,
+};
 use crate::pipeline::{Compiled, compile};
-use crate::spec::diag::{Certainty, Code, Edit, Finding, Findings, Level};
-use crate::spec::source::{SourceId, Sources, Span};
 use crate::spec::{Date, ReadText, edits};
 
 /// The most rounds of fixes. One round can reveal findings that the next one fixes. Each leaves fewer findings, so the
@@ -30,7 +31,7 @@ pub struct Outcome {
 #[derive(Debug)]
 pub struct Fixed {
     /// The findings.
-    pub findings: Findings,
+    pub findings: Diagnostics,
     /// The texts of their spec.
     pub sources: Sources,
     /// The places of secrets in them.
@@ -120,7 +121,7 @@ impl ReadText for Overlay<'_> {
 }
 
 /// Identifies a finding while the texts change.
-pub(super) type Kind = (Code, String);
+pub(super) type Kind = (&'static Rule, String);
 
 /// A fix that can be applied.
 struct Candidate {
@@ -169,8 +170,8 @@ impl<'a> Run<'a> {
     /// The first spec without the settings that its versions lack.
     fn without_refused(&self) -> Option<Compiled> {
         let spec = &self.compiled[0];
-        let refused = [Code::UnavailableDirective, Code::UnknownDirective];
-        let refused = spec.findings.iter().filter(|finding| refused.contains(&finding.code));
+        let refused = [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNKNOWN_DIRECTIVE];
+        let refused = spec.findings.iter().filter(|finding| refused.contains(&finding.rule));
         let removed: Vec<_> = refused
             .filter_map(|finding| {
                 let change = edits::resolve(&Edit::Remove { span: finding.span()? }, &spec.sources)?;
@@ -315,7 +316,7 @@ impl<'a> Run<'a> {
 
     /// Keeps the result of some fixes.
     fn keep(&mut self, chosen: &[Candidate], after: Vec<Compiled>) {
-        let mut findings: BTreeMap<usize, Findings> = BTreeMap::new();
+        let mut findings: BTreeMap<usize, Diagnostics> = BTreeMap::new();
         for (spec, at) in chosen.iter().map(|candidate| candidate.findings[0]) {
             let finding = self.compiled[spec].findings.iter().nth(at).cloned();
             findings.entry(spec).or_default().extend(finding);
@@ -329,8 +330,8 @@ impl<'a> Run<'a> {
     }
 }
 
-pub(super) fn kind(finding: &Finding) -> Kind {
-    (finding.code, finding.title.clone())
+pub(super) fn kind(finding: &Diagnostic) -> Kind {
+    (finding.rule, finding.title.clone())
 }
 
 /// Whether a text is a template, and no part of the spec itself.
@@ -361,12 +362,12 @@ fn only_fixed(before: &[Compiled], after: &[Compiled], chosen: &[Candidate]) -> 
 /// Whether there are fewer errors, or as many errors and fewer findings, and no new syntax errors. So two fixes cannot
 /// undo each other forever.
 fn fewer_findings(before: &[Compiled], after: &[Compiled], _: &[Candidate]) -> bool {
-    let count = |specs: &[Compiled], counts: fn(&Finding) -> bool| {
+    let count = |specs: &[Compiled], counts: fn(&Diagnostic) -> bool| {
         let findings = specs.iter().flat_map(|compiled| compiled.findings.iter());
         findings.filter(|finding| counts(finding)).count()
     };
     let errors = |specs| count(specs, |finding| finding.level == Level::Error);
-    let syntax = |specs| count(specs, |finding| finding.code == Code::Syntax);
+    let syntax = |specs| count(specs, |finding| finding.rule == builtin::SYNTAX);
     let weight = |specs| (errors(specs), count(specs, |_| true));
     weight(after) < weight(before) && syntax(after) <= syntax(before)
 }
@@ -374,7 +375,7 @@ fn fewer_findings(before: &[Compiled], after: &[Compiled], _: &[Candidate]) -> b
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::{Example, RULES};
+    use crate::check::Example;
 
     const DAY: Date = Date { year: 2026, month: 1, day: 1 };
 
@@ -421,7 +422,7 @@ mod tests {
     }
 
     fn codes(outcome: &Outcome) -> Vec<&'static str> {
-        outcome.compiled.iter().flat_map(|compiled| compiled.findings.iter()).map(|f| f.code.name()).collect()
+        outcome.compiled.iter().flat_map(|compiled| compiled.findings.iter()).map(|f| f.rule.name).collect()
     }
 
     fn of_example(example: &Example) -> Texts {
@@ -434,7 +435,7 @@ mod tests {
     #[test]
     fn an_example_with_a_certain_fix_has_no_finding_afterwards() {
         let mut seen = 0;
-        for rule in RULES {
+        for rule in Rule::all() {
             let example = rule.failing();
             let mut files = of_example(&example);
             let sure = example
@@ -445,9 +446,9 @@ mod tests {
             let outcome = run(&["shop.toml"], &mut files);
             if sure {
                 seen += 1;
-                assert!(codes(&outcome).is_empty(), "{}: {:#?}", rule.code.name(), outcome.texts);
+                assert!(codes(&outcome).is_empty(), "{}: {:#?}", rule.name, outcome.texts);
             } else {
-                assert!(outcome.texts.is_empty(), "{}: {:#?}", rule.code.name(), outcome.texts);
+                assert!(outcome.texts.is_empty(), "{}: {:#?}", rule.name, outcome.texts);
             }
         }
         assert!(seen >= 5, "only {seen} examples have a fix");
@@ -455,7 +456,7 @@ mod tests {
 
     #[test]
     fn passing_examples_do_not_change() {
-        for rule in RULES {
+        for rule in Rule::all() {
             assert!(run(&["shop.toml"], &mut of_example(&rule.passing())).texts.is_empty());
         }
     }

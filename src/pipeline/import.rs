@@ -10,12 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::existing::{check_existing, compile};
 use super::{Compiled, compile_layers};
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span};
 use crate::import::{Files, Fleet, Instance, Kind, PLACES, Secrets, as_text, fleet, put_at};
 use crate::model::{Deployment, Expected, Model, Node, readable};
 use crate::servers::catalog::{self, Release, Target, Version};
-use crate::spec::diag::{Finding, Findings};
 use crate::spec::raw::{Entry, Raw, Table};
-use crate::spec::source::{Sources, Span};
 use crate::spec::{self, Date, Layers};
 
 /// A spec for existing servers.
@@ -50,8 +49,8 @@ pub fn import(name: &str, all: &[Files], wanted: Option<Release>, today: Date) -
             Some(running) => return Ok(running.target),
             None => check_existing(files, wanted, today),
         };
-        let hard = known.findings.iter().filter(|finding| !finding.code.kind().is_lint());
-        errors.extend(hard.filter_map(|finding| Some((finding.code, finding.span()?))));
+        let hard = known.findings.iter().filter(|finding| !finding.rule.is_lint());
+        errors.extend(hard.filter_map(|finding| Some((finding.rule, finding.span()?))));
         let why = || known.findings.iter().next().map(|finding| finding.title.clone()).unwrap_or_default();
         target(&known).ok_or_else(|| format!("cannot import {}: {}", files.path().display(), why()))
     };
@@ -140,7 +139,7 @@ fn target(compiled: &Compiled) -> Option<Target> {
 fn compile_table(root: &Table, sources: &Sources, today: Date) -> Compiled {
     let main = Some(Span::default());
     let layers = Layers { sources: sources.clone(), root: root.clone(), main, ..Layers::default() };
-    compile_layers(layers, Findings::default(), None, today, |_| ())
+    compile_layers(layers, Diagnostics::default(), None, today, |_| ())
 }
 
 /// Adds the settings that the spec does not have from elsewhere.
@@ -331,8 +330,8 @@ fn differences(instance: &Instance<'_>, deployment: &Deployment, node: &Node, to
     let rendered: BTreeMap<&str, (Expected, bool)> = readable(deployment, node, version)
         .map(|row| (row.directive.name, (row.expected, row.setting.is_some())))
         .collect();
-    let errors = existing.findings.iter().filter(|finding| !finding.code.kind().is_lint());
-    let refused: Vec<Span> = errors.filter_map(Finding::span).collect();
+    let errors = existing.findings.iter().filter(|finding| !finding.rule.is_lint());
+    let refused: Vec<Span> = errors.filter_map(Diagnostic::span).collect();
     let mut own = Table::default();
     for (key, entry) in &instance.config.entries {
         let Some(directive) = catalog::directive(deployment.target, key) else {

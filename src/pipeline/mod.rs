@@ -11,10 +11,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::check::{self, Checked};
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Place, Rule, Sources, Span, builtin};
 use crate::model::{self, Model};
 use crate::render::{self, RenderError};
-use crate::spec::diag::{Code, Finding, Findings, Owner, Place};
-use crate::spec::source::{Sources, Span};
 use crate::spec::{self, Date, Layers, ReadText, Spec, secrets};
 
 /// The result of compiling a spec.
@@ -23,7 +22,7 @@ pub struct Compiled {
     /// Its texts.
     pub sources: Sources,
     /// What is wrong with it, in the order of the text. Each cause appears once.
-    pub findings: Findings,
+    pub findings: Diagnostics,
     /// The model, as far as it could be resolved.
     pub model: Option<Model>,
     /// Whether the main text could not be read.
@@ -47,18 +46,18 @@ impl Compiled {
 
     /// Whether it is incomplete in a way that suggests that it is only a layer.
     pub fn is_incomplete(&self) -> bool {
-        const LACKS: [Code; 6] = [
-            Code::MissingKey,
-            Code::UnsupportedFormat,
-            Code::UndefinedHost,
-            Code::UndefinedProfile,
-            Code::UndefinedSentinels,
-            Code::UndefinedNode,
+        let missing = [
+            builtin::MISSING_KEY,
+            builtin::UNSUPPORTED_FORMAT,
+            builtin::UNDEFINED_HOST,
+            builtin::UNDEFINED_PROFILE,
+            builtin::UNDEFINED_SENTINELS,
+            builtin::UNDEFINED_NODE,
         ];
         let Some(model) = &self.model else { return false };
         let is_empty =
             model.deployments.is_empty() && model.sentinels.is_empty() && model.memcached.is_empty();
-        is_empty || self.findings.iter().any(|finding| LACKS.contains(&finding.code))
+        is_empty || self.findings.iter().any(|finding| missing.contains(&finding.rule))
     }
 
     /// Renders own templates in memory, without secrets, and adds their errors to the findings.
@@ -76,15 +75,16 @@ impl Compiled {
     /// All places in the texts that may be secret and must not be shown. Empty for a spec without findings, which shows
     /// no text.
     pub fn secrets(&self) -> Vec<Span> {
-        self.secrets_beside(&Findings::default())
+        self.secrets_beside(&Diagnostics::default())
     }
 
     /// The same as [`Compiled::secrets`], with those from additional findings.
-    pub fn secrets_beside(&self, more: &Findings) -> Vec<Span> {
+    pub fn secrets_beside(&self, more: &Diagnostics) -> Vec<Span> {
         if self.findings.is_empty() && more.is_empty() {
             return Vec::new();
         }
-        let secret = |finding: &Finding| finding.span().filter(|_| finding.code == Code::LiteralSecret);
+        let secret =
+            |finding: &Diagnostic| finding.span().filter(|_| finding.rule == builtin::LITERAL_SECRET);
         let mut spans: Vec<Span> = self.findings.iter().chain(more.iter()).filter_map(secret).collect();
         spans.extend(&self.passwords);
         // The model does not know all secrets: they may follow a misspelled key, have the wrong type, or be next to a
@@ -104,7 +104,7 @@ impl Compiled {
 }
 
 /// The findings for errors in own templates and artifacts. Each cause appears once.
-pub fn template_findings(errors: &[RenderError]) -> Findings {
+pub fn template_findings(errors: &[RenderError]) -> Diagnostics {
     let findings = errors.iter().filter_map(|error| Some(error.finding()?.clone().of(&error.deployment)));
     one_cause_once(findings.collect())
 }
@@ -121,7 +121,7 @@ pub fn compile_changed(
     today: Date,
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let layers = spec::load(path, reader, &mut findings);
     compile_layers(layers, findings, Some(reader), today, change)
 }
@@ -129,7 +129,7 @@ pub fn compile_changed(
 /// Compiles merged layers. Without a reader, the spec names no other files.
 fn compile_layers(
     mut layers: Layers,
-    mut findings: Findings,
+    mut findings: Diagnostics,
     reader: Option<&dyn ReadText>,
     today: Date,
     change: impl FnOnce(&mut Spec),
@@ -144,7 +144,7 @@ fn compile_layers(
     // The model has everything by now, and the layers of a large fleet take a lot of memory.
     drop(layers.root);
     if let Some(model) = &model {
-        findings.append(check::check(model, today));
+        findings.append(check::check(model));
         findings.append(render::check_templates(model));
         check::apply_lints(model, today, &mut findings);
     }
@@ -160,20 +160,20 @@ fn compile_layers(
 
 /// Sorts findings by place. An error in a profile is found in every deployment that uses it; these become one finding
 /// that names them.
-fn one_cause_once(mut findings: Findings) -> Findings {
+fn one_cause_once(mut findings: Diagnostics) -> Diagnostics {
     findings.sort();
-    let mut kept: Vec<Finding> = Vec::new();
-    let mut seen: BTreeMap<(Code, Place), usize> = BTreeMap::new();
+    let mut kept: Vec<Diagnostic> = Vec::new();
+    let mut seen: BTreeMap<(&'static Rule, Place), usize> = BTreeMap::new();
     let mut others: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
     for finding in findings {
-        let key = (finding.code, finding.place.clone());
+        let key = (finding.rule, finding.place.clone());
         let named = !matches!(finding.place, Place::Named(_));
         match seen.get(&key).filter(|_| named) {
             Some(first) if finding.owner.is_some() && kept[*first].owner != finding.owner => {
                 others.entry(*first).or_default().extend(finding.owner);
             }
             // Several keys can be missing at one place. Any other repetition has the same cause.
-            Some(first) if finding.code == Code::MissingKey && kept[*first].title != finding.title => {
+            Some(first) if finding.rule == builtin::MISSING_KEY && kept[*first].title != finding.title => {
                 kept.push(finding);
             }
             Some(_) => {}
@@ -187,7 +187,7 @@ fn one_cause_once(mut findings: Findings) -> Findings {
         deployments.sort();
         deployments.dedup();
         let names: Vec<&str> = deployments.iter().map(|owner| owner.name().as_str()).collect();
-        let note = format!("the same holds for {}", spec::listed(&names));
+        let note = format!("the same holds for {}", crate::diagnostic::listed(&names));
         kept[at].notes.push(note);
     }
     kept.into_iter().collect()
@@ -221,7 +221,7 @@ mod tests {
             "[redis.s.config]\nmaxmemory-clients = \"10%\"\nsave = [\n  \"900 1\",\n  \"sixty 1\",\n]\n";
         let codes = |hosts: &str| -> Vec<&str> {
             let compiled = compile_example(&format!("{head}{hosts}{config}"), &[]);
-            compiled.findings.iter().map(|finding| finding.code.name()).collect()
+            compiled.findings.iter().map(|finding| finding.rule.name).collect()
         };
         assert_eq!(codes("hosts = [\"a\"]\n"), ["unavailable-directive", "invalid-value"]);
         assert_eq!(codes(""), ["missing-key", "unavailable-directive", "invalid-value"]);
@@ -255,8 +255,8 @@ mod tests {
 
     #[test]
     fn findings_of_several_deployments_at_one_place_are_merged() {
-        let span = compile_example("format = 1\n", &[]).findings.iter().find_map(Finding::span).unwrap();
-        let of = |title: &str| Finding::new(Code::InvalidField, span, title);
+        let span = compile_example("format = 1\n", &[]).findings.iter().find_map(Diagnostic::span).unwrap();
+        let of = |title: &str| Diagnostic::new(builtin::INVALID_FIELD, span, title);
         assert_eq!(one_cause_once([of("a"), of("b")].into_iter().collect()).len(), 1);
         let both = one_cause_once([of("a"), of("b").of("s")].into_iter().collect());
         assert_eq!(both.iter().map(|finding| finding.notes.len()).collect::<Vec<_>>(), [1]);

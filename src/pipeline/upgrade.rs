@@ -3,17 +3,14 @@
 use std::collections::BTreeSet;
 
 use crate::change::{Action, Change, Diff, NewFinding, Subject};
+use crate::diagnostic::{Diagnostics, Edit, Redaction, Span, listed};
 use crate::import::{Files, Kind, PLACES};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
 use crate::pipeline::existing::as_directives;
 use crate::pipeline::fix::{self, Outcome, is_template, kind};
-use crate::report::Redaction;
 use crate::servers::catalog::{Engine, Target, VersionRange, supported};
-use crate::spec::diag::{Edit, Findings};
 use crate::spec::edits::{declared, root_table};
-use crate::spec::listed;
-use crate::spec::source::Span;
 
 /// A deployment or a set of sentinels.
 struct Group<'m> {
@@ -123,7 +120,7 @@ fn watched(model: &Model, name: &str) -> bool {
 }
 
 /// What is found only after an upgrade: first what stops servers, then other remarks, and what was fixed.
-pub fn new_findings(old: &Findings, new: &Outcome, has_places: bool) -> Vec<NewFinding> {
+pub fn new_findings(old: &Diagnostics, new: &Outcome, has_places: bool) -> Vec<NewFinding> {
     let known: BTreeSet<fix::Kind> = old.iter().map(kind).collect();
     let left = new.compiled.iter().map(|one| (&one.findings, &one.sources, one.secrets(), false));
     let fixed = new.fixed.iter().map(|one| (&one.findings, &one.sources, one.secrets.clone(), true));
@@ -131,10 +128,12 @@ pub fn new_findings(old: &Findings, new: &Outcome, has_places: bool) -> Vec<NewF
     for (findings, sources, secrets, is_fixed) in left.chain(fixed) {
         let redaction = Redaction::new(sources, &secrets);
         for finding in findings.iter().filter(|finding| !known.contains(&kind(finding))) {
-            let text: Vec<&str> =
-                std::iter::once(&finding.title).chain(&finding.help).map(String::as_str).collect();
+            let text: Vec<&str> = std::iter::once(&finding.title)
+                .chain(finding.help.iter().map(|help| &help.text))
+                .map(String::as_str)
+                .collect();
             found.push(NewFinding {
-                rule: finding.code.name(),
+                rule: finding.rule.name,
                 level: finding.level,
                 text: redaction.message(&text.join("; ")).into_owned(),
                 owner: finding.owner.clone(),

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::Span;
+use crate::diagnostic::{Diagnostic, Span, builtin};
 
 use super::MANIFEST;
 use super::error::{Problem, RenderError};
@@ -41,7 +40,7 @@ pub(super) fn errors(declared: &[(String, Span)], records: &[Record]) -> Vec<Ren
         } else {
             return None;
         };
-        let mut finding = Finding::new(Code::ArtifactClash, *span, title);
+        let mut finding = Diagnostic::new(builtin::ARTIFACT_CLASH, *span, title);
         finding = match twin {
             Some(other) => finding.related(*other, "the other one").help("give one of them another `path`"),
             None => finding.help("give it another `path`"),

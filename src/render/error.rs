@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use crate::diagnostic::Diagnostic;
 use crate::model::NodeId;
 use crate::servers::text::Unrepresentable;
 use crate::spec::SecretRef;
-use crate::spec::diag::Finding;
 
 use super::artifact::SecretPlace;
 
@@ -24,7 +24,7 @@ pub struct RenderError {
 
 impl RenderError {
     /// The finding to report, if the mistake is in an own template or artifact.
-    pub fn finding(&self) -> Option<&Finding> {
+    pub fn finding(&self) -> Option<&Diagnostic> {
         match &self.problem {
             Problem::Own(finding) => Some(finding),
             _ => None,
@@ -92,7 +92,7 @@ pub enum Problem {
         name: String,
     },
     /// An own template or artifact is wrong, and what to say about it.
-    Own(Box<Finding>),
+    Own(Box<Diagnostic>),
     /// A template of ours fails.
     Template {
         /// The engine's message.

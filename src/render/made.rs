@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::diagnostic::Span;
 use crate::model::NodeId;
-use crate::spec::source::Span;
 
 use super::MANIFEST;
 use super::clash;

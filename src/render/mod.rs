@@ -61,8 +61,8 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use crate::check::Checked;
+use crate::diagnostic::Diagnostics;
 use crate::model::Model;
-use crate::spec::diag::Findings;
 use made::Made;
 use manifest::Record;
 use run::{Item, Run};
@@ -225,6 +225,6 @@ fn rendered<'a>(
 
 /// What is wrong with the own templates and artifacts of a model, as far as that shows without rendering: what
 /// cannot be compiled, what is refused, what nothing uses.
-pub fn check_templates(model: &Model) -> Findings {
+pub fn check_templates(model: &Model) -> Diagnostics {
     templates::check(model)
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::diagnostic::Span;
 use crate::model::{HostId, Model, NodeId, SentinelSet};
-use crate::spec::source::Span;
 
 use super::artifact::{Artifact, Install, PRIVATE, SecretSlot};
 use super::bytes::Bytes;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::*;
+use crate::diagnostic::{At, Diagnostics, Span};
 use crate::model::{
     self, Assigned, Deployment, Derivation, Login, Node, NodeId, Origin, SentinelSet, Setting, Settings,
     Shard, ShardId, SlotRange, Slots, Topology, User,
@@ -14,8 +15,6 @@ use crate::servers::text::acl::{AclFile, AclRule, read_rules};
 use crate::servers::text::conf::ConfDoc;
 use crate::servers::text::memcached_conf::MemcachedConf;
 use crate::servers::value::Value;
-use crate::spec::diag::Findings;
-use crate::spec::source::{At, Span};
 use crate::spec::{self, ReadText, SecretRef, Spec, UserPassword};
 
 const SHOP: &str = r#"
@@ -78,7 +77,7 @@ impl ReadText for Text {
 }
 
 fn lowered(text: &'static str) -> (Spec, Model) {
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let layers = spec::load(Path::new("shop.toml"), &Text(text), &mut findings);
     let spec = spec::decode(&layers, &mut findings).unwrap();
     let model = model::lower(&spec, &layers, &mut findings);
@@ -258,7 +257,7 @@ fn shop() -> Model {
 }
 
 fn checked(model: Model) -> Checked<Model> {
-    Checked::new(model, &Findings::default()).unwrap()
+    Checked::new(model, &Diagnostics::default()).unwrap()
 }
 
 fn files(model: Model) -> Vec<Artifact> {

@@ -9,9 +9,9 @@ mod prometheus;
 use super::drift::advice::advice;
 use super::drift::{Format, HumanOptions};
 use crate::analyze::{Analysis, Finding, Node, NodeAnalysis};
+use crate::diagnostic::Sources;
 use crate::live::Error;
 use crate::pipeline::existing::as_directives;
-use crate::spec::source::Sources;
 
 /// What a report is about.
 #[derive(Debug, Clone, Copy)]

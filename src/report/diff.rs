@@ -9,9 +9,8 @@ mod markdown;
 mod tests;
 
 use crate::change::{Action, Change, Diff, Side, Subject, Summary};
+use crate::diagnostic::{Sources, counted};
 use crate::model::Model;
-use crate::report::counted;
-use crate::spec::source::Sources;
 
 use super::drift::same::{blocks, groups};
 

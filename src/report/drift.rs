@@ -13,10 +13,10 @@ pub(super) mod same;
 mod tests;
 
 use crate::change::{Change, Class, NodeReport, Remark, Side, Standing, Subject, Tally};
+use crate::diagnostic::Sources;
 use crate::live::Route;
 use crate::model::Model;
 use crate::report::visible::{visible, visible_line};
-use crate::spec::source::Sources;
 
 use fix::Fix;
 

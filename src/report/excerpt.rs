@@ -6,8 +6,7 @@ use std::ops::Range;
 
 use unicode_width::UnicodeWidthChar;
 
-use super::redact::MASK;
-use crate::spec::source::Source;
+use crate::diagnostic::{MASK, Source};
 
 /// The widest line that is not cut, in columns.
 const WIDEST: usize = 200;
@@ -270,7 +269,7 @@ fn keep(pieces: &mut Vec<Piece>, from: Range<usize>, text: &str, out: &mut Strin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::source::Sources;
+    use crate::diagnostic::Sources;
 
     fn excerpt(text: &str, marks: &[Range<usize>], hidden: &[Range<usize>]) -> Excerpt {
         let mut sources = Sources::default();

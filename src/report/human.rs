@@ -6,15 +6,14 @@ use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level as Severity, Origin, Renderer, Snippet};
 
-use super::counted;
 use super::excerpt::Excerpt;
 use super::json::Report;
-use super::redact::{Redaction, clamp};
 use super::visible::{visible, visible_line};
 use super::{Counts, Options, messages};
-use crate::spec::diag::{Edit, Finding, Findings, Level, Place};
+use crate::diagnostic::{
+    Diagnostic, Diagnostics, Edit, Level, Place, Redaction, SourceId, Sources, Span, clamp, counted,
+};
 use crate::spec::edits::{self, Change};
-use crate::spec::source::{SourceId, Sources, Span};
 
 /// Wider than any line of an [`Excerpt`]. Excerpts cut lines themselves: the renderer knows nothing about secrets, and
 /// shows cuts in another way.
@@ -24,7 +23,7 @@ const RENDERER_WIDTH: usize = 10_000;
 const LONGEST_QUOTE: usize = 60;
 
 /// Writes each finding as a message, with an empty line after it, and then [`summary`]. Empty without findings.
-pub fn render(findings: &Findings, sources: &Sources, options: &Options) -> String {
+pub fn render(findings: &Diagnostics, sources: &Sources, options: &Options) -> String {
     if findings.is_empty() {
         return String::new();
     }
@@ -39,9 +38,9 @@ pub fn render(findings: &Findings, sources: &Sources, options: &Options) -> Stri
 }
 
 /// The text of each finding without the source: the title, then a line for each help and each note.
-pub(super) fn plain(findings: &Findings, sources: &Sources, options: &Options) -> Vec<String> {
+pub(super) fn plain(findings: &Diagnostics, sources: &Sources, options: &Options) -> Vec<String> {
     let writer = Writer::new(sources, options);
-    let text = |finding: &Finding| {
+    let text = |finding: &Diagnostic| {
         let help = writer.help(finding).into_iter().map(|help| format!("help: {help}"));
         let notes = finding.notes.iter().map(|note| format!("note: {}", writer.safe(note)));
         let lines = std::iter::once(writer.safe_line(&finding.title)).chain(help).chain(notes);
@@ -51,7 +50,7 @@ pub(super) fn plain(findings: &Findings, sources: &Sources, options: &Options) -
 }
 
 /// Two lines: how many findings in how many files, and where to read more.
-pub fn summary(findings: &Findings, sources: &Sources) -> String {
+pub fn summary(findings: &Diagnostics, sources: &Sources) -> String {
     let files: BTreeSet<&str> = findings
         .iter()
         .map(|finding| match &finding.place {
@@ -60,7 +59,7 @@ pub fn summary(findings: &Findings, sources: &Sources) -> String {
             Place::Named(name) => name,
         })
         .collect();
-    let rules: BTreeSet<&str> = findings.iter().map(|finding| finding.code.name()).collect();
+    let rules: BTreeSet<&str> = findings.iter().map(|finding| finding.rule.name).collect();
     let rule = match rules.first() {
         Some(rule) if rules.len() == 1 => rule,
         _ => "RULE",
@@ -73,15 +72,15 @@ pub fn summary(findings: &Findings, sources: &Sources) -> String {
 }
 
 /// A line for each finding that was fixed.
-pub fn fixed_lines(findings: &Findings, sources: &Sources, options: &Options) -> String {
+pub fn fixed_lines(findings: &Diagnostics, sources: &Sources, options: &Options) -> String {
     let redaction = Redaction::new(sources, options.redact);
-    let line = |finding: &Finding| {
+    let line = |finding: &Diagnostic| {
         let place = finding.span().map_or_else(String::new, |span| {
             let place = sources.locate(span);
             format!("{}:{}: ", visible_line(place.file), place.at.line)
         });
         let title = redaction.message(&finding.title);
-        format!("fixed {place}{} ({})\n", visible_line(&title), finding.code.name())
+        format!("fixed {place}{} ({})\n", visible_line(&title), finding.rule.name)
     };
     findings.iter().map(line).collect()
 }
@@ -134,19 +133,25 @@ impl<'a> Writer<'a> {
     }
 
     /// What to do about a finding. Each entry is an alternative.
-    fn help(&self, finding: &Finding) -> Vec<String> {
+    fn help(&self, finding: &Diagnostic) -> Vec<String> {
         let edits = finding.fix.iter().flat_map(|fix| &fix.edits).filter(|edit| !is_in_help(edit, finding));
         let fix = edits.filter_map(|edit| Some(self.edit(&edits::resolve(edit, self.sources)?, finding)));
-        finding.help.iter().map(|help| self.safe(help)).chain(fix).collect()
+        finding
+            .help
+            .iter()
+            .map(|help| self.safe(&super::help::render(help, self.sources.syntax(finding.span()))))
+            .chain(fix)
+            .collect()
     }
 
-    fn message(&self, finding: &Finding) -> String {
+    fn message(&self, finding: &Diagnostic) -> String {
         let severity = match finding.level {
             Level::Error => Severity::ERROR,
             Level::Warning => Severity::WARNING,
+            Level::Info | Level::Hint => Severity::INFO,
         };
         let title = self.safe_line(&finding.title);
-        let mut group = Group::with_title(severity.primary_title(title).id(finding.code.name()));
+        let mut group = Group::with_title(severity.primary_title(title).id(finding.rule.name));
         let mut headers = Headers::default();
         match &finding.place {
             Place::Span(_) => {}
@@ -193,7 +198,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Describes an edit, without what the message shows already.
-    fn edit(&self, change: &Change, finding: &Finding) -> String {
+    fn edit(&self, change: &Change, finding: &Diagnostic) -> String {
         let source = self.sources.get(change.source);
         let span = Sources::span(change.source, change.range.clone());
         let range = clamp(source, span);
@@ -225,7 +230,7 @@ impl<'a> Writer<'a> {
 
 /// Whether the help describes an edit already: it names the new text ("did you mean `x`?", "write `key = x`"). If the
 /// edit only removes something or adds brackets, any help is enough.
-fn is_in_help(edit: &Edit, finding: &Finding) -> bool {
+fn is_in_help(edit: &Edit, finding: &Diagnostic) -> bool {
     match edit {
         Edit::Replace { text, .. } => {
             let around = matches!(text.as_str(), "[" | "]") && !finding.help.is_empty();
@@ -234,12 +239,12 @@ fn is_in_help(edit: &Edit, finding: &Finding) -> bool {
             let entry = format!(" = {text}`");
             let names_it =
                 |help: &String| [&word, &value, &entry].into_iter().any(|text| help.contains(text));
-            around || finding.help.iter().any(names_it)
+            around || finding.help.iter().map(|help| &help.text).any(names_it)
         }
         Edit::Remove { .. } => !finding.help.is_empty(),
         Edit::Insert { key, value, .. } => {
             let entry = format!("`{key} = {value}`");
-            finding.help.iter().any(|help| help.contains(&entry))
+            finding.help.iter().any(|help| help.text.contains(&entry))
         }
     }
 }
@@ -254,7 +259,7 @@ fn clamped(span: Span, range: &Range<usize>) -> Span {
 }
 
 /// The marks in each text: first the text with the finding, then those with related places, in their order.
-fn by_source(finding: &Finding) -> Vec<(SourceId, Vec<Mark<'_>>)> {
+fn by_source(finding: &Diagnostic) -> Vec<(SourceId, Vec<Mark<'_>>)> {
     let primary = finding.span().map(|span| Mark {
         span,
         kind: AnnotationKind::Primary,

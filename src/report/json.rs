@@ -5,12 +5,10 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use super::redact::{Redaction, clamp};
 use super::visible::replacement;
 use super::{Counts, Options};
-use crate::spec::diag::{Certainty, Finding, Findings, Fix, Place};
+use crate::diagnostic::{Certainty, Diagnostic, Diagnostics, Fix, Place, Redaction, Sources, Span, clamp};
 use crate::spec::edits::{self, Change};
-use crate::spec::source::{Sources, Span};
 
 /// The name of the format, in the field `format`.
 pub const FORMAT: &str = "cachewright.findings";
@@ -21,7 +19,7 @@ pub const VERSION: u32 = 1;
 #[derive(Debug, Clone, Copy)]
 pub struct Report<'a> {
     /// The findings.
-    pub findings: &'a Findings,
+    pub findings: &'a Diagnostics,
     /// The texts of the spec.
     pub sources: &'a Sources,
     /// As [`Options::redact`].
@@ -29,7 +27,7 @@ pub struct Report<'a> {
 }
 
 /// Writes the document for one spec. Ignores [`Options::color`].
-pub fn render(findings: &Findings, sources: &Sources, options: &Options) -> String {
+pub fn render(findings: &Diagnostics, sources: &Sources, options: &Options) -> String {
     render_all(&[Report { findings, sources, redact: options.redact }], &[])
 }
 
@@ -151,9 +149,9 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn finding(&self, finding: &Finding) -> FindingJson {
+    fn finding(&self, finding: &Diagnostic) -> FindingJson {
         let mut json = FindingJson {
-            rule: finding.code.name(),
+            rule: finding.rule.name,
             level: finding.level.name(),
             message: self.text(&finding.title),
             place: PlaceKind::Named,
@@ -168,7 +166,11 @@ impl Reader<'_> {
                 .iter()
                 .map(|related| self.related(related.span, &related.label))
                 .collect(),
-            help: finding.help.iter().map(|help| self.text(help)).collect(),
+            help: finding
+                .help
+                .iter()
+                .map(|help| self.text(&super::help::render(help, self.sources.syntax(finding.span()))))
+                .collect(),
             notes: finding.notes.iter().map(|note| self.text(note)).collect(),
             fix: None,
             certainty: None,

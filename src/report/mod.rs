@@ -8,20 +8,17 @@ pub mod drift;
 mod excerpt;
 pub mod github;
 pub mod graph;
+pub(crate) mod help;
 pub mod human;
 pub mod json;
 pub mod junit;
 mod messages;
-mod redact;
 pub mod reference;
 pub mod sarif;
 pub mod table;
 mod visible;
 
-pub(crate) use crate::spec::counted;
-use crate::spec::diag::{Findings, Level};
-use crate::spec::source::Span;
-pub(crate) use redact::Redaction;
+use crate::diagnostic::{Diagnostics, Level, Span, counted};
 pub(crate) use visible::printable;
 
 /// What a report depends on besides the findings.
@@ -41,7 +38,7 @@ struct Counts {
 }
 
 impl Counts {
-    fn of(findings: &Findings) -> Self {
+    fn of(findings: &Diagnostics) -> Self {
         let errors = findings.iter().filter(|finding| finding.level == Level::Error).count();
         Counts { errors, warnings: findings.len() - errors }
     }

@@ -6,17 +6,17 @@ use serde_json::{Value, json};
 
 use super::json::{Extent, FindingJson, Report, text};
 use super::messages::{self, Message};
-use crate::check::RULES;
+use crate::diagnostic::Rule;
 
 /// Writes the log of one run.
 pub fn render(reports: &[Report<'_>]) -> String {
     let messages = messages::of_all(reports);
     let used = |name: &str| messages.iter().any(|message| message.finding.rule == name);
-    let rules = RULES.iter().filter(|rule| used(rule.code.name())).map(|rule| {
+    let rules = Rule::all().filter(|rule| used(rule.name)).map(|rule| {
         json!({
-            "id": rule.code.name(),
+            "id": rule.name,
             "shortDescription": { "text": rule.summary() },
-            "help": { "text": rule.page(), "markdown": rule.page() },
+            "help": { "text": rule.page, "markdown": rule.page },
         })
     });
     text(&json!({

@@ -26,7 +26,7 @@ macro_rules! record {
             $(
                 $(#[doc = $field_doc])+
                 $(#[validate(range(min = $min, max = $max, message = $wants))])?
-                pub $field: Option<$crate::spec::source::At<$ty>>,
+                pub $field: Option<$crate::diagnostic::At<$ty>>,
             )*
             $($(
                 $(#[doc = $map_doc])+

@@ -9,15 +9,14 @@ use std::collections::BTreeMap;
 use super::merge::lay_over;
 use super::raw::{Entry, Node, Raw, Table};
 use super::shape::{Describe, Field, Presence, Record, Shape};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Edit, Span, builtin, listed, nearest};
 use crate::servers::catalog::{self, Engine, Owner};
-use crate::spec::diag::{Code, Edit, Finding, Findings};
-use crate::spec::source::{At, Span};
 
 /// The state shared by all decoding functions.
 #[derive(Debug)]
 pub struct Decoder<'a> {
     /// Where findings go.
-    pub findings: &'a mut Findings,
+    pub findings: &'a mut Diagnostics,
     /// Parts of the spec were lost to syntax errors, so missing keys are not reported.
     pub lossy: bool,
 }
@@ -37,7 +36,9 @@ pub trait Decode: Sized {
 /// Reports a value of the wrong type.
 pub(super) fn wrong_type<T>(node: &Node, wants: &str, decoder: &mut Decoder<'_>) -> Option<T> {
     let title = format!("expected {wants}, found {}", node.value.what());
-    decoder.findings.push(Finding::new(Code::WrongType, node.span, title).help(format!("write {wants}")));
+    decoder
+        .findings
+        .push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!("write {wants}")));
     None
 }
 
@@ -48,7 +49,7 @@ pub(super) fn invalid<T>(
     help: &str,
     decoder: &mut Decoder<'_>,
 ) -> Option<T> {
-    decoder.findings.push(Finding::new(Code::InvalidField, span, title).help(help));
+    decoder.findings.push(Diagnostic::new(builtin::INVALID_FIELD, span, title).help(help));
     None
 }
 
@@ -159,8 +160,8 @@ impl<T: Decode> Decode for Vec<At<T>> {
         let Raw::List(items) = &node.value else {
             let title = format!("expected a list, found {}", node.value.what());
             let help = format!("put it in brackets: each item is {}", T::WANTS);
-            let finding = Finding::new(Code::WrongType, node.span, title).help(help);
-            let mut faults = Findings::default();
+            let finding = Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(help);
+            let mut faults = Diagnostics::default();
             let is_item =
                 T::decode(node, &mut Decoder { findings: &mut faults, lossy: decoder.lossy }).is_some();
             decoder.findings.push(if is_item && faults.is_empty() {
@@ -265,7 +266,7 @@ impl<'t> Fields<'t> {
             return;
         }
         let title = format!("{} needs {}", self.what, listed(&keys));
-        let mut finding = Finding::new(Code::MissingKey, self.span, title);
+        let mut finding = Diagnostic::new(builtin::MISSING_KEY, self.span, title);
         for Missing { key, wants, only } in &self.missing {
             finding = finding.help(match only {
                 Some(only) => format!("add `{key} = {only}`: {wants}"),
@@ -304,7 +305,7 @@ impl<'t> Fields<'t> {
             for error in *found {
                 let wants = error.message.as_deref().unwrap_or("a value within its bounds");
                 let title = format!("`{key}` must be {wants}");
-                decoder.findings.push(Finding::new(Code::InvalidField, node.span, title));
+                decoder.findings.push(Diagnostic::new(builtin::INVALID_FIELD, node.span, title));
             }
         }
     }
@@ -321,7 +322,7 @@ fn not_a_table<T>(node: &Node, record: &Record, decoder: &mut Decoder<'_>) -> Op
     // Secrets must not be shown.
     let Shape::Scalar(_) = (field.shape)() else { return wrong_type(node, record.what, decoder) };
     let title = format!("expected {}, found {}", record.what, node.value.what());
-    decoder.findings.push(Finding::new(Code::WrongType, node.span, title).help(format!(
+    decoder.findings.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
         "write `{{ {} = \"{}\" }}`",
         field.key,
         text.escape_debug()
@@ -354,7 +355,7 @@ fn with_corrected_keys<'t>(table: &'t Table, keys: &[&'static str]) -> Cow<'t, T
 fn report_unused_unsets(table: &Table, decoder: &mut Decoder<'_>) {
     for unset in table.unset.iter().filter(|unset| !unset.used && !decoder.lossy) {
         let title = format!("`unset` removes `{}`, but no layer below sets it", unset.name.value);
-        let finding = Finding::new(Code::UnsetWithoutEffect, unset.name.span, title)
+        let finding = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
             .help("remove the name, or correct its spelling");
         let misspelled = nearest(&unset.name.value, table.entries.keys().map(String::as_str)).is_some();
         decoder.findings.push(if misspelled { finding } else { finding.fix_by_removing(unset.name.span) });
@@ -362,8 +363,9 @@ fn report_unused_unsets(table: &Table, decoder: &mut Decoder<'_>) {
 }
 
 /// The finding for a key that a table does not have.
-pub(super) fn unknown_key(key: &str, span: Span, what: &str, keys: &[&'static str]) -> Finding {
-    let finding = Finding::new(Code::UnknownKey, span, format!("{what} has no key `{}`", key.escape_debug()));
+pub(super) fn unknown_key(key: &str, span: Span, what: &str, keys: &[&'static str]) -> Diagnostic {
+    let finding =
+        Diagnostic::new(builtin::UNKNOWN_KEY, span, format!("{what} has no key `{}`", key.escape_debug()));
     let derived_from =
         || catalog::directive(Engine::Redis, key).filter(|it| it.owner == Owner::Ours)?.from_spec;
     match intended_key(key, keys) {
@@ -397,46 +399,6 @@ fn is_servers_own(key: &str) -> bool {
     }) || catalog::memcached::option(key).is_some()
 }
 
-/// A lower bound for the edit distance of two words. It is cheap, and rules out most candidates.
-fn min_edits(a: &str, b: &str) -> usize {
-    let characters = |word: &str| word.chars().fold(0u128, |set, c| set | 1 << (u32::from(c) & 127));
-    let (a, b) = (characters(a), characters(b));
-    (a & !b).count_ones().max((b & !a).count_ones()) as usize
-}
-
-/// The known word closest to a misspelled one.
-pub(crate) fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&'w str> {
-    let lower = word.to_ascii_lowercase().replace('_', "-");
-    // A word of one letter would match any other letter.
-    let max_distance = |candidate: &str| {
-        let shorter = lower.len().min(candidate.len());
-        if shorter < 2 { 0 } else { 1.max(shorter / 3) }
-    };
-    // Skip words that are much longer or shorter: users can write words of any length.
-    known
-        .filter(|candidate| lower.len().abs_diff(candidate.len()) <= max_distance(candidate))
-        .filter(|candidate| min_edits(&lower, candidate) <= max_distance(candidate))
-        .map(|candidate| (strsim::damerau_levenshtein(&lower, candidate), candidate))
-        .filter(|(distance, candidate)| *distance <= max_distance(candidate))
-        .min()
-        .map(|(_, candidate)| candidate)
-}
-
-/// `a`, `b` and `c`, each in backquotes.
-pub(crate) fn listed(words: &[&str]) -> String {
-    let quoted: Vec<_> = words.iter().map(|word| format!("`{word}`")).collect();
-    match quoted.as_slice() {
-        [] => String::new(),
-        [only] => only.clone(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
-}
-
-/// A count with its noun: `1 file`, `2 files`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 /// Decodes one of a list of words, or reports the list.
 pub(super) fn word(
     node: &Node,
@@ -447,13 +409,13 @@ pub(super) fn word(
     let choose = || format!("write one of {}", listed(words));
     let Raw::Text(text) = &node.value else {
         let title = format!("expected {what}, found {}", node.value.what());
-        decoder.findings.push(Finding::new(Code::WrongType, node.span, title).help(choose()));
+        decoder.findings.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(choose()));
         return None;
     };
     let found = words.iter().find(|word| *word == text);
     if found.is_none() {
         let title = format!("`{}` is not {what}", text.escape_debug());
-        let finding = Finding::new(Code::InvalidField, node.span, title);
+        let finding = Diagnostic::new(builtin::INVALID_FIELD, node.span, title);
         let finding = match nearest(text, words.iter().copied()) {
             Some(near) => {
                 finding.help(format!("did you mean `{near}`?")).guess(node.span, format!("\"{near}\""))

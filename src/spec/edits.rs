@@ -9,8 +9,7 @@ use toml_parser::parser::{EventKind, parse_document};
 use super::load::is_json;
 use super::raw::{Entry, Node, Raw, Table};
 use super::{json_layer, toml_layer};
-use crate::spec::diag::{Edit, Findings};
-use crate::spec::source::{SourceId, Sources, Span};
+use crate::diagnostic::{Diagnostics, Edit, SourceId, Sources, Span};
 
 /// New text for a range of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,7 +114,7 @@ struct Layer<'t> {
 
 impl Layer<'_> {
     fn table(&self) -> Table {
-        let mut ignored = Findings::default();
+        let mut ignored = Diagnostics::default();
         if self.json {
             json_layer::read(self.id, self.text, &mut ignored)
         } else {

@@ -7,11 +7,10 @@ use super::load::{self, Layers, ReadText, help, normal};
 use super::raw::{Node, Raw};
 use super::records::{FactsSpec, Spec};
 use super::toml_layer;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Sources;
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, builtin};
 
 /// Reads the fact files into the layers. Paths are relative to the layer that names them.
-pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Findings) {
+pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
         let path = normal(&layer.join(&name.value));
@@ -20,7 +19,7 @@ pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findi
             Err(why) => {
                 let title = format!("cannot read the facts `{}`: {why}", name.value.escape_debug());
                 findings.push(
-                    Finding::new(Code::UnreadableLayer, name.span, title)
+                    Diagnostic::new(builtin::UNREADABLE_LAYER, name.span, title)
                         .help(help(&path, reader))
                         .note("paths in `facts` are relative to the file that contains them"),
                 );

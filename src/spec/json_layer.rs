@@ -6,8 +6,7 @@ use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 
 use super::json_places::{likely, line_before};
 use super::raw::{Entry, Node, Raw, Table};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{SourceId, Sources, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, SourceId, Sources, Span, builtin};
 
 /// Strict JSON as terraform and inventories write it.
 const STRICT: ParseOptions = ParseOptions {
@@ -24,7 +23,7 @@ const STRICT: ParseOptions = ParseOptions {
 };
 
 /// Reads the text; a JSON text with an error yields an empty table.
-pub(super) fn read(id: SourceId, text: &str, findings: &mut Findings) -> Table {
+pub(super) fn read(id: SourceId, text: &str, findings: &mut Diagnostics) -> Table {
     match parse_to_ast(text, &CollectOptions::default(), &STRICT) {
         Err(error) => {
             findings.push(syntax(id, text, &error));
@@ -35,7 +34,7 @@ pub(super) fn read(id: SourceId, text: &str, findings: &mut Findings) -> Table {
             other => {
                 let range = other.as_ref().map_or(0..0, |value| value.start()..value.end());
                 let title = "a JSON layer is an object with the same keys as a TOML layer";
-                findings.push(Finding::new(Code::Syntax, Sources::span(id, range), title));
+                findings.push(Diagnostic::new(builtin::SYNTAX, Sources::span(id, range), title));
                 Table::default()
             }
         },
@@ -43,15 +42,15 @@ pub(super) fn read(id: SourceId, text: &str, findings: &mut Findings) -> Table {
 }
 
 /// The finding for the first error; the JSON parser does not continue after it.
-fn syntax(id: SourceId, text: &str, error: &jsonc_parser::errors::ParseError) -> Finding {
+fn syntax(id: SourceId, text: &str, error: &jsonc_parser::errors::ParseError) -> Diagnostic {
     let range = error.range();
     let noticed = Sources::span(id, range.start..range.end);
     let title = format!("not valid JSON: {}", error.kind());
     let mut finding = match likely(text) {
-        Some((place, what)) => Finding::new(Code::Syntax, Sources::span(id, place), title)
+        Some((place, what)) => Diagnostic::new(builtin::SYNTAX, Sources::span(id, place), title)
             .label(what)
             .related(noticed, "the parser stops here"),
-        None => Finding::new(Code::Syntax, noticed, title),
+        None => Diagnostic::new(builtin::SYNTAX, noticed, title),
     };
     if let Some(line) = line_before(text, range.start) {
         finding = finding.related(Sources::span(id, line), "or the mistake is at the end of this line");
@@ -61,7 +60,7 @@ fn syntax(id: SourceId, text: &str, error: &jsonc_parser::errors::ParseError) ->
 
 struct Reader<'a> {
     id: SourceId,
-    findings: &'a mut Findings,
+    findings: &'a mut Diagnostics,
 }
 
 impl Reader<'_> {
@@ -78,8 +77,12 @@ impl Reader<'_> {
             let entry = Entry { key, value, overrode: Vec::new() };
             if let Some(first) = table.entries.insert(name.clone(), Box::new(entry)) {
                 self.findings.push(
-                    Finding::new(Code::Syntax, key, format!("the key `{name}` appears twice in one object"))
-                        .related(first.key, "the first one"),
+                    Diagnostic::new(
+                        builtin::SYNTAX,
+                        key,
+                        format!("the key `{name}` appears twice in one object"),
+                    )
+                    .related(first.key, "the first one"),
                 );
             }
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
-use super::decode::{nearest, unknown_key};
+use super::decode::unknown_key;
 use super::merge::{extract_unset, lay_over};
 use super::raw::{Entry, Raw, Table};
 use super::scalars::{OneOrMany, literal_secret};
@@ -12,8 +12,7 @@ use super::shape::{Describe, Field, Presence};
 use super::templates::TemplateFolder;
 use super::{FactsSpec, Spec};
 use super::{json_layer, toml_layer};
-use crate::spec::diag::{Code, Finding, Findings, Place};
-use crate::spec::source::{At, SourceId, Sources, Span};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Place, SourceId, Sources, Span, builtin, nearest};
 
 /// The key that names the layers below; every layer may have it.
 pub const EXTENDS: Field = Field {
@@ -102,7 +101,7 @@ pub struct Layers {
 }
 
 /// Reads the layer at `path` and all layers that it extends.
-pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Findings) -> Layers {
+pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Diagnostics) -> Layers {
     let mut loader =
         Loader { reader, findings, layers: Layers::default(), open: Vec::new(), done: BTreeSet::new() };
     match read(path, reader, &mut loader.layers.sources) {
@@ -110,8 +109,8 @@ pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Findings) -> Laye
             loader.layers.unreadable = true;
             let name = path.to_string_lossy().into_owned();
             let title = format!("cannot read `{name}`: {why}");
-            let mut finding = Finding::at(Code::UnreadableLayer, Place::Named(name), title);
-            finding.help.extend(reader.way_out(path));
+            let mut finding = Diagnostic::at(builtin::UNREADABLE_LAYER, Place::Named(name), title);
+            finding.help.extend(reader.way_out(path).map(Into::into));
             loader.findings.push(finding);
         }
         Ok(id) => {
@@ -125,7 +124,7 @@ pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Findings) -> Laye
 
 struct Loader<'a> {
     reader: &'a dyn ReadText,
-    findings: &'a mut Findings,
+    findings: &'a mut Diagnostics,
     layers: Layers,
     /// The layers being read, outermost first, each with the place that extends the next one.
     open: Vec<(PathBuf, Option<Span>)>,
@@ -168,7 +167,7 @@ impl Loader<'_> {
                 self.layers.lossy = true;
                 let title = format!("`extends` is a list of paths, not {}", other.what());
                 self.findings.push(
-                    Finding::new(Code::WrongType, entry.value.span, title)
+                    Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title)
                         .help("write `extends = [\"../base.toml\"]`"),
                 );
                 return Vec::new();
@@ -181,7 +180,7 @@ impl Loader<'_> {
                 other => {
                     self.layers.lossy = true;
                     let title = format!("`extends` lists paths, but {} is not a path", other.what());
-                    self.findings.push(Finding::new(Code::WrongType, item.span, title));
+                    self.findings.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
                 }
             }
         }
@@ -219,7 +218,7 @@ impl Loader<'_> {
                 self.layers.lossy = true;
                 let title = format!("cannot read the layer `{base}`: {why}");
                 self.findings.push(
-                    Finding::new(Code::UnreadableLayer, span, title)
+                    Diagnostic::new(builtin::UNREADABLE_LAYER, span, title)
                         .help(help(&path, self.reader))
                         .note("paths in `extends` are relative to the file that contains them. A layer may be an empty file"),
                 );
@@ -236,7 +235,8 @@ impl Loader<'_> {
     fn cycle(&mut self, start: usize, path: &Path, span: Span) {
         self.layers.lossy = true;
         let title = format!("`{}` extends itself", path.display());
-        let mut finding = Finding::new(Code::CyclicExtends, span, title).label("this closes the cycle");
+        let mut finding =
+            Diagnostic::new(builtin::CYCLIC_EXTENDS, span, title).label("this closes the cycle");
         for (layer, place) in &self.open[start..] {
             if let Some(place) = place.filter(|place| *place != span) {
                 finding = finding.related(place, format!("`{}` extends this", layer.display()));
@@ -281,8 +281,8 @@ mod tests {
         }
     }
 
-    fn loaded(texts: &[(&'static str, &'static str)]) -> (Layers, Findings) {
-        let mut findings = Findings::default();
+    fn loaded(texts: &[(&'static str, &'static str)]) -> (Layers, Diagnostics) {
+        let mut findings = Diagnostics::default();
         let reader = Texts(texts.iter().copied().collect());
         let layers = load(Path::new(texts[0].0), &reader, &mut findings);
         (layers, findings)
@@ -326,8 +326,8 @@ mod tests {
             ),
             ("b.toml", "[c]\nrequirepass = \"hunter2\"\nmasterauth = \"hunter3\"\nmaxmemory = \"1gb\"\n"),
         ]);
-        let codes: Vec<_> = findings.iter().map(|finding| finding.code).collect();
-        assert_eq!(codes, [Code::LiteralSecret, Code::LiteralSecret]);
+        let codes: Vec<_> = findings.iter().map(|finding| finding.rule).collect();
+        assert_eq!(codes, [builtin::LITERAL_SECRET, builtin::LITERAL_SECRET]);
     }
 
     #[test]
@@ -349,7 +349,7 @@ mod tests {
             loaded(&[("a.toml", "extends = [\"b.toml\"]"), ("b.toml", "extends = [\"./a.toml\"]")]);
         let list: Vec<_> = findings.into_iter().collect();
         assert_eq!(list.len(), 1);
-        assert_eq!((list[0].code, list[0].related.len()), (Code::CyclicExtends, 1));
+        assert_eq!((list[0].rule, list[0].related.len()), (builtin::CYCLIC_EXTENDS, 1));
     }
 
     #[test]
@@ -378,7 +378,7 @@ mod tests {
             }
         }
 
-        let mut findings = Findings::default();
+        let mut findings = Diagnostics::default();
         let layers = load(Path::new("0"), &Endless, &mut findings);
         assert_eq!(layers.sources.iter().len(), MAX_TEXTS);
         let reported = |part: &str| findings.iter().any(|finding| finding.title.contains(part));

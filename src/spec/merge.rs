@@ -3,8 +3,7 @@
 use super::raw::{Entry, Node, Raw, Table, Unset};
 use super::secrets::holds_secret;
 use super::shape::{Describe, Field, Presence};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 
 /// The key that removes what earlier layers set. Every table outside of lists may have it.
 pub const UNSET: Field = Field {
@@ -16,7 +15,7 @@ pub const UNSET: Field = Field {
 };
 
 /// Moves the `unset` lists of a new layer from the entries to [`Table::unset`].
-pub(super) fn extract_unset(table: &mut Table, findings: &mut Findings) {
+pub(super) fn extract_unset(table: &mut Table, findings: &mut Diagnostics) {
     if let Some(entry) = table.entries.remove(UNSET.key) {
         take_list(table, *entry, findings);
     }
@@ -27,22 +26,23 @@ pub(super) fn extract_unset(table: &mut Table, findings: &mut Findings) {
     }
 }
 
-fn take_list(table: &mut Table, entry: Entry, findings: &mut Findings) {
+fn take_list(table: &mut Table, entry: Entry, findings: &mut Diagnostics) {
     let Raw::List(items) = entry.value.value else {
         let title = format!("`unset` is a list of names, not {}", entry.value.value.what());
-        let finding = Finding::new(Code::WrongType, entry.value.span, title);
+        let finding = Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title);
         findings.push(finding.help("write `unset = [\"maxmemory-clients\"]`"));
         return;
     };
     for item in items {
         let Raw::Text(name) = item.value else {
             let title = format!("`unset` lists names, but {} is not a name", item.value.what());
-            findings.push(Finding::new(Code::WrongType, item.span, title));
+            findings.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
             continue;
         };
         if let Some(set) = table.entries.get(&name) {
             let title = format!("`{name}` is set and unset in the same table");
-            let finding = Finding::new(Code::InvalidField, item.span, title).related(set.key, "set here");
+            let finding =
+                Diagnostic::new(builtin::INVALID_FIELD, item.span, title).related(set.key, "set here");
             findings.push(finding.help("keep one of the two"));
             continue;
         }

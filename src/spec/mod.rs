@@ -3,7 +3,6 @@
 
 mod declare;
 mod decode;
-pub mod diag;
 pub mod edits;
 mod facts;
 mod json_layer;
@@ -18,14 +17,12 @@ mod scalars;
 mod secret_file;
 pub(crate) mod secrets;
 pub mod shape;
-pub mod source;
 mod templates;
 mod toml_layer;
 mod toml_statements;
 mod write;
 
 pub use decode::{Decode, Decoder, NAME_PATTERN, Named, NamedEntry};
-pub(crate) use decode::{counted, listed, nearest};
 pub use facts::read_facts;
 pub use key_template::{KeyPart, KeyTemplate};
 pub use load::{EXTENDS, Layers, NoFiles, ReadText, load};
@@ -40,19 +37,18 @@ pub use scalars::{
 pub use templates::{TemplateFile, TemplateFolder, read_templates};
 pub use write::write;
 
-use crate::spec::diag::Findings;
-use crate::spec::source::{SourceId, Sources};
+use crate::diagnostic::{Diagnostics, SourceId, Sources};
 use raw::{Node, Raw};
 
 /// Decodes merged layers. `None` if there is nothing to decode.
-pub fn decode(layers: &Layers, findings: &mut Findings) -> Option<Spec> {
+pub fn decode(layers: &Layers, findings: &mut Diagnostics) -> Option<Spec> {
     let node = Node { value: Raw::Table(layers.root.clone()), span: layers.main?.start_only() };
     let mut decoder = Decoder { findings, lossy: layers.lossy };
     Spec::decode(&node, &mut decoder)
 }
 
 /// Decodes a baseline: a single TOML text without layers.
-pub fn read_baseline(id: SourceId, text: &str, findings: &mut Findings) -> Option<BaselineSpec> {
+pub fn read_baseline(id: SourceId, text: &str, findings: &mut Diagnostics) -> Option<BaselineSpec> {
     let table = toml_layer::read(id, text, findings);
     let lossy = !findings.is_empty();
     let node = Node { value: Raw::Table(table), span: Sources::span(id, 0..0) };
@@ -61,10 +57,11 @@ pub fn read_baseline(id: SourceId, text: &str, findings: &mut Findings) -> Optio
 
 #[cfg(test)]
 mod tests {
+    use crate::diagnostic::{Rule, builtin};
     use std::path::Path;
 
     use super::*;
-    use crate::spec::diag::Code;
+    use crate::testing::diagnose;
 
     struct One(&'static str);
 
@@ -74,14 +71,14 @@ mod tests {
         }
     }
 
-    fn read(text: &'static str) -> (Option<Spec>, Vec<(Code, String, String)>) {
-        let mut findings = Findings::default();
+    fn read(text: &'static str) -> (Option<Spec>, Vec<(&'static Rule, String, String)>) {
+        let mut findings = Diagnostics::default();
         let layers = load(Path::new("a.toml"), &One(text), &mut findings);
         let spec = decode(&layers, &mut findings);
         findings.sort();
         let list = findings.iter().map(|finding| {
             let at = finding.span().map(|span| layers.sources.locate(span).at.line.to_string());
-            (finding.code, at.unwrap_or_default(), finding.title.clone())
+            (finding.rule, at.unwrap_or_default(), finding.title.clone())
         });
         let list = list.collect();
         (spec, list)
@@ -95,7 +92,7 @@ mod tests {
              [redis.s]\nversion = 7.2\ntopology = \"sentinal\"\nport = 70000\nhosts = \"a\"\n",
         );
         assert!(spec.is_some());
-        let kinds: Vec<_> = findings.iter().map(|(code, line, _)| (code.name(), line.as_str())).collect();
+        let kinds: Vec<_> = findings.iter().map(|(code, line, _)| (code.name, line.as_str())).collect();
         assert_eq!(
             kinds,
             [
@@ -125,13 +122,44 @@ mod tests {
             "format = 1\nname = \"x\"\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\n\
              users.app.passwords = [\"hunter2\"]\n",
         );
-        assert_eq!(findings.iter().map(|f| f.0).collect::<Vec<_>>(), [Code::LiteralSecret]);
+        assert_eq!(findings.iter().map(|f| f.0).collect::<Vec<_>>(), [builtin::LITERAL_SECRET]);
         assert!(!findings[0].2.contains("hunter2"));
     }
 
     #[test]
     fn a_misspelled_required_key_is_one_finding() {
         let (_, findings) = read("format = 1\nnmae = \"x\"\n");
-        assert_eq!(findings.iter().map(|f| f.0).collect::<Vec<_>>(), [Code::UnknownKey]);
+        assert_eq!(findings.iter().map(|f| f.0).collect::<Vec<_>>(), [builtin::UNKNOWN_KEY]);
+    }
+
+    #[test]
+    fn the_help_suggests_the_right_key() {
+        let spec = "format = 1\nname = \"x\"\n[hosts]\na.address = \"10.0.0.1\"\nb = { address = \"10.0.0.2\" }\n[redis.s]\n\
+            version = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\ndata-dir = \"/srv/s\"\n\
+            replication = { password = { env = \"P\" } }\n";
+        assert!(diagnose(spec).is_empty(), "{:?}", diagnose(spec));
+        for (right, wrong, help) in [
+            ("data-dir", "dir", "did you mean `data-dir`?"),
+            ("data-dir", "data_dir", "did you mean `data-dir`?"),
+            ("initial-primary", "master", "did you mean `initial-primary`?"),
+            ("replicas", "slaves", "did you mean `replicas`?"),
+            ("data-dir", "bind", "remove it: it follows from `address` of the host"),
+            ("data-dir", "logfile", "it is one of the server's own settings: write it under `config`"),
+            ("b = { address = \"10.0.0.2\" }", "b = \"10.0.0.2\"", "write `{ address = \"10.0.0.2\" }`"),
+            (
+                "data-dir = \"/srv/s\"",
+                "config.requirepass = { vault = \"redis/s\" }",
+                "a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`",
+            ),
+            (
+                "env = \"P\"",
+                "vault = \"redis/s\"",
+                "a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`",
+            ),
+        ] {
+            let findings = diagnose(&spec.replace(right, wrong));
+            assert_eq!(findings.len(), 1, "{wrong}: {findings:#?}");
+            assert_eq!(findings[0].help[0].text, help, "{wrong}");
+        }
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::spec::source::{At, Span};
+use crate::diagnostic::{At, Span};
 
 /// A value as it was written, with its place.
 #[derive(Debug, Clone, PartialEq)]

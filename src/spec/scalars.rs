@@ -2,14 +2,13 @@
 
 use std::fmt;
 
-use super::decode::{Decode, Decoder, invalid, nearest, record, wrong_type};
+use super::decode::{Decode, Decoder, invalid, record, wrong_type};
 use super::raw::{Node, Raw};
 use super::secret_file::SecretFile;
 use super::shape::{Describe, Form, Scalar, Shape};
+use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
 use crate::servers::catalog::VersionRange;
 use crate::servers::value::parse_size;
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::{At, Span};
 
 impl Decode for bool {
     const WANTS: &'static str = "`true` or `false`";
@@ -90,8 +89,12 @@ impl Decode for Format {
         let number = i64::decode(node, decoder)?;
         if number != Self::KNOWN {
             decoder.findings.push(
-                Finding::new(Code::UnsupportedFormat, node.span, format!("format {number} is not known"))
-                    .help("write `format = 1`; a newer format needs a newer cachewright"),
+                Diagnostic::new(
+                    builtin::UNSUPPORTED_FORMAT,
+                    node.span,
+                    format!("format {number} is not known"),
+                )
+                .help("write `format = 1`; a newer format needs a newer cachewright"),
             );
         }
         Some(Format(number))
@@ -301,7 +304,7 @@ impl Decode for SecretRef {
                 // Do not show it: it may be the password itself.
                 let title = "this is not a valid name for an environment variable";
                 decoder.findings.push(
-                    Finding::new(Code::LiteralSecret, name.span, title)
+                    Diagnostic::new(builtin::LITERAL_SECRET, name.span, title)
                         .help("use letters, digits and `_`, and do not begin with a digit")
                         .note("if it is the secret itself, change the password: it is no longer secret"),
                 );
@@ -372,9 +375,9 @@ fn means_the_secret_itself(key: &str) -> bool {
     WORDS.iter().any(|word| key.to_ascii_lowercase().contains(word))
 }
 
-fn unknown_reference(key: &At<String>) -> Finding {
-    Finding::new(
-        Code::UnknownKey,
+fn unknown_reference(key: &At<String>) -> Diagnostic {
+    Diagnostic::new(
+        builtin::UNKNOWN_KEY,
         key.span,
         format!("unknown kind of reference `{}`", key.value.escape_debug()),
     )
@@ -402,9 +405,9 @@ fn has_special_meaning(name: &str) -> bool {
 }
 
 /// The finding for a secret written into the spec.
-pub fn literal_secret(what: At<&str>) -> Finding {
+pub fn literal_secret(what: At<&str>) -> Diagnostic {
     let title = format!("{} is written in the spec", what.value);
-    Finding::new(Code::LiteralSecret, what.span, title)
+    Diagnostic::new(builtin::LITERAL_SECRET, what.span, title)
         .help("name its source: `{ env = \"NAME\" }` or `{ file = \"/path\" }`")
         .note("specs are checked in and shown in reviews; change the password, it is no longer secret")
 }

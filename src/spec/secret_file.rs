@@ -3,7 +3,7 @@
 use super::decode::{Decode, Decoder, invalid, wrong_type};
 use super::raw::{Node, Raw};
 use super::shape::{Describe, Form, Scalar, Shape};
-use crate::spec::diag::{Code, Finding};
+use crate::diagnostic::{Diagnostic, builtin};
 
 /// The absolute path of a file that contains a secret. A relative path would depend on the current folder, and only
 /// shells expand `~`.
@@ -25,7 +25,7 @@ impl Decode for SecretFile {
         }
         // Do not show it: it may be the password itself.
         decoder.findings.push(
-            Finding::new(Code::LiteralSecret, node.span, title)
+            Diagnostic::new(builtin::LITERAL_SECRET, node.span, title)
                 .help(help)
                 .note("if it is the secret itself, change the password: it is no longer secret"),
         );

@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::sync::OnceLock;
 
 use super::Spec;
-use super::decode::nearest;
 use super::scalars::is_variable;
 use super::shape::{Field, Shape};
+use crate::diagnostic::nearest;
 use crate::servers::catalog::{self, Engine, memcached, sentinel};
 
 mod template;

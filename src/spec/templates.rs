@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use super::Spec;
 use super::load::{self, Layers, ReadText, help, normal};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, SourceId, Span};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, SourceId, Span, builtin};
 
 /// The extension of templates. Other files in the folder are ignored.
 const ENDING: &str = ".j2";
@@ -51,7 +50,7 @@ impl TemplateFolder {
 
 /// Reads the template folder into the layers, if the spec has one: all `.j2` files, and files that an artifact names.
 /// The path is relative to the layer that sets it.
-pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Findings) {
+pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
     let Some(place) = &spec.templates else { return };
     let layer = Path::new(&layers.sources.get(place.span.source).name).parent().unwrap_or(Path::new(""));
     let folder = normal(&layer.join(&place.value));
@@ -66,7 +65,7 @@ pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, f
             let title =
                 format!("cannot read the folder of templates `{}`: {why}", place.value.escape_debug());
             findings.push(
-                Finding::new(Code::UnreadableTemplate, place.span, title)
+                Diagnostic::new(builtin::UNREADABLE_TEMPLATE, place.span, title)
                     .help(help(&folder, reader))
                     .note("the path is relative to the file that contains it"),
             );
@@ -91,7 +90,7 @@ impl TemplateFolder {
         span: Span,
         layers: &mut Layers,
         reader: &dyn ReadText,
-        findings: &mut Findings,
+        findings: &mut Diagnostics,
     ) {
         let path = folder.join(&name);
         match load::read(&path, reader, &mut layers.sources) {
@@ -102,8 +101,8 @@ impl TemplateFolder {
             Err(why) => {
                 self.lossy = true;
                 let title = format!("cannot read the template `{}`: {why}", name.escape_debug());
-                let mut finding = Finding::new(Code::UnreadableTemplate, span, title);
-                finding.help.extend(reader.way_out(&path));
+                let mut finding = Diagnostic::new(builtin::UNREADABLE_TEMPLATE, span, title);
+                finding.help.extend(reader.way_out(&path).map(Into::into));
                 findings.push(finding);
             }
         }

@@ -5,11 +5,10 @@ use toml::de::{DeTable, DeValue};
 
 use super::raw::{Entry, Node, Raw, Table};
 use super::toml_statements::blank_mistakes;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{SourceId, Sources, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, SourceId, Sources, Span, builtin};
 
 /// Reads the text. After errors, it returns what could be read.
-pub(super) fn read(id: SourceId, text: &str, findings: &mut Findings) -> Table {
+pub(super) fn read(id: SourceId, text: &str, findings: &mut Diagnostics) -> Table {
     let (table, errors) = DeTable::parse_recoverable(text);
     if errors.is_empty() {
         return Reader { id, findings }.table(table.get_ref());
@@ -20,7 +19,7 @@ pub(super) fn read(id: SourceId, text: &str, findings: &mut Findings) -> Table {
         let written = text.get(mistake.at.clone()).unwrap_or("");
         let (what, help) = explained(&mistake.message, written);
         let span = Sources::span(id, mistake.at.clone());
-        let finding = Finding::new(Code::Syntax, span, format!("not valid TOML: {what}"));
+        let finding = Diagnostic::new(builtin::SYNTAX, span, format!("not valid TOML: {what}"));
         findings.push(match help {
             Some(help) => finding.help(help),
             None => finding,
@@ -50,7 +49,7 @@ fn explained(message: &str, written: &str) -> (String, Option<String>) {
 
 struct Reader<'a> {
     id: SourceId,
-    findings: &'a mut Findings,
+    findings: &'a mut Diagnostics,
 }
 
 impl Reader<'_> {
@@ -85,7 +84,7 @@ impl Reader<'_> {
                 if let Ok(number) = number.as_str().parse() {
                     Raw::Float(number)
                 } else {
-                    self.findings.push(Finding::new(Code::Syntax, span, "not a valid TOML number"));
+                    self.findings.push(Diagnostic::new(builtin::SYNTAX, span, "not a valid TOML number"));
                     Raw::Null
                 }
             }

@@ -123,12 +123,11 @@ fn value_text(key: &str, value: &Raw) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::diag::Findings;
-    use crate::spec::source::SourceId;
+    use crate::diagnostic::{Diagnostics, SourceId};
     use crate::spec::toml_layer;
 
     fn read(text: &str) -> Table {
-        toml_layer::read(SourceId::default(), text, &mut Findings::default())
+        toml_layer::read(SourceId::default(), text, &mut Diagnostics::default())
     }
 
     #[test]

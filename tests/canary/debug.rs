@@ -4,10 +4,10 @@ use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
+use cachewright::diagnostic::Sources;
 use cachewright::render::tree::{Staging, compare};
 use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, emit, emit_to};
 use cachewright::spec::SecretRef;
-use cachewright::spec::source::Sources;
 
 use crate::search::{Canary, shown};
 use crate::specs::Planted;

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use cachewright::diagnostic::{Diagnostics, Rule, Sources, builtin};
 use cachewright::pipeline::{self, Compiled};
 use cachewright::report::{Options, human, json};
-use cachewright::spec::diag::{Code, Findings};
-use cachewright::spec::source::Sources;
 use cachewright::spec::{Date, ReadText};
 
 use crate::search::{Canary, shown};
@@ -77,7 +76,7 @@ fn sample(planted: &Planted) -> Vec<Reference> {
     all
 }
 
-type Render = fn(&Findings, &Sources, &Options<'_>) -> String;
+type Render = fn(&Diagnostics, &Sources, &Options<'_>) -> String;
 
 /// Checks the findings in every format for secrets.
 #[track_caller]
@@ -264,7 +263,7 @@ fn in_layers() {
             let texts = Texts::default().with(Path::new("base.toml"), text.clone());
             // An upper layer overrides it, but the secret is still in the repository.
             let compiled = texts.clone().with(main, top("base.toml")).compile(main);
-            let found = compiled.findings.iter().any(|finding| finding.code == Code::LiteralSecret);
+            let found = compiled.findings.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
             assert!(found, "{}", &planted.text[reference.key.clone()]);
             cases.look_at(&compiled, "a layer of TOML below");
             let only = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
@@ -314,7 +313,7 @@ fn in_tables_that_are_removed() {
     let text = text.replacen(".plain.config]\n", ".plain.config]\nunset = [\"user\"]\n", 1);
     std::fs::write(planted.spec(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
     let compiled = pipeline::compile(&planted.spec(), &Files, Date { year: 2026, month: 1, day: 1 });
-    let found = compiled.findings.iter().filter(|finding| finding.code == Code::LiteralSecret).count();
+    let found = compiled.findings.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
     assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.findings);
     for args in [
         &["check", "spec.toml"][..],
@@ -437,8 +436,8 @@ fn filled_in(planted: &Planted, line: &str) -> Compiled {
     std::fs::write(planted.spec(), spec).unwrap();
     let mut compiled = pipeline::compile(&planted.spec(), &Files, Date { year: 2026, month: 1, day: 1 });
     compiled.try_templates();
-    let read = !compiled.findings.iter().any(|finding| finding.code == Code::UnreadableTemplate);
-    let codes: Vec<Code> = compiled.findings.iter().map(|finding| finding.code).collect();
+    let read = !compiled.findings.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
+    let codes: Vec<&'static Rule> = compiled.findings.iter().map(|finding| finding.rule).collect();
     assert!(read && !codes.is_empty(), "{line}: {codes:?}");
     compiled
 }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use cachewright::change::{Action, Change, Rendered, Subject, diff};
 use cachewright::check::Checked;
+use cachewright::diagnostic::Diagnostics;
 use cachewright::model::{Assigned, Model, Origin, Setting};
 use cachewright::render::{Artifact, RenderOptions, emit};
 use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
 use cachewright::servers::value::observed;
-use cachewright::spec::diag::Findings;
 
 use crate::mutate::candidates;
 use crate::observed::{How, declared, differences, on_every_server, render};
@@ -44,7 +44,7 @@ struct Spec {
 
 impl Spec {
     fn of(model: Model) -> Self {
-        let model = Checked::new(model, &Findings::default()).unwrap();
+        let model = Checked::new(model, &Diagnostics::default()).unwrap();
         let files = emit(&model, &RenderOptions::default()).unwrap();
         Spec { model, files }
     }
@@ -115,7 +115,7 @@ fn diffs_are_correct() {
                 panic!("{server}, all at once: {why}");
             }
         }
-        site.model = Checked::new((*new.model).clone(), &Findings::default()).unwrap();
+        site.model = Checked::new((*new.model).clone(), &Diagnostics::default()).unwrap();
         assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, all at once");
         let changed = running.config_get_all();
         drop(running);

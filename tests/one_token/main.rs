@@ -15,9 +15,8 @@ mod specs;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use cachewright::diagnostic::{Diagnostic, Span};
 use cachewright::pipeline::Compiled;
-use cachewright::spec::diag::Finding;
-use cachewright::spec::source::Span;
 
 use long::{is_long, is_sampled};
 use mutate::{Mutation, mutations};
@@ -84,7 +83,7 @@ fn complaint(mutation: &Mutation, compiled: &Compiled) -> Option<&'static str> {
     }
 }
 
-fn covers(finding: &Finding, mutation: &Mutation, compiled: &Compiled) -> bool {
+fn covers(finding: &Diagnostic, mutation: &Mutation, compiled: &Compiled) -> bool {
     let touches = |span: Span| {
         let source = compiled.sources.get(span.source);
         let lines = source.line_column(span.start).line..=source.line_column(span.end).line;
@@ -98,7 +97,7 @@ fn story(spec: &Spec, mutation: &Mutation, compiled: &Compiled) -> String {
         format!("  {} {} {} (lines {:?})", spec.main, mutation.path, mutation.what, mutation.places);
     for finding in compiled.findings.iter().take(6) {
         let at = finding.span().map(|span| compiled.sources.locate(span).to_string());
-        let (at, rule) = (at.unwrap_or_default(), finding.code.name());
+        let (at, rule) = (at.unwrap_or_default(), finding.rule.name);
         write!(story, "\n    {at} {rule} {}", finding.title).unwrap();
     }
     story

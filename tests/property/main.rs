@@ -98,7 +98,7 @@ fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certif
     tally.with_tls += usize::from(spec.has_tls);
     let site = match Site::render(&texts, path, Some(Passwords::default())) {
         Ok(site) => site.with_certificates(certificates),
-        Err(NoSite::Findings(findings)) => {
+        Err(NoSite::Diagnostics(findings)) => {
             tally.refused.push(format!("seed {seed}, {}:\n{findings}", spec.topology));
             return;
         }

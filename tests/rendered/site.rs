@@ -36,7 +36,7 @@ pub(crate) struct Site {
 #[derive(Debug)]
 pub(crate) enum NoSite {
     /// The findings of `check`.
-    Findings(String),
+    Diagnostics(String),
     /// The error of rendering.
     Unrendered(String),
 }
@@ -44,7 +44,7 @@ pub(crate) enum NoSite {
 impl std::fmt::Display for NoSite {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            NoSite::Findings(text) | NoSite::Unrendered(text) => f.write_str(text),
+            NoSite::Diagnostics(text) | NoSite::Unrendered(text) => f.write_str(text),
         }
     }
 }
@@ -53,14 +53,14 @@ impl Site {
     /// Renders the spec at a path, with an additional layer that gives every node its own folder.
     pub(crate) fn render(texts: &Texts, spec: &Path, passwords: Option<Passwords>) -> Result<Self, NoSite> {
         let compiled = texts.compile(spec);
-        let draft = compiled.checked().ok_or_else(|| NoSite::Findings(findings(&compiled)))?;
+        let draft = compiled.checked().ok_or_else(|| NoSite::Diagnostics(findings(&compiled)))?;
         let folder = TempDir::with_prefix("cachewright-site-").expect("a temporary folder");
         // `dir` is printed without symbolic links.
         let root = folder.path().canonicalize().expect("it is there");
         let top = spec.with_file_name("on-this-machine.toml");
         let layer = layer(&draft, &root, spec);
         let compiled = texts.clone().with(&top, layer.clone()).compile(&top);
-        let model = compiled.checked().ok_or_else(|| NoSite::Findings(findings(&compiled)))?;
+        let model = compiled.checked().ok_or_else(|| NoSite::Diagnostics(findings(&compiled)))?;
         let options = RenderOptions {
             secrets: passwords.as_ref().map(|source| source as _),
             ..RenderOptions::default()

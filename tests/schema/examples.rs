@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use cachewright::check::RULES;
-
 use crate::validator::{Schema, layer};
+use cachewright::diagnostic::Rule;
 
 fn is_layer(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "toml" || extension == "json")
@@ -44,13 +43,13 @@ fn every_layer_satisfies_the_schema() {
 #[test]
 fn every_passing_example_of_a_rule_satisfies_the_schema() {
     let schema = Schema::new();
-    for rule in RULES {
+    for rule in Rule::all() {
         let example = rule.passing();
         let texts = example.layers.into_iter().chain([("shop.toml".to_owned(), example.spec)]);
         // There are templates next to layers.
         for (path, text) in texts.filter(|(path, _)| is_layer(Path::new(path))) {
             let errors = schema.errors(&layer(&path, &text).unwrap());
-            assert!(errors.is_empty(), "{} {path}: {errors:#?}", rule.code.name());
+            assert!(errors.is_empty(), "{} {path}: {errors:#?}", rule.name);
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright::diagnostic::Level;
 use cachewright::pipeline::Compiled;
-use cachewright::spec::diag::Level;
 
 use crate::mutate::mutations;
 use crate::random::Random;

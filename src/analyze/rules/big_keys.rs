@@ -2,7 +2,7 @@
 
 use super::{Finding, MB, Rule, rule};
 use crate::analyze::{Node, size};
-use crate::spec::counted;
+use crate::diagnostic::counted;
 
 pub(super) static RULE: Rule = rule!("big-keys", Medium, "keys", run);
 

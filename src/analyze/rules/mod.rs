@@ -173,7 +173,7 @@ mod tests {
             let (name, summary) = (rule.name, rule.page.lines().nth(2).unwrap().trim_end_matches('.'));
             let row = format!("| [{name}]({name}.md) | {} | {summary} |", rule.level.name());
             assert!(include_str!("../../../docs/health/README.md").contains(&row), "{row}");
-            assert!(crate::check::rule(name).is_none(), "{name}");
+            assert!(crate::diagnostic::Rule::from_name(name).is_none(), "{name}");
         }
     }
 }

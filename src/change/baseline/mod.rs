@@ -5,10 +5,9 @@ mod write;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Class, NodeReport};
+use crate::diagnostic::{Diagnostics, Sources, Span, nearest};
 use crate::model::{AnyNode, Model};
-use crate::spec::diag::Findings;
-use crate::spec::source::{Sources, Span};
-use crate::spec::{AcceptSpec, BaselineSpec, Date, nearest, read_baseline};
+use crate::spec::{AcceptSpec, BaselineSpec, Date, read_baseline};
 
 /// A baseline.
 #[derive(Debug)]
@@ -75,8 +74,8 @@ impl Problem {
 
 impl Baseline {
     /// Parses a baseline, or returns all errors in it.
-    pub fn read(name: &str, text: &str) -> Result<Self, (Sources, Findings)> {
-        let (mut sources, mut findings) = (Sources::default(), Findings::default());
+    pub fn read(name: &str, text: &str) -> Result<Self, (Sources, Diagnostics)> {
+        let (mut sources, mut findings) = (Sources::default(), Diagnostics::default());
         let id = sources.add(name, text);
         let spec = read_baseline(id, text, &mut findings);
         match spec {

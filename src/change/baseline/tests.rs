@@ -86,7 +86,7 @@ fn all_errors_in_a_baseline_are_found_in_one_run() {
     let (sources, findings) = Baseline::read("b.toml", text).unwrap_err();
     let list: Vec<String> = findings
         .iter()
-        .map(|finding| format!("{} {}", sources.locate(finding.span().unwrap()).at.line, finding.code.name()))
+        .map(|finding| format!("{} {}", sources.locate(finding.span().unwrap()).at.line, finding.rule.name))
         .collect();
     assert_eq!(
         list,

@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 
 use super::{Baseline, Entry};
 use crate::change::NodeReport;
+use crate::diagnostic::Span;
 use crate::model::{AnyNode, Model};
 use crate::spec::Date;
-use crate::spec::source::Span;
 
 /// The start of every baseline that we write. Other files are not overwritten.
 const MARK: &str = "# Known drift, for `cachewright drift --baseline`";

@@ -1,9 +1,8 @@
 //! What `check` finds only in the new spec.
 
 use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::diagnostic::{Level, Owner, Span};
 use crate::model::SentinelSet;
-use crate::spec::diag::{Level, Owner};
-use crate::spec::source::Span;
 
 /// Something that the old spec did not have.
 #[derive(Debug, Clone)]

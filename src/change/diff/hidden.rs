@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::diagnostic::Span;
 use crate::model::{AnyNode, Model, Node, SentinelSet, User, Watch};
 use crate::servers::catalog::memcached::option;
 use crate::servers::catalog::sentinel::directive;
 use crate::spec::SecretRef;
-use crate::spec::source::Span;
 
 use crate::change::types::{Action, Change, Class, Command, Side, Subject};
 use crate::change::users::OTHER_PASSWORD;

@@ -1,13 +1,13 @@
 //! The rule `cache-refuses-writes`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Model, Node, Origin, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::{Purpose, listed};
+use crate::spec::Purpose;
 
-pub(super) static RULE: Rule = Rule::new(Code::CacheRefusesWrites, RuleGroup::Memory, Stage::Model(run));
+rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
@@ -20,9 +20,9 @@ fn run(model: &Model, findings: &mut Findings) {
         let written = servers.on(first).setting("maxmemory-policy").map(|setting| setting.origin);
         let mut finding = match written.and_then(Origin::span) {
             Some(policy) => {
-                Finding::new(RULE.code, policy, title).related(purpose.span, "declared as a cache here")
+                Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
             }
-            None => Finding::new(RULE.code, purpose.span, title)
+            None => Diagnostic::new(RULE, purpose.span, title)
                 .note("`maxmemory-policy` is `noeviction` by default"),
         };
         if refusing.len() < deployment.nodes.len() {
@@ -46,12 +46,12 @@ fn refuses<'m>(servers: &Servers<'m>, node: &'m Node) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
 
-    fn codes(engine: &str, version: &str, table: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(engine: &str, version: &str, table: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
              topology = \"standalone\"\nhosts = [\"a\"]\n{table}"
         ))

@@ -1,16 +1,14 @@
 //! The rule `client-limit-above-maxmemory`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::faults;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::servers::value::{Value, rounded};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::ClientLimitAboveMaxmemory, RuleGroup::Memory, Stage::Model(run));
+rule!("client-limit-above-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let place = |running: &Running<'_>| Some(above(running)?.2);
         for (place, nodes) in faults(Servers::of_deployment(deployment), place) {
@@ -25,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 rounded(memory)
             );
             findings.push(
-                Finding::new(RULE.code, place, title)
+                Diagnostic::new(RULE, place, title)
                     .related(running.place_or_node("maxmemory"), "client buffers count towards this limit")
                     .help("write the share of it that clients may use, such as `\"5%\"`")
                     .note("when client buffers grow, the server evicts keys or refuses writes")
@@ -48,12 +46,12 @@ fn above(running: &Running<'_>) -> Option<(String, u64, Span)> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
 
-    fn codes(config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
              topology = \"standalone\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
         ))

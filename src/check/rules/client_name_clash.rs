@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, identifier};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::ClientNameClash, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("client-name-clash", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut objects = Vec::new();
     for (keyspace, deployment) in model.stored() {
         objects.push((
@@ -50,11 +49,15 @@ const MODULES: &str = "asyncio collections contextlib email http inspect json lo
     redis secrets select signal socket ssl string threading time token types typing urllib";
 
 /// Reports reserved names, and those that stand for different things.
-fn report(names: impl IntoIterator<Item = (String, String, Span)>, reserved: &str, findings: &mut Findings) {
+fn report(
+    names: impl IntoIterator<Item = (String, String, Span)>,
+    reserved: &str,
+    findings: &mut Diagnostics,
+) {
     let mut seen = BTreeMap::new();
     for (name, what, span) in names {
         let (first, place) = seen.entry(name.clone()).or_insert((what.clone(), span));
-        let finding = |title| Finding::new(RULE.code, span, title);
+        let finding = |title| Diagnostic::new(RULE, span, title);
         if *first != what {
             let title = format!("{what} and {first} are both called `{name}` in clients");
             findings.push(finding(title).related(*place, "the other one").help("rename one of them"));

@@ -1,15 +1,15 @@
 //! The rule `clients-locked-out`.
 
 use crate::check::access::{Reach, has_invalid, reach, refuses_other_hosts};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Node, Origin, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
 
 use super::peers_locked_out;
 
-pub(super) static RULE: Rule = Rule::new(Code::ClientsLockedOut, RuleGroup::Security, Stage::Model(run));
+rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         // The servers are clients of each other: one cause, one finding.
         if peers_locked_out::refusing(model, deployment).is_none() {
@@ -18,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn refused(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let refuses = |node: &&Node| {
         let listens = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
         listens && refuses_other_hosts(deployment, node)
@@ -43,7 +43,7 @@ fn refused(model: &Model, deployment: &Deployment) -> Option<Finding> {
     });
     let place = written.unwrap_or(name.span);
     Some(
-        Finding::new(Code::ClientsLockedOut, place, title)
+        Diagnostic::new(RULE, place, title)
             .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
             .help(closing)
             .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it")
@@ -55,13 +55,13 @@ fn refused(model: &Model, deployment: &Deployment) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
     const REFUSED: [&str; 1] = ["clients-locked-out"];
 
-    fn of(version: &str, address: &str, rest: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
              [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}"
         ))
@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn replicas_on_one_host_reach_each_other_but_remote_clients_do_not() {
         let pair = |bind: &str, address: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"a\"]\nsurvives = \"nothing\"\n{bind}"
             ))

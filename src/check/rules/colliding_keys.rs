@@ -1,12 +1,12 @@
 //! The rule `colliding-keys`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::CollidingKeys, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("colliding-keys", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (at, later) in model.keyspaces.iter().enumerate() {
         for first in
             model.keyspaces[..at].iter().filter(|first| first.deployment.value == later.deployment.value)
@@ -15,7 +15,7 @@ fn run(model: &Model, findings: &mut Findings) {
             let title =
                 format!("`{}` and `{}` can both make the key `{key}`", first.name.value, later.name.value);
             let finding =
-                Finding::new(RULE.code, later.key.span, title).related(first.key.span, "the other keyspace");
+                Diagnostic::new(RULE, later.key.span, title).related(first.key.span, "the other keyspace");
             findings
                 .push(finding.help("give the one that has no data yet another prefix").of(&later.deployment));
         }

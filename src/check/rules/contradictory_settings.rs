@@ -1,14 +1,14 @@
 //! The rule `contradictory-settings`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::file_problems;
+use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 use crate::model::{Model, Node, Servers};
 use crate::servers::value::FileProblem;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ContradictorySettings, RuleGroup::Settings, Stage::Model(run));
+rule!(builtin::CONTRADICTORY_SETTINGS);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         for (problem, node) in file_problems(servers) {
             // `incomplete-tls` reports a TLS table for such a build.
@@ -86,14 +86,14 @@ fn contradiction(problem: FileProblem) -> Option<Contradiction> {
     }
 }
 
-fn finding(servers: &Servers<'_>, node: &Node, problem: &Contradiction) -> Finding {
+fn finding(servers: &Servers<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
     let mut places = problem.names.iter().filter_map(|name| {
         let setting = node.own.get(name).or_else(|| servers.shared.get(name))?;
         Some((*name, setting.origin.span()?))
     });
     let title = format!("{servers} {}", problem.what);
     let (first, place) = places.next().unwrap_or(("", node.span));
-    let mut finding = Finding::new(Code::ContradictorySettings, place, title).help(&problem.help);
+    let mut finding = Diagnostic::new(RULE, place, title).help(&problem.help);
     for (name, span) in places.filter(|(_, span)| *span != place) {
         finding = finding.related(span, format!("`{name}` is set here"));
     }

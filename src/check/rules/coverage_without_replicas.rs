@@ -1,21 +1,20 @@
 //! The rule `coverage-without-replicas`.
 
 use crate::check::failover::{Promise, groups, promise};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Servers, Topology};
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::CoverageWithoutReplicas, RuleGroup::Topology, Stage::Model(run));
+rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         findings.extend(stops_whole(deployment));
     }
 }
 
-fn stops_whole(deployment: &Deployment) -> Option<Finding> {
+fn stops_whole(deployment: &Deployment) -> Option<Diagnostic> {
     const NAME: &str = "cluster-require-full-coverage";
     let Topology::Cluster { shards } = &deployment.topology else { return None };
     let servers = Servers::of_deployment(deployment);
@@ -34,7 +33,7 @@ fn stops_whole(deployment: &Deployment) -> Option<Finding> {
     let name = &deployment.name.value;
     let title = format!("one failed server of `{name}` stops all of them: its shards have no replicas");
     Some(
-        Finding::new(Code::CoverageWithoutReplicas, place, title)
+        Diagnostic::new(RULE, place, title)
             .help(format!("write `{NAME} = false` under `config`: the other servers keep answering"))
             .help("or give each shard a replica with `replicas = 1`")
             .note("until it is back, the others answer \"CLUSTERDOWN The cluster is down\"")
@@ -44,12 +43,12 @@ fn stops_whole(deployment: &Deployment) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn only_caches_without_replicas_are_reported() {
         let spec = &super::RULE.failing().spec;
-        let of = |from: &str, to: &str| codes_of(&spec.replace(from, to));
+        let of = |from: &str, to: &str| rule_names(&spec.replace(from, to));
         assert_eq!(of("purpose = \"cache\"\n", ""), [""; 0]);
         assert_eq!(of("replicas = 0", "replicas = 1"), [""; 0]);
         assert_eq!(of("replicas = 0\n", ""), ["coverage-without-replicas"]);

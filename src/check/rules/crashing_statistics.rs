@@ -1,17 +1,17 @@
 //! The rule `crashing-statistics`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::servers::catalog::Version;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::CrashingStatistics, RuleGroup::Memcached, Stage::Model(run));
+rule!("crashing-statistics", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
 
 /// The first version without the crash.
 const FIXED: Version = Version::new(1, 6, 40);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let versions = server.deployment.target.versions;
         let Some((_, place)) = server.given_number("napi-ids").filter(|(ids, _)| *ids > 0) else { continue };
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let title =
             format!("with `napi-ids`, `{}` crashes when a client sends `stats settings`", server.name());
         findings.push(
-            Finding::new(Code::CrashingStatistics, place, title)
+            Diagnostic::new(RULE, place, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .help("upgrade to 1.6.40 or later, or remove the option")
                 .note("memcached_exporter sends it on every scrape; 1.6.18 and 1.6.38 died with signal 11")
@@ -32,10 +32,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

@@ -1,12 +1,12 @@
 //! The rule `cross-slot`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Keyspace, Model, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::CrossSlot, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (own, deployment) in model.stored().filter(|(_, one)| Servers::of_deployment(one).in_cluster()) {
         for name in own.spec.atomic_with.iter().flat_map(|names| &names.value) {
             let Some(other) =
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 "`{}` and `{}` have no common hash tag, so using them together fails",
                 own.name.value, name.value
             );
-            let finding = Finding::new(RULE.code, name.span, title).related(other.key.span, "the other key");
+            let finding = Diagnostic::new(RULE, name.span, title).related(other.key.span, "the other key");
             findings.push(
                 finding
                     .help(fix(own, other))

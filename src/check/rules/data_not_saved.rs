@@ -1,17 +1,17 @@
 //! The rule `data-not-saved`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{copies, kept_data, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::DataNotSaved, RuleGroup::Durability, Stage::Model(run));
+rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     findings.extend(model.deployments.iter().filter(|deployment| deployment.complete).filter_map(finding));
 }
 
-fn finding(deployment: &Deployment) -> Option<Finding> {
+fn finding(deployment: &Deployment) -> Option<Diagnostic> {
     let purpose = kept_data(deployment)?;
     let unsaved = |running: &Running<'_>| running.persists() == Some(false);
     let groups = copies(deployment).into_iter().filter(|group| group.iter().all(unsaved));
@@ -19,7 +19,7 @@ fn finding(deployment: &Deployment) -> Option<Finding> {
     let first = nodes.first()?;
     let place = first.place("save").or_else(|| first.place("appendonly"));
     let title = format!("{} saves nothing, but is declared as a {}", whose(&nodes), purpose.value.name());
-    let mut finding = Finding::new(Code::DataNotSaved, place.unwrap_or(purpose.span), title)
+    let mut finding = Diagnostic::new(RULE, place.unwrap_or(purpose.span), title)
         .help("write `appendonly = true` under `config`");
     if place.is_some() {
         finding = finding.related(purpose.span, "the purpose is set here");
@@ -31,10 +31,10 @@ fn finding(deployment: &Deployment) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, purpose: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, purpose: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{purpose}\n\
              [redis.s.config]\nmaxmemory = \"1gb\"\nmaxmemory-policy = \"noeviction\"\n{config}\n"
@@ -43,7 +43,7 @@ mod tests {
 
     #[test]
     fn stores_and_queues_must_be_saved() {
-        let named = |codes: Vec<String>| codes.iter().any(|code| code == "data-not-saved");
+        let named = |codes: Vec<&str>| codes.iter().any(|code| *code == "data-not-saved");
         for purpose in ["purpose = \"store\"", "purpose = \"queue\""] {
             assert!(named(codes("7.2", purpose, "save = []")));
             assert!(!named(codes("7.2", purpose, "save = []\nappendonly = true")));

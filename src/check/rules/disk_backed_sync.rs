@@ -1,17 +1,16 @@
 //! The rule `disk-backed-sync`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::spec::Disk;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::DiskBackedSync, RuleGroup::Durability, Stage::Model(run));
+rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "repl-diskless-sync";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
         let through_disk = |running: &Running<'_>| -> Option<Span> {
@@ -19,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
         };
         for (place, nodes) in faults(Servers::of_deployment(deployment), through_disk) {
             let title = format!("full syncs of {} go through a slow disk", whose(&nodes));
-            let mut finding = Finding::new(Code::DiskBackedSync, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .help(format!("write `{NAME} = true` to send the data straight to the replicas"));
             if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
                 finding = finding.related(disk.span, "the disk is slow").guess(span, "true");
@@ -33,14 +32,14 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn later_versions_do_not_use_the_disk() {
         let later = super::RULE.failing().spec.replace("version = \"6.2\"", "version = \"7.0\"");
-        assert_eq!(codes_of(&later), [""; 0]);
+        assert_eq!(rule_names(&later), [""; 0]);
         let off = later.replace("appendonly = true", "appendonly = true\nrepl-diskless-sync = false");
-        assert_eq!(codes_of(&off), ["disk-backed-sync"]);
-        assert_eq!(codes_of(&off.replace("\"slow\"", "\"fast\"")), [""; 0]);
+        assert_eq!(rule_names(&off), ["disk-backed-sync"]);
+        assert_eq!(rule_names(&off.replace("\"slow\"", "\"fast\"")), [""; 0]);
     }
 }

@@ -6,14 +6,13 @@ use super::too_few_masters::FEWEST;
 use crate::check::failover::{
     Domain, GroupsByHost, counted, domains, majority, may_be_promoted, may_lead, replicas_to_write,
 };
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::watching;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
 use crate::model::{Deployment, Model, Node, SentinelSet, Servers, Shard, Topology, Watch};
 use crate::spec::Survives;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::At;
 
-pub(super) static RULE: Rule = Rule::new(Code::DoesNotSurvive, RuleGroup::Topology, Stage::Model(run));
+rule!(builtin::DOES_NOT_SURVIVE);
 
 /// Why a failure is not survived, and what would help.
 struct Why {
@@ -21,7 +20,7 @@ struct Why {
     help: String,
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         findings.extend(broken_promise(model, deployment));
     }
@@ -32,12 +31,12 @@ pub(super) fn fails(model: &Model, deployment: &Deployment) -> bool {
     broken_promise(model, deployment).is_some()
 }
 
-fn broken_promise(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn broken_promise(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
     if deployment.complete { judge(model, deployment, survives) } else { None }
 }
 
-fn judge(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Option<Finding> {
+fn judge(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let kind = survives.value.name();
     let by_hand = match &deployment.topology {
@@ -49,7 +48,7 @@ fn judge(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Opti
     if let Some(because) = by_hand {
         let title = format!("`{name}` does not survive the failure of a {kind}: {because}");
         let help = "use `topology = \"sentinel\"` or `\"cluster\"`, or write `survives = \"nothing\"`";
-        return Some(Finding::new(Code::DoesNotSurvive, survives.span, title).help(help).of(name));
+        return Some(Diagnostic::new(RULE, survives.span, title).help(help).of(name));
     }
     let groups = GroupsByHost::of(deployment);
     let broken: Vec<(Domain<'_>, Why)> = domains(model, deployment, survives.value)
@@ -58,7 +57,7 @@ fn judge(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Opti
         .collect();
     let ((domain, why), more) = broken.split_first()?;
     let title = format!("`{name}` does not survive {}: {}", domain.failure(), why.because);
-    let mut finding = Finding::new(Code::DoesNotSurvive, survives.span, title).help(&why.help);
+    let mut finding = Diagnostic::new(RULE, survives.span, title).help(&why.help);
     for (because, domains) in by_reason(more) {
         let same = if because == why.because { String::new() } else { format!(": {because}") };
         finding =
@@ -203,17 +202,16 @@ fn why_no_majority(shards: &[Shard], groups: &GroupsByHost<'_>, domain: &Domain<
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
-    use crate::spec::diag::Code;
+    use crate::testing::diagnose;
 
     const ZONES: &str = "[hosts]\na = { address = \"127.0.0.1\", zone = \"x\" }\nb = { address = \"127.0.0.2\", zone = \"y\" }\n\
         c = { address = \"127.0.0.3\", zone = \"z\" }\n";
 
     fn titles(hosts: &str, rest: &str) -> Vec<String> {
         let text = format!("format = 1\nname = \"x\"\n{hosts}{rest}");
-        findings_of(&text, &[])
+        diagnose(&text)
             .into_iter()
-            .map(|finding| format!("{}: {}", finding.code.name(), finding.title))
+            .map(|finding| format!("{}: {}", finding.rule.name, finding.title))
             .collect()
     }
 
@@ -304,7 +302,7 @@ mod tests {
              sentinel = {{ set = \"m\", quorum = 2 }}\nsurvives = \"host\"\nnodes.b.config.replica-priority = 0\n"
         );
         let of = |text: &str| {
-            let found = findings_of(text, &[]).into_iter().find(|found| found.code == Code::DoesNotSurvive);
+            let found = diagnose(text).into_iter().find(|found| found.rule == super::RULE);
             found.unwrap()
         };
         let found = of(&text);

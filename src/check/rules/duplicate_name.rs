@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin};
 use crate::model::{Deployment, Model, Topology, Watch};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::DuplicateName, RuleGroup::Language, Stage::Model(run));
+rule!(builtin::DUPLICATE_NAME);
 
 /// Two primaries of one set of sentinels with the same name. Lowering reports deployments with the same name.
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
@@ -19,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let title =
             format!("the sentinels `{}` watch two primaries called `{}`", watch.set.value, watch.master_name);
         findings.push(
-            Finding::new(Code::DuplicateName, place, title)
+            Diagnostic::new(RULE, place, title)
                 .related(other, "the other one")
                 .help("set a different `master-name` for one of them")
                 .note("Sentinel does not start with it (\"Duplicate master name\")")
@@ -36,7 +35,7 @@ fn name_span(deployment: &Deployment, watch: &Watch) -> Span {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn primaries_of_one_set_need_different_names() {
@@ -45,7 +44,7 @@ mod tests {
             [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nsentinel = { set = \"m\", quorum = 1 }\nsurvives = \"nothing\"\n\
             [redis.t]\nversion = \"7.2\"\ntopology = \"sentinel\"\nport = 6380\ninitial-primary = \"a\"\n\
             sentinel = { set = \"m\", quorum = 1, master-name = \"s\" }\nsurvives = \"nothing\"\n";
-        assert_eq!(codes_of(text), ["duplicate-name"]);
-        assert!(codes_of(&text.replace("master-name = \"s\"", "master-name = \"u\"")).is_empty());
+        assert_eq!(rule_names(text), ["duplicate-name"]);
+        assert!(rule_names(&text.replace("master-name = \"s\"", "master-name = \"u\"")).is_empty());
     }
 }

@@ -1,24 +1,23 @@
 //! The rule `eager-swap`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{Machines, deployments_of, kernel_setting};
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{HostId, Model};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::EagerSwap, RuleGroup::Operations, Stage::Model(run));
+rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "vm.swappiness";
 /// The kernel's default.
 const DEFAULT: i64 = 60;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = Machines::of(model);
     findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
 }
 
-fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Finding> {
+fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
     let swap = model.host(host).spec.swap.filter(|swap| swap.value)?;
     let declared = kernel_setting(model, host, NAME);
     let swappiness = match declared {
@@ -42,7 +41,7 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
         }
         None => format!("`{name}` may swap out memory of {names} to make room for files"),
     };
-    let finding = Finding::new(Code::EagerSwap, declared.map_or(swap.span, |declared| declared.span), title)
+    let finding = Diagnostic::new(RULE, declared.map_or(swap.span, |declared| declared.span), title)
         .help(format!("set `{NAME}` to 1 on the host, and write `sysctl = {{ \"{NAME}\" = 1 }}` here"));
     Some(match declared {
         Some(declared) => finding.related(swap.span, "swap is declared here").guess(declared.span, "1"),
@@ -52,10 +51,10 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn with(host: &str) -> Vec<String> {
-        codes_of(&super::RULE.failing().spec.replace("swap = true", host))
+    fn with(host: &str) -> Vec<&'static str> {
+        rule_names(&super::RULE.failing().spec.replace("swap = true", host))
     }
 
     #[test]
@@ -69,7 +68,7 @@ mod tests {
     #[test]
     fn memcached_may_lock_its_memory() {
         let of = |config: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", swap = true }}\n\
                  [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
             ))

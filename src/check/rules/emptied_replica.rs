@@ -1,16 +1,15 @@
 //! The rule `emptied-replica`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, kept_data, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::EmptiedReplica, RuleGroup::Durability, Stage::Model(run));
+rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "repl-diskless-load";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let Some(purpose) = kept_data(deployment) else { continue };
         let drops = |running: &Running<'_>| -> Option<Span> {
@@ -18,7 +17,7 @@ fn run(model: &Model, findings: &mut Findings) {
         };
         for (place, nodes) in faults(Servers::of_deployment(deployment), drops) {
             let title = format!("as a replica, {} drops its data before it has new data", whose(&nodes));
-            let mut finding = Finding::new(Code::EmptiedReplica, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .related(purpose.span, "the purpose is set here")
                 .help(format!(
                     "write `{NAME} = \"on-empty-db\"` to load from the network only if there is nothing to lose"

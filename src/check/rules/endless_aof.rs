@@ -1,23 +1,22 @@
 //! The rule `endless-aof`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::EndlessAof, RuleGroup::Durability, Stage::Model(run));
+rule!("endless-aof", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
 
 const NAME: &str = "auto-aof-rewrite-percentage";
 /// In seconds.
 const DAY: f64 = 86_400.0;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         for (place, nodes) in faults(Servers::of_deployment(deployment), never) {
             let title =
                 format!("the append-only file of {} grows forever: nothing rewrites it", whose(&nodes));
-            let mut finding = Finding::new(Code::EndlessAof, place, title).help(format!(
+            let mut finding = Diagnostic::new(RULE, place, title).help(format!(
                 "write `{NAME} = 100`, the default, unless something else sends BGREWRITEAOF regularly"
             ));
             if let Some(rate) = deployment.write_rate() {
@@ -41,13 +40,13 @@ fn never(running: &Running<'_>) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     #[test]
     fn only_servers_with_an_append_only_file_are_reported() {
         let spec = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&spec.replace("appendonly = true", "save = [\"60 1\"]")), [""; 0]);
-        assert_eq!(codes_of(&spec.replace("percentage = 0", "percentage = 1")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("appendonly = true", "save = [\"60 1\"]")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("percentage = 0", "percentage = 1")), [""; 0]);
     }
 
     #[test]
@@ -56,7 +55,7 @@ mod tests {
             .failing()
             .spec
             .replace("purpose = \"store\"", "purpose = \"store\"\nwrite-rate = \"5m\"");
-        let notes = findings_of(&spec, &[])[0].notes.clone();
+        let notes = diagnose(&spec)[0].notes.clone();
         assert_eq!(notes, ["at the declared write rate, it grows by at least 432 GB a day"]);
     }
 }

@@ -1,11 +1,11 @@
 //! The rule `endless-failover`.
 
 use crate::check::failover::{watch_number, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Watch};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::EndlessFailover, RuleGroup::Topology, Stage::Model(run));
+rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Sentinel asks for `INFO` once a second during a failover (sentinelSendPeriodicCommands).
 const LEAST: i64 = 1000;
@@ -13,7 +13,7 @@ const LEAST: i64 = 1000;
 /// Of `failover-timeout`, in milliseconds.
 const DEFAULT: i64 = 180_000;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, _) in watched(model) {
         let replicas = deployment.nodes.len().saturating_sub(1);
         findings.extend(timeout(deployment, watch));
@@ -24,7 +24,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn timeout(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
+fn timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (number, place) =
         watch_number(deployment, watch, "failover-timeout").filter(|(number, _)| *number < LEAST)?;
@@ -35,14 +35,14 @@ fn timeout(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
         _ => "write `failover-timeout = 60000` for a minute".to_owned(),
     };
     Some(
-        Finding::new(Code::EndlessFailover, place, title)
+        Diagnostic::new(RULE, place, title)
             .help(help)
             .note("Sentinel only sees a promotion in the reply to `INFO`, which it sends once a second")
             .of(name),
     )
 }
 
-fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
+fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (number, place) =
         watch_number(deployment, watch, "parallel-syncs").filter(|(number, _)| *number < 1)?;
@@ -52,7 +52,7 @@ fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
         timeout / 1000
     );
     Some(
-        Finding::new(Code::EndlessFailover, place, title)
+        Diagnostic::new(RULE, place, title)
             .help("write `parallel-syncs = 1`, the default, to sync one replica after the other")
             .note("at the end of `failover-timeout`, all of them sync with the new primary at once")
             .of(name),
@@ -61,10 +61,10 @@ fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(settings: &str) -> Vec<String> {
-        codes_of(&super::RULE.passing().spec.replace("parallel-syncs = 1", settings))
+    fn of(settings: &str) -> Vec<&'static str> {
+        rule_names(&super::RULE.passing().spec.replace("parallel-syncs = 1", settings))
     }
 
     #[test]
@@ -81,6 +81,6 @@ mod tests {
             .failing()
             .spec
             .replace("replicas = [\"cache-b\", \"cache-c\"]", "replicas = [\"cache-b\"]");
-        assert_eq!(codes_of(&spec), [""; 0]);
+        assert_eq!(rule_names(&spec), [""; 0]);
     }
 }

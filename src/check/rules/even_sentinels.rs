@@ -1,13 +1,13 @@
 //! The rule `even-sentinels`.
 
 use crate::check::failover::{FEWEST_SENTINELS, counted, declared, listed_at, majority, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::EvenSentinels, RuleGroup::Opinion, Stage::Model(run));
+rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, _, set) in watched(model) {
         let sentinels = declared(set);
         if sentinels < FEWEST_SENTINELS || sentinels % 2 == 1 {
@@ -20,7 +20,7 @@ fn run(model: &Model, findings: &mut Findings) {
             sentinels - 1
         );
         findings.push(
-            Finding::new(Code::EvenSentinels, listed_at(set), title)
+            Diagnostic::new(RULE, listed_at(set), title)
                 .help(format!(
                     "remove one, or add one so that {} may fail",
                     counted(may_fail + 1, "sentinel")
@@ -33,7 +33,7 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn two_are_reported_as_too_few() {
@@ -41,6 +41,6 @@ mod tests {
         let two =
             spec.replace("\"cache-a\", \"cache-b\", \"cache-c\", \"cache-d\"", "\"cache-a\", \"cache-d\"");
         let two = two.replace("quorum = 3", "quorum = 2");
-        assert_eq!(codes_of(&two), ["few-sentinels"]);
+        assert_eq!(rule_names(&two), ["few-sentinels"]);
     }
 }

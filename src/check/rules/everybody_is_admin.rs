@@ -1,13 +1,13 @@
 //! The rule `everybody-is-admin`.
 
 use crate::check::access::has_invalid;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::EverybodyIsAdmin, RuleGroup::Opinion, Stage::Model(run));
+rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let on = |user: &&User| user.derived.is_none() && deployment.rights(user).enabled;
         let users: Vec<&User> = deployment.users.iter().filter(on).collect();
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
             count => format!("all {count} users of `{name}` have full access"),
         };
         findings.push(
-            Finding::new(Code::EverybodyIsAdmin, first.name.span, title)
+            Diagnostic::new(RULE, first.name.span, title)
                 .help("give applications only the keys and commands that they use: `~session:* +@read +@write -@dangerous`")
                 .of(name),
         );
@@ -35,14 +35,14 @@ fn is_admin(deployment: &Deployment, user: &User) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn one_limited_user_is_enough() {
         let admin = "users.admin = { passwords = { env = \"A\" }, rules = \"~* +@all\" }\n";
         let app = "users.app = { passwords = { env = \"B\" }, rules = \"~a:* +@read\" }\n";
         let of = |users: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\nlints.everybody-is-admin = \"warn\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{users}"
             ))

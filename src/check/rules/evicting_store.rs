@@ -1,14 +1,13 @@
 //! The rule `evicting-store`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Node, Servers};
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::EvictingStore, RuleGroup::Memory, Stage::Model(run));
+rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache) else {
             continue;
@@ -26,7 +25,7 @@ fn run(model: &Model, findings: &mut Findings) {
             let title =
                 format!("the {what} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
             findings.push(
-                Finding::new(RULE.code, place, title)
+                Diagnostic::new(RULE, place, title)
                     .related(purpose.span, format!("declared as a {what} here"))
                     .help("write `maxmemory-policy = \"noeviction\"`: a full server then refuses writes, and clients notice")
                     .note("no client gets an error: only the counter `evicted_keys` grows")
@@ -44,12 +43,12 @@ fn drops<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
 
-    fn codes(purpose: &str, policy: &str, limit: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(purpose: &str, policy: &str, limit: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[profiles.p.config]\n\
              maxmemory-policy = \"{policy}\"\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
              profiles = [\"p\"]\n{purpose}\n[redis.s.config]\nmaxmemory = \"{limit}\"\nsave = []\nappendonly = true\n"

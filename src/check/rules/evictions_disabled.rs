@@ -1,20 +1,20 @@
 //! The rule `evictions-disabled`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::EvictionsDisabled, RuleGroup::Memcached, Stage::Model(run));
+rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let purpose = server.deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache);
         let (Some(purpose), Some(option)) = (purpose, server.given("disable-evictions")) else { continue };
         let title = format!("the cache `{}` refuses new items when it is full", server.name());
         findings.push(
-            Finding::new(Code::EvictionsDisabled, server.place(option), title)
+            Diagnostic::new(RULE, server.place(option), title)
                 .related(purpose.span, "declared as a cache here")
                 .help("remove `disable-evictions`")
                 .note("clients get \"SERVER_ERROR out of memory storing object\" until items expire")
@@ -25,10 +25,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

@@ -1,13 +1,13 @@
 //! The rule `exposed-keyspace`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Application, Model};
 use crate::servers::catalog::Version;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ExposedKeyspace, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let all = model.applications().into_values().flatten();
     for Application { deployment, user, grants, .. } in
         all.filter(|one| one.spec.rules.is_none() && one.user.complete)
@@ -35,7 +35,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 "`{}` can also {verb} keys of `{}`, such as `{key}`",
                 user.name.value, other.name.value
             );
-            let mut finding = Finding::new(RULE.code, other.key.span, title)
+            let mut finding = Diagnostic::new(RULE, other.key.span, title)
                 .related(user.name.span, "its rights are derived")
                 .help("give each keyspace its own prefix or its own ending");
             if deployment.target.versions.first < Version::new(7, 0, 0) {

@@ -1,15 +1,14 @@
 //! The rule `exposed-version`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Servers};
 use crate::servers::catalog::Target;
 use crate::servers::catalog::vulnerability::exposure;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::ExposedVersion, RuleGroup::Security, Stage::Model(run));
+rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         let sets = |name: &str| servers.nodes.iter().any(|node| servers.on(node).setting(name).is_some());
         findings.extend(
@@ -23,7 +22,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn exposed(target: &Target, version: Span, sets: impl Fn(&str) -> bool) -> Option<Finding> {
+fn exposed(target: &Target, version: Span, sets: impl Fn(&str) -> bool) -> Option<Diagnostic> {
     // Any patch release of a minor may have the fixes.
     if target.versions.first != target.versions.last {
         return None;
@@ -31,8 +30,7 @@ fn exposed(target: &Target, version: Span, sets: impl Fn(&str) -> bool) -> Optio
     let (engine, running) = (target.engine, target.versions.first);
     let exposure = exposure(engine, running, sets)?;
     let title = format!("{} {running} has serious known security holes", engine.title());
-    let mut finding =
-        Finding::new(Code::ExposedVersion, version, title).help(exposure.advice(engine, running));
+    let mut finding = Diagnostic::new(RULE, version, title).help(exposure.advice(engine, running));
     finding.notes.extend(exposure.holes.iter().map(|hole| format!("{}: {}", hole.id, hole.what)));
     Some(finding.note(exposure.caveat()))
 }

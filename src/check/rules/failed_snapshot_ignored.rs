@@ -1,22 +1,20 @@
 //! The rule `failed-snapshot-ignored`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, kept_data, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::FailedSnapshotIgnored, RuleGroup::Durability, Stage::Model(run));
+rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
 
 const NAME: &str = "stop-writes-on-bgsave-error";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = kept_data(deployment) else { continue };
         for (place, nodes) in faults(Servers::of_deployment(deployment), ignores) {
             let title = format!("{} accepts writes even if it cannot save them", whose(&nodes));
-            let mut finding = Finding::new(Code::FailedSnapshotIgnored, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .related(purpose.span, "the purpose is set here")
                 .help(format!("write `{NAME} = true`, or use an append-only file with `appendonly = true`"))
                 .note("a crash then loses everything since the last successful snapshot");
@@ -35,11 +33,12 @@ fn ignores(running: &Running<'_>) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn an_append_only_file_is_enough() {
-        let with = |config: &str| codes_of(&super::RULE.failing().spec.replace("save = [\"60 1\"]", config));
+        let with =
+            |config: &str| rule_names(&super::RULE.failing().spec.replace("save = [\"60 1\"]", config));
         assert_eq!(with("appendonly = true"), [""; 0]);
         assert_eq!(with("save = []\nappendonly = true"), [""; 0]);
     }

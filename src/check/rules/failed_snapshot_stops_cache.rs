@@ -1,18 +1,16 @@
 //! The rule `failed-snapshot-stops-cache`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::FailedSnapshotStopsCache, RuleGroup::Durability, Stage::Model(run));
+rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "stop-writes-on-bgsave-error";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
@@ -22,7 +20,7 @@ fn run(model: &Model, findings: &mut Findings) {
         {
             let by_default = nodes.iter().all(|running| running.place("save").is_none());
             let title = format!("a failed snapshot stops writes to {}, which is only a cache", whose(&nodes));
-            let mut finding = Finding::new(Code::FailedSnapshotStopsCache, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .help(format!("write `{NAME} = false`, or `save = []` if it may start empty"))
                 .note("after a full disk or a refused fork, every write fails with \"MISCONF …\"");
             if place != purpose.span {
@@ -45,13 +43,13 @@ fn stops(running: &Running<'_>, purpose: Span) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn only_the_default_is_reported() {
         let with = |config: &str| {
             let config = format!("[redis.pages.config]\n{config}");
-            codes_of(&super::RULE.failing().spec.replace("[redis.pages.config]", &config))
+            rule_names(&super::RULE.failing().spec.replace("[redis.pages.config]", &config))
         };
         assert_eq!(with("save = [\"60 1\"]"), ["failed-snapshot-stops-cache"]);
         assert_eq!(with("stop-writes-on-bgsave-error = true"), [""; 0]);
@@ -61,6 +59,6 @@ mod tests {
     #[test]
     fn redis_6_0_saves_nothing_by_default() {
         let spec = super::RULE.failing().spec.replace("version = \"7.2\"", "version = \"6.0\"");
-        assert_eq!(codes_of(&spec), [""; 0]);
+        assert_eq!(rule_names(&spec), [""; 0]);
     }
 }

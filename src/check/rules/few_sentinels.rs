@@ -1,13 +1,13 @@
 //! The rule `few-sentinels`.
 
 use crate::check::failover::{FEWEST_SENTINELS, Promise, declared, listed_at, promise, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::FewSentinels, RuleGroup::Topology, Stage::Model(run));
+rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, set) in watched(model) {
         let sentinels = declared(set);
         let meant = promise(deployment) == Promise::Nothing;
@@ -32,7 +32,7 @@ fn run(model: &Model, findings: &mut Findings) {
             )
         };
         findings.push(
-            Finding::new(Code::FewSentinels, listed_at(set), title)
+            Diagnostic::new(RULE, listed_at(set), title)
                 .help("add hosts here: with three sentinels on three hosts, any one may fail")
                 .help("or write `survives = \"nothing\"` in the deployment if this is intended")
                 .note(note)
@@ -43,12 +43,12 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(hosts: &str, quorum: i64, more: &str) -> Vec<String> {
+    fn of(hosts: &str, quorum: i64, more: &str) -> Vec<&'static str> {
         let spec = &super::RULE.passing().spec;
         let spec = spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", hosts);
-        codes_of(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{more}")))
+        rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{more}")))
     }
 
     const ONE: &str = "hosts = [\"cache-b\"]";
@@ -73,6 +73,6 @@ mod tests {
             super::RULE.passing().spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", apart);
         let spec = spec.replace("[hosts]", "[hosts]\ncache-d = { address = \"10.0.4.11\", zone = \"d\" }");
         let spec = spec.replace("quorum = 2 }", "quorum = 1 }\nsurvives = \"host\"");
-        assert_eq!(codes_of(&spec), ["few-sentinels"]);
+        assert_eq!(rule_names(&spec), ["few-sentinels"]);
     }
 }

@@ -1,18 +1,18 @@
 //! The rule `fixed-hash-table`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::FixedHashTable, RuleGroup::Memcached, Stage::Model(run));
+rule!("fixed-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The default `hashpower` (`HASHPOWER_DEFAULT` in assoc.h).
 const POWER: i64 = 16;
 /// Above this many bytes per entry, chains are long: 16 items of 1 kB.
 const LONG: i64 = 16 << 10;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some(option) = server.given("no_hashexpand") else { continue };
         let power = server.number("hashpower").filter(|power| *power > 0).unwrap_or(POWER);
@@ -30,7 +30,7 @@ fn run(model: &Model, findings: &mut Findings) {
             each >> 10
         );
         findings.push(
-            Finding::new(Code::FixedHashTable, server.place(option), title)
+            Diagnostic::new(RULE, server.place(option), title)
                 .help("remove `no_hashexpand`, or write a larger `hashpower`")
                 .note("measured: chains of 23 items take 36 percent more CPU time")
                 .of(server.name()),
@@ -40,10 +40,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

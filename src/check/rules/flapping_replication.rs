@@ -1,16 +1,16 @@
 //! The rule `flapping-replication`.
 
 use crate::check::failover::groups;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Model, Node, Servers};
-use crate::spec::diag::{Code, Finding, Findings, Level};
 
-pub(super) static RULE: Rule = Rule::new(Code::FlappingReplication, RuleGroup::Topology, Stage::Model(run));
+rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 const PING: &str = "repl-ping-replica-period";
 const TIMEOUT: &str = "repl-timeout";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates = groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
         let servers = Servers::of_deployment(deployment);
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// Any node may become the primary of any other, so this compares the longest ping period with the shortest timeout.
-fn flapping(servers: &Servers<'_>) -> Option<Finding> {
+fn flapping(servers: &Servers<'_>) -> Option<Diagnostic> {
     let numbers = |name| {
         let nodes = servers.nodes.iter();
         nodes.filter_map(move |node| Some((servers.on(node).number(name)?, node)))
@@ -47,7 +47,7 @@ fn flapping(servers: &Servers<'_>) -> Option<Finding> {
     } else {
         (waiting, TIMEOUT, pinging, PING)
     };
-    let mut finding = Finding::new(Code::FlappingReplication, servers.on(node).place_or_node(name), title);
+    let mut finding = Diagnostic::new(RULE, servers.on(node).place_or_node(name), title);
     if is_set(other, other_name) {
         finding = finding
             .related(servers.on(other).place_or_node(other_name), format!("`{other_name}` is set here"));
@@ -70,12 +70,12 @@ fn flapping(servers: &Servers<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
-    use crate::spec::diag::Level;
+    use crate::diagnostic::Level;
+    use crate::testing::diagnose;
 
     fn level(config: &str) -> Option<Level> {
         let spec = super::RULE.failing().spec.replace("repl-ping-replica-period = 120", config);
-        let found = findings_of(&spec, &[]);
+        let found = diagnose(&spec);
         assert!(found.len() < 2, "{found:?}");
         found.first().map(|finding| finding.level)
     }
@@ -94,6 +94,6 @@ mod tests {
     fn servers_without_replicas_are_not_affected() {
         let alone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"standalone\"\nhosts = [\"a\"]\nconfig.repl-timeout = 5\n";
-        assert!(findings_of(alone, &[]).is_empty());
+        assert!(diagnose(alone).is_empty());
     }
 }

@@ -1,21 +1,20 @@
 //! The rule `fork-refused`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{Machines, deployments_of, kernel_setting};
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, HostId, Model};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::ForkRefused, RuleGroup::Operations, Stage::Model(run));
+rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "vm.overcommit_memory";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = Machines::of(model);
     findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
 }
 
-fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Finding> {
+fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, NAME)?;
     let note = match declared.value.as_str() {
         "0" => "with 0, the kernel refuses what looks like too much; the server warns about it at startup",
@@ -36,7 +35,7 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
         listed(&names)
     );
     Some(
-        Finding::new(Code::ForkRefused, declared.span, title)
+        Diagnostic::new(RULE, declared.span, title)
             .help(format!("set `{NAME}` to 1 on the host, and write `1` here"))
             .note(note)
             .guess(declared.span, "1"),
@@ -45,14 +44,14 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn only_servers_that_fork_are_reported() {
         let spec = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&spec.replace("= 0 }", "= 2 }")), ["fork-refused"]);
-        assert_eq!(codes_of(&spec.replace("= 0 }", "= \"0\" }")), ["fork-refused"]);
+        assert_eq!(rule_names(&spec.replace("= 0 }", "= 2 }")), ["fork-refused"]);
+        assert_eq!(rule_names(&spec.replace("= 0 }", "= \"0\" }")), ["fork-refused"]);
         let cache = spec.replace("purpose = \"store\"\n", "").replace("appendonly = true", "save = []");
-        assert_eq!(codes_of(&cache), [""; 0]);
+        assert_eq!(rule_names(&cache), [""; 0]);
     }
 }

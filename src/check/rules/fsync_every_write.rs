@@ -1,15 +1,15 @@
 //! The rule `fsync-every-write`.
 
 use super::slow_fsync::syncs_each_write;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Servers};
 use crate::spec::Disk;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::FsyncEveryWrite, RuleGroup::Opinion, Stage::Model(run));
+rule!("fsync-every-write", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         // `slow-fsync` reports these.
         if deployment.spec.disk.is_some_and(|disk| disk.value == Disk::Slow) {
@@ -18,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
         for (place, nodes) in faults(Servers::of_deployment(deployment), syncs_each_write) {
             let title = format!("every write to {} waits for the disk", whose(&nodes));
             findings.push(
-                Finding::new(Code::FsyncEveryWrite, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help("write `appendfsync = \"everysec\"`: a crash of the machine then loses about a second")
                     .of(&deployment.name),
             );

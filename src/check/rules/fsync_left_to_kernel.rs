@@ -1,14 +1,13 @@
 //! The rule `fsync-left-to-kernel`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, kept_data, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::FsyncLeftToKernel, RuleGroup::Durability, Stage::Model(run));
+rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = kept_data(deployment) else { continue };
         for (place, nodes) in faults(Servers::of_deployment(deployment), left_to_kernel) {
@@ -21,7 +20,7 @@ fn run(model: &Model, findings: &mut Findings) {
             };
             let title =
                 format!("a crash of the machine{when} loses about 30 seconds of writes to {}", whose(&nodes));
-            let mut finding = Finding::new(Code::FsyncLeftToKernel, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .related(purpose.span, "the purpose is set here")
                 .help(format!("write {instead}"))
                 .note("the kernel decides when to write: it looks for pages older than 30 seconds (`vm.dirty_expire_centisecs`)");
@@ -48,12 +47,12 @@ fn left_to_kernel(running: &Running<'_>) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn settings_for_rewrites_count_too() {
         let with =
-            |config: &str| codes_of(&super::RULE.failing().spec.replace("appendfsync = \"no\"", config));
+            |config: &str| rule_names(&super::RULE.failing().spec.replace("appendfsync = \"no\"", config));
         assert_eq!(with("no-appendfsync-on-rewrite = true"), ["fsync-left-to-kernel"]);
         assert_eq!(with("appendfsync = \"no\"\nno-appendfsync-on-rewrite = true"), ["fsync-left-to-kernel"]);
         assert_eq!(with(""), [""; 0]);
@@ -61,6 +60,6 @@ mod tests {
 
     #[test]
     fn only_stores_and_queues_are_reported() {
-        assert_eq!(codes_of(&super::RULE.failing().spec.replace("purpose = \"store\"\n", "")), [""; 0]);
+        assert_eq!(rule_names(&super::RULE.failing().spec.replace("purpose = \"store\"\n", "")), [""; 0]);
     }
 }

@@ -1,12 +1,11 @@
 //! The rule `hasty-failover`.
 
 use crate::check::failover::{watch_number, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::HastyFailover, RuleGroup::Topology, Stage::Model(run));
+rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Sentinel pings servers once a second (`SENTINEL_PING_PERIOD`).
 const SENTINEL: i128 = 1000;
@@ -14,7 +13,7 @@ const SENTINEL: i128 = 1000;
 /// Cluster nodes check each other ten times a second. This leaves room for a lost ping, its retry and a busy server.
 const CLUSTER: i128 = 500;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     const DOWN_AFTER: &str = "down-after-milliseconds";
     const NODE_TIMEOUT: &str = "cluster-node-timeout";
     for (deployment, watch, _) in watched(model) {
@@ -27,7 +26,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let of = |node| {
             Some((servers.on(node).integer(NODE_TIMEOUT)?, servers.on(node).place_or_node(NODE_TIMEOUT)))
         };
-        let mut found: Vec<Finding> = servers
+        let mut found: Vec<Diagnostic> = servers
             .nodes
             .iter()
             .filter_map(of)
@@ -38,7 +37,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn hasty(option: &str, name: &str, number: i128, least: i128, place: Span) -> Option<Finding> {
+fn hasty(option: &str, name: &str, number: i128, least: i128, place: Span) -> Option<Diagnostic> {
     if number >= least {
         return None;
     }
@@ -52,7 +51,7 @@ fn hasty(option: &str, name: &str, number: i128, least: i128, place: Span) -> Op
         format!("write `{option} = 5000` for 5 seconds")
     };
     Some(
-        Finding::new(Code::HastyFailover, place, title)
+        Diagnostic::new(RULE, place, title)
             .help(help)
             .note("a slow command or the fork for a snapshot can block a healthy server for that long")
             .of(name),
@@ -61,12 +60,12 @@ fn hasty(option: &str, name: &str, number: i128, least: i128, place: Span) -> Op
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn one_second_is_enough() {
         let of =
-            |number: u32| codes_of(&super::RULE.passing().spec.replace("= 5000", &format!("= {number}")));
+            |number: u32| rule_names(&super::RULE.passing().spec.replace("= 5000", &format!("= {number}")));
         assert_eq!(of(1), ["hasty-failover"]);
         assert_eq!(of(999), ["hasty-failover"]);
         assert_eq!(of(1000), [""; 0]);
@@ -75,7 +74,7 @@ mod tests {
     #[test]
     fn clusters_have_a_timeout_too() {
         let of = |number: u32| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"\nhosts = [\"a\"]\nconfig.cluster-node-timeout = {number}\n"
             ))

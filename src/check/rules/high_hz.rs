@@ -1,24 +1,23 @@
 //! The rule `high-hz`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::HighHz, RuleGroup::Opinion, Stage::Model(run));
+rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 const NAME: &str = "hz";
 /// The server's own documentation advises against higher values.
 const MOST: i128 = 100;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         for (place, nodes) in faults(Servers::of_deployment(deployment), high) {
             let hz = nodes.first().and_then(|running| running.number(NAME)).unwrap_or_default();
             let title = format!("{} runs its background tasks {hz} times a second", whose(&nodes));
             findings.push(
-                Finding::new(Code::HighHz, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help(format!("write `{NAME} = 10`, the default, or at most {MOST}"))
                     .of(&deployment.name),
             );

@@ -1,13 +1,13 @@
 //! The rule `high-quorum`.
 
 use crate::check::failover::{FEWEST_SENTINELS, counted, declared, listed_at, majority, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::HighQuorum, RuleGroup::Topology, Stage::Model(run));
+rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, set) in watched(model) {
         let sentinels = declared(set);
         let most = majority(sentinels);
@@ -29,7 +29,7 @@ fn run(model: &Model, findings: &mut Findings) {
         };
         let may_fail = sentinels - most;
         findings.push(
-            Finding::new(Code::HighQuorum, watch.quorum.span, title)
+            Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(listed_at(set), "the sentinels")
                 .help(format!(
                     "write `{most}`, a majority: then {} may be down",
@@ -44,11 +44,11 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(quorum: i64, more: &str) -> Vec<String> {
+    fn of(quorum: i64, more: &str) -> Vec<&'static str> {
         let spec = &super::RULE.passing().spec;
-        codes_of(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{more}")))
+        rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{more}")))
     }
 
     #[test]

@@ -1,18 +1,17 @@
 //! The rule `huge-pages`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{Machines, deployments_of};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
 use crate::model::{HostId, Model};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
-use crate::spec::{HugePages, listed};
+use crate::spec::HugePages;
 
-pub(super) static RULE: Rule = Rule::new(Code::HugePages, RuleGroup::Operations, Stage::Model(run));
+rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// Servers from 6.2 on turn huge pages off for themselves with this.
 const NAME: &str = "disable-thp";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = Machines::of(model);
     for at in 0..model.hosts.len() {
         let declared = model.hosts[at].spec.transparent_hugepage;
@@ -24,13 +23,13 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// Servers that do not have the setting.
-fn cannot(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) -> Option<Finding> {
+fn cannot(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) -> Option<Diagnostic> {
     let servers = machines.on(host).iter().filter(|running| running.servers.deployment.is_some());
     let names = deployments_of(servers.filter(|running| !running.knows(NAME)));
     let host = &model.host(host).name.value;
     (!names.is_empty()).then(|| {
         let title = format!("transparent huge pages are on for {} on `{host}`", listed(&names));
-        Finding::new(Code::HugePages, declared, title)
+        Diagnostic::new(RULE, declared, title)
             .help("boot the host with `transparent_hugepage=madvise`, and write `\"madvise\"` here")
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB; Redis 6.2 and later turn them off")
             .guess(declared, "\"madvise\"")
@@ -38,7 +37,7 @@ fn cannot(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) 
 }
 
 /// Servers that have it, but turned off.
-fn need_not(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) -> Vec<Finding> {
+fn need_not(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) -> Vec<Diagnostic> {
     let findings = machines.on(host).iter().filter_map(|running| {
         let place = running
             .place(NAME)
@@ -48,7 +47,7 @@ fn need_not(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span
             running.servers,
             model.host(host).name.value
         );
-        let mut finding = Finding::new(Code::HugePages, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
             .related(declared, "always on")
             .help(format!("write `{NAME} = true`, the default"))
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB");
@@ -62,14 +61,14 @@ fn need_not(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn later_versions_turn_them_off() {
         let spec = super::RULE.failing().spec.replace("\"6.0\"", "\"6.2\"");
-        assert_eq!(codes_of(&spec), [""; 0]);
+        assert_eq!(rule_names(&spec), [""; 0]);
         assert_eq!(
-            codes_of(&spec.replace("maxmemory =", "disable-thp = false\nmaxmemory =")),
+            rule_names(&spec.replace("maxmemory =", "disable-thp = false\nmaxmemory =")),
             ["huge-pages"]
         );
     }

@@ -1,19 +1,19 @@
 //! The rule `ignored-requirepass`.
 
 use crate::check::access::{default_user, has_invalid, is_given};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Node, Origin, Setting};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::IgnoredRequirepass, RuleGroup::Security, Stage::Model(run));
+rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         findings.extend(deployment.nodes.iter().find_map(|node| ignored(deployment, node)));
     }
 }
 
-fn ignored(deployment: &Deployment, node: &Node) -> Option<Finding> {
+fn ignored(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let password = deployment.setting(node, "requirepass").filter(|setting| is_given(setting))?;
     let place = password.origin.span().unwrap_or(node.span);
     let name = &deployment.name.value;
@@ -21,7 +21,7 @@ fn ignored(deployment: &Deployment, node: &Node) -> Option<Finding> {
     if let Some(file) = deployment.setting(node, "aclfile").filter(by_hand) {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
         return Some(
-            Finding::new(Code::IgnoredRequirepass, place, title)
+            Diagnostic::new(RULE, place, title)
                 .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
                 .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`")
                 .help("or declare the users under `users`: the file follows from there")
@@ -52,7 +52,7 @@ fn ignored(deployment: &Deployment, node: &Node) -> Option<Finding> {
         )
     };
     Some(
-        Finding::new(Code::IgnoredRequirepass, place, title)
+        Diagnostic::new(RULE, place, title)
             .related(user.name.span, because)
             .help(help)
             .note("a server with an ACL file takes the default user's password from that file")
@@ -62,10 +62,10 @@ fn ignored(deployment: &Deployment, node: &Node) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(rest: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
         ))

@@ -1,13 +1,13 @@
 //! The rule `impossible-quorum`.
 
 use crate::check::failover::{declared, majority};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, SentinelSet, Topology, Watch};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ImpossibleQuorum, RuleGroup::Topology, Stage::Model(run));
+rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
         let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value) else {
@@ -20,7 +20,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let (name, quorum) = (&deployment.name.value, watch.quorum.value);
         let finding = if quorum < 1 {
             let title = format!("the quorum of `{name}` is {quorum}, but must be 1 or greater");
-            Finding::new(Code::ImpossibleQuorum, watch.quorum.span, title)
+            Diagnostic::new(RULE, watch.quorum.span, title)
                 .note("Sentinel does not start with it (\"Quorum must be 1 or greater\")")
         } else {
             let title = format!(
@@ -28,7 +28,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 set.name.value
             );
             let hosts = set.spec.hosts.as_ref().map_or(set.name.span, |hosts| hosts.span);
-            Finding::new(Code::ImpossibleQuorum, watch.quorum.span, title)
+            Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(hosts, "the sentinels")
                 .note("no failover would ever start")
         };
@@ -44,7 +44,7 @@ pub(super) fn is_possible(watch: &Watch, set: &SentinelSet) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn quorums_from_one_to_all_are_possible() {
@@ -56,7 +56,7 @@ mod tests {
             (4, "impossible-quorum"),
         ] {
             let codes =
-                codes_of(&super::RULE.passing().spec.replace("quorum = 2", &format!("quorum = {quorum}")));
+                rule_names(&super::RULE.passing().spec.replace("quorum = 2", &format!("quorum = {quorum}")));
             assert_eq!(codes, [expected], "{quorum}");
         }
     }

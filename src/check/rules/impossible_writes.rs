@@ -1,23 +1,22 @@
 //! The rule `impossible-writes`.
 
 use crate::check::failover::{counted, leaders, replicas_to_write, wants_replicas};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Servers, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::ImpossibleWrites, RuleGroup::Topology, Stage::Model(run));
+rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|one| one.complete && wants_replicas(one)) {
         findings.append(impossible(deployment));
     }
 }
 
 /// One finding for each place where the number is set.
-fn impossible(deployment: &Deployment) -> Findings {
+fn impossible(deployment: &Deployment) -> Diagnostics {
     let servers = Servers::of_deployment(deployment);
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, followers) in leaders(deployment) {
         let place = servers.on(node).place_or_node(NAME);
@@ -40,7 +39,7 @@ fn impossible(deployment: &Deployment) -> Findings {
             _ => format!("write `{NAME} = {}`, or add replicas", followers - 1),
         };
         findings.push(
-            Finding::new(Code::ImpossibleWrites, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help(help)
                 .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
                 .of(name),
@@ -63,10 +62,10 @@ pub(super) fn has(deployment: &Deployment, followers: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(number: u8, more: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(number: u8, more: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "{}{more}",
             super::RULE.failing().spec.replace("write = 3", &format!("write = {number}"))
         ))
@@ -87,7 +86,7 @@ mod tests {
     fn standalone_servers_refuse_all_writes() {
         let alone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"standalone\"\nhosts = [\"a\"]\nconfig.min-replicas-to-write = 1\n";
-        assert_eq!(codes_of(alone), ["impossible-writes"]);
+        assert_eq!(rule_names(alone), ["impossible-writes"]);
     }
 
     #[test]
@@ -98,7 +97,7 @@ mod tests {
                 "{spec}\n[redis.sessions.nodes.cache-c.config]\nmin-replicas-to-write = 3\nreplica-priority = {priority}\n"
             )
         };
-        assert_eq!(codes_of(&own(100)), ["impossible-writes"]);
-        assert_eq!(codes_of(&own(0)), NONE);
+        assert_eq!(rule_names(&own(100)), ["impossible-writes"]);
+        assert_eq!(rule_names(&own(0)), NONE);
     }
 }

@@ -1,16 +1,15 @@
 //! The rule `incomplete-tls`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::tls_problems;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, SentinelSet, Servers, Tls, Topology, Watch};
 use crate::servers::value::FileProblem;
 use crate::spec::TlsSpec;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::IncompleteTls, RuleGroup::Security, Stage::Model(run));
+rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         if let Some(finding) = without_build(&servers) {
             findings.push(finding);
@@ -31,12 +30,12 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// A TLS table for servers that were built without TLS.
-fn without_build(servers: &Servers<'_>) -> Option<Finding> {
+fn without_build(servers: &Servers<'_>) -> Option<Diagnostic> {
     let tls = servers.tls_spec.filter(|_| !servers.target.build.tls)?;
     let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
     let title = format!("{servers} has a TLS table, but is built without TLS");
     Some(
-        Finding::new(Code::IncompleteTls, place_of(tls.span, &tls.value), title)
+        Diagnostic::new(RULE, place_of(tls.span, &tls.value), title)
             .related(build, "the build is declared here")
             .help("remove the table, or run a build with TLS")
             .of(servers.owner()),
@@ -49,7 +48,7 @@ fn place_of(whole: Span, tls: &TlsSpec) -> Span {
 }
 
 /// What the server itself needs to start.
-fn missing_parts(servers: &Servers<'_>) -> Findings {
+fn missing_parts(servers: &Servers<'_>) -> Diagnostics {
     const NAMES: [&str; 8] = [
         "tls-port",
         "tls-replication",
@@ -60,7 +59,7 @@ fn missing_parts(servers: &Servers<'_>) -> Findings {
         "tls-ca-cert-file",
         "tls-ca-cert-dir",
     ];
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     if servers.has_invalid(&NAMES) {
         return findings;
     }
@@ -75,7 +74,7 @@ fn missing_parts(servers: &Servers<'_>) -> Findings {
         let finding = match problem {
             FileProblem::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
-                Finding::new(Code::IncompleteTls, cause, title)
+                Diagnostic::new(RULE, cause, title)
                     .help(
                         "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`",
                     )
@@ -83,7 +82,7 @@ fn missing_parts(servers: &Servers<'_>) -> Findings {
             }
             FileProblem::TlsWithoutAuthority => {
                 let title = format!("{servers} checks certificates, but has no CA to check them with");
-                Finding::new(Code::IncompleteTls, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help("add `ca-cert-file` or `ca-cert-dir` to the table")
                     .note("client certificates are checked unless `auth-clients = \"no\"`; those of primaries and other nodes always are")
             }
@@ -95,8 +94,8 @@ fn missing_parts(servers: &Servers<'_>) -> Findings {
 }
 
 /// Replication or the cluster bus in plain text, though no plain port is open.
-fn closed_port(deployment: &Deployment) -> Findings {
-    let mut findings = Findings::default();
+fn closed_port(deployment: &Deployment) -> Diagnostics {
+    let mut findings = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
     if tls.plain_too {
         return findings;
@@ -112,7 +111,7 @@ fn closed_port(deployment: &Deployment) -> Findings {
         let title =
             format!("`{key}` of `{}` does not use TLS, but no plain port is open", deployment.name.value);
         findings.push(
-            Finding::new(Code::IncompleteTls, flag.span, title)
+            Diagnostic::new(RULE, flag.span, title)
                 .help(format!(
                     "remove `{key} = false`, or add `port = …` to the table for a TLS port next to the plain one"
                 ))
@@ -124,8 +123,8 @@ fn closed_port(deployment: &Deployment) -> Findings {
 }
 
 /// Nodes of one deployment that use TLS among each other, and nodes that do not.
-fn disagreeing_nodes(servers: &Servers<'_>) -> Findings {
-    let mut findings = Findings::default();
+fn disagreeing_nodes(servers: &Servers<'_>) -> Diagnostics {
+    let mut findings = Diagnostics::default();
     let switches = ["tls-replication", "tls-cluster"];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
         let with = servers.nodes.iter().find(|node| servers.on(node).is(name, true));
@@ -133,7 +132,7 @@ fn disagreeing_nodes(servers: &Servers<'_>) -> Findings {
         let (Some(with), Some(without)) = (with, without) else { continue };
         let title = format!("`{name}` is on for `{}`, but off for `{}`", with.id, without.id);
         findings.push(
-            Finding::new(Code::IncompleteTls, servers.on(without).place_or_node(name), title)
+            Diagnostic::new(RULE, servers.on(without).place_or_node(name), title)
                 .related(servers.on(with).place_or_node(name), "on here")
                 .help("remove it, and use one TLS table for all nodes")
                 .of(servers.owner()),
@@ -143,7 +142,7 @@ fn disagreeing_nodes(servers: &Servers<'_>) -> Findings {
 }
 
 /// Sentinels that use TLS while the servers do not, or the other way round.
-fn mismatched_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Finding> {
+fn mismatched_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
     let uses_tls = |tls: &Option<Tls>| tls.is_some_and(|tls| tls.replication);
     let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&set.tls));
     let built = deployment.target.build.tls && set.target.build.tls;
@@ -165,7 +164,7 @@ fn mismatched_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSe
     let there = if servers { deployment.tls } else { set.tls };
     let cert = if servers { &deployment.spec.tls } else { &set.spec.tls };
     let there = cert.as_ref().map(|tls| place_of(tls.span, &tls.value)).or(there.map(|tls| tls.span));
-    let mut finding = Finding::new(Code::IncompleteTls, watch.set.span, title).help(help);
+    let mut finding = Diagnostic::new(RULE, watch.set.span, title).help(help);
     if let Some(there) = there {
         finding = finding.related(there, "TLS is declared here");
     }
@@ -178,12 +177,12 @@ fn mismatched_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSe
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
 
-    fn watched(set: &str, deployment: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn watched(set: &str, deployment: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\"]\n{set}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
@@ -212,7 +211,7 @@ mod tests {
     fn a_build_without_tls_is_one_finding() {
         for version in ["6.2", "7.0", "7.2", "8.0"] {
             let text = super::RULE.passing().spec.replace("7.2", version);
-            let codes = codes_of(&format!("{text}build = {{ tls = false }}\n"));
+            let codes = rule_names(&format!("{text}build = {{ tls = false }}\n"));
             assert_eq!(codes, ["incomplete-tls"], "{version}");
         }
     }

@@ -1,14 +1,14 @@
 //! The rule `ineffective-setting`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, Model, Origin, Servers, Setting};
 use crate::servers::catalog::{Group, Owner, directive};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::IneffectiveSetting, RuleGroup::Topology, Stage::Model(run));
+rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
         if servers.has_invalid(&["cluster-enabled"]) {
@@ -23,8 +23,8 @@ fn run(model: &Model, findings: &mut Findings) {
             }
             let Some(why) = ineffective(&servers, setting) else { continue };
             let title = format!("`{}` has no effect in {servers}: {}", setting.name, why.because);
-            let finding = Finding::new(Code::IneffectiveSetting, place, title).help(why.help);
-            let finding = why.note.into_iter().fold(finding, Finding::note);
+            let finding = Diagnostic::new(RULE, place, title).help(why.help);
+            let finding = why.note.into_iter().fold(finding, Diagnostic::note);
             let finding = if why.help == REMOVE { finding.fix_by_removing(place) } else { finding };
             findings.push(
                 match deployment.spec.topology {
@@ -97,17 +97,17 @@ fn databases(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn cluster(engine: &str, version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn cluster(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
              topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"\nhosts = [\"a\"]\n{config}\n"
         ))
     }
 
-    fn alone(config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn alone(config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
              topology = \"standalone\"\nhosts = [\"a\"]\n{config}\n"
         ))

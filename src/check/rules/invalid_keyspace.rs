@@ -1,18 +1,18 @@
 //! The rule `invalid-keyspace`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Topology};
 use crate::servers::catalog::Feature;
 use crate::spec::DataType;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::InvalidKeyspace, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (keyspace, deployment) in model.stored() {
         let mut report = |span, what: &str, help: &str| {
             let title = format!("`{}` {what}", keyspace.name.value);
-            findings.push(Finding::new(RULE.code, span, title).help(help).of(&deployment.name));
+            findings.push(Diagnostic::new(RULE, span, title).help(help).of(&deployment.name));
         };
         let (kind, strategy) = (keyspace.kind, keyspace.strategy);
         if keyspace.is_cached() && !matches!(kind.value, DataType::String | DataType::Hash) {

@@ -1,14 +1,13 @@
 //! The rule `invalid-lint`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Owner, Rule, RuleGroup, nearest};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings, Owner};
-use crate::spec::source::At;
-use crate::spec::{Lint, Named, nearest};
+use crate::spec::{Lint, Named};
 
-pub(super) static RULE: Rule = Rule::new(Code::InvalidLint, RuleGroup::Lints, Stage::Model(run));
+rule!("invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, lints) in tables(model) {
         for entry in lints.entries() {
             if let Some(finding) = judge(&entry.name) {
@@ -29,17 +28,17 @@ pub(in crate::check) fn tables(model: &Model) -> impl Iterator<Item = (Option<Ow
     std::iter::once((None, &model.lints)).chain(deployments).chain(memcached).chain(sentinels)
 }
 
-fn judge(name: &At<String>) -> Option<Finding> {
-    if RuleGroup::of_name(name).is_some() {
+fn judge(name: &At<String>) -> Option<Diagnostic> {
+    if RuleGroup::from_name(name).is_some() {
         return None;
     }
-    let known = Code::ALL.iter().find(|code| code.name() == name.value);
-    match known.map(|code| code.kind().is_lint()) {
+    let known = Rule::all().find(|code| code.name == name.value);
+    match known.map(|code| code.is_lint()) {
         Some(true) => None,
         Some(false) => {
             let title = format!("`{}` is always an error", name.value);
             Some(
-                Finding::new(Code::InvalidLint, name.span, title)
+                Diagnostic::new(RULE, name.span, title)
                     .help("remove the line, and fix what the rule reports")
                     .fix_by_removing(name.span)
                     .note("it reports servers that would not start or would not match the spec"),
@@ -47,9 +46,9 @@ fn judge(name: &At<String>) -> Option<Finding> {
         }
         None => {
             let title = format!("there is no rule `{}`", name.value);
-            let lints = Code::ALL.iter().filter(|code| code.kind().is_lint()).map(|code| code.name());
-            let lints = lints.chain(RuleGroup::ALL.iter().map(|group| group.name()));
-            let finding = Finding::new(Code::InvalidLint, name.span, title);
+            let lints = Rule::all().filter(|code| code.is_lint()).map(|code| code.name);
+            let lints = lints.chain(RuleGroup::iter().map(|group| group.name()));
+            let finding = Diagnostic::new(RULE, name.span, title);
             Some(match nearest(name, lints) {
                 Some(near) => finding.help(format!("did you mean `{near}`?")).guess(name.span, near),
                 None => finding.help("`cachewright check --list-rules` lists the rules"),
@@ -60,11 +59,11 @@ fn judge(name: &At<String>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn hard_rules_cannot_be_changed() {
         let text = super::RULE.passing().spec.replace("unused-host", "port-clash");
-        assert_eq!(codes_of(&text), ["invalid-lint"]);
+        assert_eq!(rule_names(&text), ["invalid-lint"]);
     }
 }

@@ -1,13 +1,13 @@
 //! The rule `keyspace-on-memcached`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 use crate::spec::{DataType, Strategy};
 
-pub(super) static RULE: Rule = Rule::new(Code::KeyspaceOnMemcached, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for keyspace in model.memcached.iter().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
         let (kind, strategy, spec) = (keyspace.kind, keyspace.strategy, &keyspace.spec);
         let lacks = [
@@ -19,7 +19,7 @@ fn run(model: &Model, findings: &mut Findings) {
         for (span, what) in lacks.into_iter().flatten() {
             let title = format!("`{}` is on memcached, which {what}", keyspace.name.value);
             let help = "remove this line, or move the keyspace to Redis or Valkey";
-            findings.push(Finding::new(RULE.code, span, title).help(help).of(&keyspace.deployment));
+            findings.push(Diagnostic::new(RULE, span, title).help(help).of(&keyspace.deployment));
         }
     }
 }

@@ -1,12 +1,12 @@
 //! The rule `keyspace-without-ttl`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::KeyspaceWithoutTtl, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("keyspace-without-ttl", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|keyspace| keyspace.spec.ttl.is_none()) {
         let deployment = model.deployments.iter().find(|one| one.name.value == keyspace.deployment.value);
         if keyspace.is_cached() || deployment.is_none_or(Deployment::is_cache) {
@@ -17,7 +17,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 "set a `ttl`; or, if this data must not be lost, move it to a deployment that is not a cache"
             };
             findings
-                .push(Finding::new(RULE.code, keyspace.name.span, title).help(help).of(&keyspace.deployment));
+                .push(Diagnostic::new(RULE, keyspace.name.span, title).help(help).of(&keyspace.deployment));
         }
     }
 }

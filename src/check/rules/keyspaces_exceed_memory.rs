@@ -1,15 +1,13 @@
 //! The rule `keyspaces-exceed-memory`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers};
 use crate::servers::value::rounded;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::At;
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::KeyspacesExceedMemory, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let limits =
             Running::each(Servers::of_deployment(deployment)).filter_map(|node| node.number("maxmemory"));
@@ -29,7 +27,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn exceeded(model: &Model, deployment: &At<String>, limit: u64, servers: usize) -> Option<Finding> {
+fn exceeded(model: &Model, deployment: &At<String>, limit: u64, servers: usize) -> Option<Diagnostic> {
     let sized: Vec<_> = model.keyspaces_in(deployment).filter_map(|one| Some((one, one.memory()?))).collect();
     let on_one = sized.iter().map(|(one, (bytes, _))| {
         bytes / one.spec.entries.map_or(1, |entries| entries.unsigned_abs()).min(servers as u64).max(1)
@@ -41,7 +39,7 @@ fn exceeded(model: &Model, deployment: &At<String>, limit: u64, servers: usize) 
         rounded(needed),
         rounded(limit)
     );
-    let mut finding = Finding::new(RULE.code, deployment.span, title)
+    let mut finding = Diagnostic::new(RULE, deployment.span, title)
         .help("add memory or servers, or store less")
         .of(deployment);
     finding.notes.extend(

@@ -1,17 +1,17 @@
 //! The rule `large-hash-table`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::servers::value::rounded;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::LargeHashTable, RuleGroup::Memcached, Stage::Model(run));
+rule!("large-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Bytes of an entry.
 const ENTRY: u64 = 8;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((power, place)) = server.given_number("hashpower") else { continue };
         let table = u32::try_from(power).ok().and_then(|power| ENTRY.checked_shl(power));
@@ -30,7 +30,7 @@ fn run(model: &Model, findings: &mut Findings) {
             rounded(limit)
         );
         findings.push(
-            Finding::new(Code::LargeHashTable, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("remove the line: the table grows by itself")
                 .note("the table does not count towards `memory-limit`")
                 .of(server.name()),
@@ -40,10 +40,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

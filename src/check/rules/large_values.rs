@@ -1,19 +1,19 @@
 //! The rule `large-values`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::spec::DataType;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::LargeValues, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("large-values", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|one| one.is_cached() || one.kind.value == DataType::String)
     {
         if let Some(size) = keyspace.spec.value_size.filter(|size| size.value.0 > 100 << 10) {
             let title = format!("each read of `{}` moves more than 100 KB", keyspace.name.value);
             let help = "cache the parts that are needed separately, or compress the value";
-            findings.push(Finding::new(RULE.code, size.span, title).help(help).of(&keyspace.deployment));
+            findings.push(Diagnostic::new(RULE, size.span, title).help(help).of(&keyspace.deployment));
         }
     }
 }

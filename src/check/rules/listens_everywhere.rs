@@ -1,13 +1,13 @@
 //! The rule `listens-everywhere`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, Model};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ListensEverywhere, RuleGroup::Opinion, Stage::Model(run));
+rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let everywhere = |setting: &&crate::model::Setting| match &setting.value {
             Assigned::Value(Value::Addresses(addresses)) => addresses.iter().any(|address| {
@@ -22,7 +22,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let name = &deployment.name.value;
         let title = format!("`{name}` listens on all addresses of its hosts");
         findings.push(
-            Finding::new(Code::ListensEverywhere, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("remove `bind`: cachewright sets it to the host's address")
                 .of(name),
         );
@@ -31,12 +31,12 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn it_is_off_by_default() {
         let asked = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&asked.replace("listens-everywhere = \"warn\"", "")), [""; 0]);
-        assert_eq!(codes_of(&asked.replace("\"*\"", "\"10.0.1.11 -::1\"")), [""; 0]);
+        assert_eq!(rule_names(&asked.replace("listens-everywhere = \"warn\"", "")), [""; 0]);
+        assert_eq!(rule_names(&asked.replace("\"*\"", "\"10.0.1.11 -::1\"")), [""; 0]);
     }
 }

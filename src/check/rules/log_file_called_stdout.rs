@@ -1,22 +1,21 @@
 //! The rule `log-file-called-stdout`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::LogFileCalledStdout, RuleGroup::Operations, Stage::Model(run));
+rule!("log-file-called-stdout", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The setting in question.
 const NAME: &str = "logfile";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         for (place, nodes) in faults(servers, names_a_stream) {
             let title = format!("the log of {} goes to a file named after a standard stream", whose(&nodes));
-            let mut finding = Finding::new(Code::LogFileCalledStdout, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .help(format!("write `{NAME} = \"\"`, the default, for standard output"))
                 .note("the file is in the data folder and never rotated, and the journal stays empty");
             if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
@@ -36,12 +35,13 @@ pub(super) fn names_a_stream(running: &Running<'_>) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn a_path_to_the_stream_is_fine() {
-        let of =
-            |file: &str| codes_of(&super::RULE.failing().spec.replace("\"stdout\"", &format!("\"{file}\"")));
+        let of = |file: &str| {
+            rule_names(&super::RULE.failing().spec.replace("\"stdout\"", &format!("\"{file}\"")))
+        };
         for file in ["/dev/stdout", "/var/log/redis/stdout", "redis.log", ""] {
             assert_eq!(of(file), [""; 0], "{file}");
         }

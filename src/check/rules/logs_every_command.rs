@@ -1,20 +1,20 @@
 //! The rule `logs-every-command`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::LogsEveryCommand, RuleGroup::Memcached, Stage::Model(run));
+rule!("logs-every-command", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((_, place)) = server.given_number("verbose").filter(|(level, _)| *level > 1) else {
             continue;
         };
         let title = format!("`{}` logs every command with its key", server.name());
         findings.push(
-            Finding::new(Code::LogsEveryCommand, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("write 1, or remove the line; to debug, send `verbosity 2` to the server")
                 .of(server.name()),
         );
@@ -23,10 +23,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

@@ -1,19 +1,18 @@
 //! The rule `low-hz`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::LowHz, RuleGroup::Operations, Stage::Model(run));
+rule!("low-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 const NAME: &str = "hz";
 const EFFORT: &str = "active-expire-effort";
 /// The longest slice that is not reported, in milliseconds: a little more than with `hz = 5`.
 const LONGEST: i128 = 50;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         for (place, nodes) in faults(Servers::of_deployment(deployment), slow) {
             let Some(first) = nodes.first() else { continue };
@@ -22,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 "with `{NAME} = {hz}`, deleting expired keys can block all clients of {} for {longest} ms",
                 whose(&nodes)
             );
-            let mut finding = Finding::new(Code::LowHz, place, title)
+            let mut finding = Diagnostic::new(RULE, place, title)
                 .help(format!("write `{NAME} = 10`, the default"))
                 .note("deleting may take a quarter of each second, split into `hz` slices");
             if let Some(span) = first.value_place(NAME) {
@@ -47,10 +46,10 @@ fn slice(running: &Running<'_>) -> Option<i128> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
-    fn with(config: &str) -> Vec<String> {
-        codes_of(&super::RULE.failing().spec.replace("hz = 1", config))
+    fn with(config: &str) -> Vec<&'static str> {
+        rule_names(&super::RULE.failing().spec.replace("hz = 1", config))
     }
 
     #[test]
@@ -64,7 +63,7 @@ mod tests {
 
     #[test]
     fn the_title_says_how_long() {
-        let found = findings_of(&super::RULE.failing().spec, &[]);
+        let found = diagnose(&super::RULE.failing().spec);
         assert!(found[0].title.ends_with("for 250 ms"), "{}", found[0].title);
     }
 }

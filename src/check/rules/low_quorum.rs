@@ -1,13 +1,13 @@
 //! The rule `low-quorum`.
 
 use crate::check::failover::{declared, listed_at, majority, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::LowQuorum, RuleGroup::Opinion, Stage::Model(run));
+rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, set) in watched(model) {
         let sentinels = declared(set);
         let most = majority(sentinels);
@@ -18,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let (name, quorum) = (&deployment.name.value, watch.quorum.value);
         let title = format!("{quorum} of {sentinels} sentinels can replace a healthy primary of `{name}`");
         findings.push(
-            Finding::new(Code::LowQuorum, watch.quorum.span, title)
+            Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(listed_at(set), "the sentinels")
                 .help(format!("write `{most}`, a majority"))
                 .note("the others vote for a failover whether or not they can reach the primary")
@@ -30,12 +30,12 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn quorums_from_two_up_to_the_majority_are_reported() {
         let spec = &super::RULE.failing().spec;
-        let of = |quorum: i64| codes_of(&spec.replace("quorum = 2", &format!("quorum = {quorum}")));
+        let of = |quorum: i64| rule_names(&spec.replace("quorum = 2", &format!("quorum = {quorum}")));
         assert_eq!(of(1), ["quorum-of-one"]);
         assert_eq!(of(2), ["low-quorum"]);
         assert_eq!(of(3), [""; 0]);
@@ -45,6 +45,6 @@ mod tests {
     fn it_is_off_by_default() {
         let spec = &super::RULE.failing().spec;
         let (spec, _) = spec.split_once("\n[lints]").unwrap();
-        assert_eq!(codes_of(spec), [""; 0]);
+        assert_eq!(rule_names(spec), [""; 0]);
     }
 }

@@ -5,23 +5,22 @@ use crate::check::failover::{
     Domain, FEWEST_SENTINELS, GroupsByHost, Promise, domains, listed_at, majority, may_be_promoted, may_lead,
     promise,
 };
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::watching;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, SentinelSet, Shard, Topology};
 use crate::spec::Survives;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::MajorityInOnePlace, RuleGroup::Topology, Stage::Model(run));
+rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         findings.extend(in_one_place(model, deployment));
     }
 }
 
 /// Hosts are checked before zones, because they are more specific.
-fn in_one_place(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn in_one_place(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let promise = promise(deployment);
     if promise == Promise::Nothing {
         return None;
@@ -50,7 +49,7 @@ fn sentinels(
     domain: &Domain<'_>,
     kind: Survives,
     promise: Promise,
-) -> Option<Finding> {
+) -> Option<Diagnostic> {
     let all = set.nodes.len();
     let inside = set.nodes.iter().filter(|sentinel| domain.holds(sentinel)).count();
     if all < FEWEST_SENTINELS || all - inside >= majority(all) {
@@ -78,7 +77,7 @@ fn sentinels(
         ),
         Some(_) => return None,
     };
-    let finding = Finding::new(Code::MajorityInOnePlace, listed_at(set), title)
+    let finding = Diagnostic::new(RULE, listed_at(set), title)
         .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
         .note(format!("a failover needs {} of {all} votes; {note}", majority(all)));
     Some(or_survive_less(finding, kind).of(name))
@@ -90,7 +89,7 @@ fn whole_cluster(
     deployment: &Deployment,
     domain: &Domain<'_>,
     kind: Survives,
-) -> Option<Finding> {
+) -> Option<Diagnostic> {
     let host = deployment.nodes.first()?.host;
     let whole = kind == Survives::Host && deployment.nodes.iter().all(|node| domain.holds(node));
     if !whole || reach_of(model.machine(host)) == Reach::Host {
@@ -98,7 +97,7 @@ fn whole_cluster(
     }
     let (name, host) = (&deployment.name.value, &model.host(host).name.value);
     let title = format!("the whole cluster `{name}` is on `{host}` and fails with it");
-    let finding = Finding::new(Code::MajorityInOnePlace, hosts(deployment), title)
+    let finding = Diagnostic::new(RULE, hosts(deployment), title)
         .help("list three or more hosts, so that no failure takes down half of the primaries");
     Some(or_survive_less(finding, kind).of(name))
 }
@@ -114,7 +113,7 @@ fn primaries(
     groups: &GroupsByHost<'_>,
     domain: &Domain<'_>,
     kind: Survives,
-) -> Option<Finding> {
+) -> Option<Diagnostic> {
     let (all, inside) = (shards.len(), groups.primaries(domain));
     if all < super::too_few_masters::FEWEST || all - inside >= majority(all) {
         return None;
@@ -131,7 +130,7 @@ fn primaries(
         "{} takes down {inside} of {all} primaries of `{name}`, so no replica elsewhere is promoted",
         domain.failure()
     );
-    let finding = Finding::new(Code::MajorityInOnePlace, hosts(deployment), title)
+    let finding = Diagnostic::new(RULE, hosts(deployment), title)
         .help(format!(
             "list three or more {}s, so that no failure takes down half of the primaries",
             kind.name()
@@ -140,7 +139,7 @@ fn primaries(
     Some(or_survive_less(finding, kind).of(name))
 }
 
-fn or_survive_less(finding: Finding, kind: Survives) -> Finding {
+fn or_survive_less(finding: Diagnostic, kind: Survives) -> Diagnostic {
     finding.help(match kind {
         Survives::Zone => {
             "or write `survives = \"host\"` if it does not need to survive the failure of a zone"
@@ -151,13 +150,10 @@ fn or_survive_less(finding: Finding, kind: Survives) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
+    use crate::testing::diagnose;
 
     fn titles(spec: &str) -> Vec<String> {
-        findings_of(spec, &[])
-            .iter()
-            .map(|finding| format!("{}: {}", finding.code.name(), finding.title))
-            .collect()
+        diagnose(spec).iter().map(|finding| format!("{}: {}", finding.rule.name, finding.title)).collect()
     }
 
     fn sentinels(hosts: &str, zones: [&str; 3], more: &str) -> Vec<String> {

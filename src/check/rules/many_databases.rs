@@ -1,13 +1,13 @@
 //! The rule `many-databases`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::faults;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers};
 use crate::servers::catalog::{Engine, Version};
 use crate::servers::value::{Value, runtime_value};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ManyDatabases, RuleGroup::Settings, Stage::Model(run));
+rule!("many-databases", group: Settings, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The number from which a directive's databases are reported, and the note about their cost.
 struct Cost {
@@ -41,7 +41,7 @@ fn costs(servers: &Servers<'_>) -> [Cost; 2] {
     [databases, in_cluster]
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         for cost in costs(&servers) {
             findings.append(too_many(&servers, &cost));
@@ -59,8 +59,8 @@ pub(super) fn is_reported(servers: &Servers<'_>, name: &str, number: i128) -> bo
 }
 
 /// One finding for each place where the number is set.
-fn too_many(servers: &Servers<'_>, cost: &Cost) -> Findings {
-    let mut findings = Findings::default();
+fn too_many(servers: &Servers<'_>, cost: &Cost) -> Diagnostics {
+    let mut findings = Diagnostics::default();
     let many = |running: &Running<'_>| {
         let number = running.integer(cost.name)?;
         is_reported(servers, cost.name, number).then(|| running.place_or_node(cost.name))
@@ -69,7 +69,7 @@ fn too_many(servers: &Servers<'_>, cost: &Cost) -> Findings {
         let Some(number) = nodes.first().and_then(|running| running.integer(cost.name)) else { continue };
         let title = format!("`{}` of {servers} is {number}, and even empty databases have a cost", cost.name);
         findings.push(
-            Finding::new(Code::ManyDatabases, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("write as many as you use")
                 .note(cost.note)
                 .of(servers.owner()),
@@ -80,10 +80,10 @@ fn too_many(servers: &Servers<'_>, cost: &Cost) -> Findings {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(engine: &str, version: &str, topology: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(engine: &str, version: &str, topology: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.s]\nversion = \"{version}\"\n{topology}\nhosts = [\"a\"]\n[{engine}.s.config]\n{config}\n"
         ))

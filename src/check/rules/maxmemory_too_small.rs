@@ -1,14 +1,13 @@
 //! The rule `maxmemory-too-small`.
 
 use crate::check::footprint::shards;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::those;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::value::rounded;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::MaxmemoryTooSmall, RuleGroup::Memory, Stage::Model(run));
+rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, needs: Settings);
 
 /// The least that an empty server uses: 787 kB on Redis 8.0.6, more on all others that were measured.
 const EMPTY: u64 = 700 << 10;
@@ -16,7 +15,7 @@ const EMPTY: u64 = 700 << 10;
 /// The same in a cluster: 1.47 MB on Redis 6.2.14, more on all others.
 const EMPTY_IN_CLUSTER: u64 = 1400 << 10;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
         if those(servers, |running| lacking(running, true).is_some()).is_empty() {
@@ -54,7 +53,7 @@ fn lacking(running: &Running<'_>, has_peers: bool) -> Option<Lacking> {
     (limit < empty.saturating_add(backlog)).then_some(Lacking { limit, empty, backlog })
 }
 
-fn too_small(deployment: &Deployment, running: &Running<'_>, has_peers: bool) -> Option<Finding> {
+fn too_small(deployment: &Deployment, running: &Running<'_>, has_peers: bool) -> Option<Diagnostic> {
     let Lacking { limit, empty, backlog } = lacking(running, has_peers)?;
     let needed = empty.saturating_add(backlog);
     let name = &deployment.name.value;
@@ -65,7 +64,7 @@ fn too_small(deployment: &Deployment, running: &Running<'_>, has_peers: bool) ->
         format!("the replication backlog takes {} and the server itself the rest", rounded(backlog))
     };
     let title = format!("`maxmemory` of `{name}` is {}, but {without_key}", in_bytes(limit));
-    let mut finding = Finding::new(Code::MaxmemoryTooSmall, place, title);
+    let mut finding = Diagnostic::new(RULE, place, title);
     let set = running.place("repl-backlog-size");
     if let Some(set) = set.filter(|_| limit >= empty) {
         finding = finding.related(set, "the backlog");
@@ -88,18 +87,18 @@ fn in_bytes(bytes: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["maxmemory-too-small"];
 
-    fn codes(target: &str, topology: &str, config: &str) -> Vec<String> {
+    fn codes(target: &str, topology: &str, config: &str) -> Vec<&'static str> {
         let hosts = ["a", "b", "c"].into_iter().enumerate();
         let used = hosts.filter(|(_, name)| topology.contains(&format!("\"{name}\"")));
         let hosts: Vec<String> =
             used.map(|(at, name)| format!("{name} = {{ address = \"127.0.0.{}\" }}", at + 1)).collect();
         let hosts = hosts.join("\n");
-        codes_of(&format!(
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\n{hosts}\n{target}\n{topology}\nconfig = {{ {config} }}\n"
         ))
     }

@@ -2,13 +2,13 @@
 
 use crate::check::access::Reach;
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::MemcachedEverywhere, RuleGroup::Memcached, Stage::Model(run));
+rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.asks_who_it_is()) {
         let Some(listen) = server.listens_everywhere() else { continue };
         if server.reach(model) == Some(Reach::Internet) {
@@ -17,7 +17,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let host = model.host(server.node.host);
         let title = format!("`{}` needs no login and listens on every network of its hosts", server.name());
         findings.push(
-            Finding::new(Code::MemcachedEverywhere, server.place(listen), title)
+            Diagnostic::new(RULE, server.place(listen), title)
                 .related(host.address.span, "without the line, it only listens here and on loopback")
                 .help("remove `listen`, or list the addresses you need")
                 .of(server.name()),
@@ -27,10 +27,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(address: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(address: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
              version = \"1.6.38\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n[memcached.m.config]\n{config}\n"
         ))

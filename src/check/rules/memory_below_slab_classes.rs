@@ -1,19 +1,18 @@
 //! The rule `memory-below-slab-classes`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::MemoryBelowSlabClasses, RuleGroup::Memcached, Stage::Model(run));
+rule!("memory-below-slab-classes", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The bytes that an item takes besides its key and value (`sizeof(item)`).
 const HEADER: f64 = 48.0;
 /// The maximum number of classes, with the one for the largest chunks (`MAX_NUMBER_OF_SLAB_CLASSES` - 1).
 const MOST: i64 = 63;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((megabytes, place)) = server.given_number("memory-limit") else { continue };
         let Some(classes) = classes(&server).filter(|classes| (1..*classes).contains(&megabytes)) else {
@@ -24,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
             server.name()
         );
         findings.push(
-            Finding::new(Code::MemoryBelowSlabClasses, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help(format!("write more than {classes} megabytes; 64 is the default"))
                 .note(format!("each class gets a first page of 1 MB regardless of the limit, up to {classes} MB in total, but then no second one"))
                 .of(server.name()),
@@ -53,10 +52,10 @@ fn classes(server: &MemcachedServer<'_>) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

@@ -1,18 +1,17 @@
 //! The rule `memory-overcommitted`, and what it shares with `peak-above-memory`.
 
 use crate::check::footprint::{Footprint, Term, footprints};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Rule, listed};
 use crate::model::Model;
 use crate::servers::value::rounded;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::MemoryOvercommitted, RuleGroup::Memory, Stage::Model(run));
+rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
 
 /// The most related places that a message shows: the table below lists all.
 const MOST_PLACES: usize = 3;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let over = footprints(model).into_iter().filter(is_overcommitted).collect();
     for (footprint, others) in group_identical(over) {
         let host = &model.host(footprint.host).name.value;
@@ -22,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
             rounded(has),
             rounded(takes)
         );
-        let mut finding = about(model, Code::MemoryOvercommitted, &footprint, &others, title);
+        let mut finding = about(model, RULE, &footprint, &others, title);
         let limits = footprint.items.iter().filter(|item| item.term.is_declared());
         for (item, place) in limits.filter_map(|item| Some((item, item.place?))).take(MOST_PLACES) {
             let each = if item.count == 1 { String::new() } else { format!(" each, {} of them", item.count) };
@@ -63,12 +62,12 @@ pub(super) fn group_identical(footprints: Vec<Footprint<'_>>) -> Vec<(Footprint<
 /// A finding about the memory of a machine, which also names the identical ones.
 pub(super) fn about(
     model: &Model,
-    code: Code,
+    code: &'static Rule,
     footprint: &Footprint<'_>,
     others: &[Footprint<'_>],
     title: String,
-) -> Finding {
-    let mut finding = Finding::new(code, footprint.memory.span, title);
+) -> Diagnostic {
+    let mut finding = Diagnostic::new(code, footprint.memory.span, title);
     let names: Vec<&str> = others.iter().map(|other| model.host(other.host).name.value.as_str()).collect();
     if !names.is_empty() {
         finding = finding.note(format!("the same applies to {}", listed(&names)));
@@ -81,8 +80,8 @@ pub(super) fn about(
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
-    use crate::spec::diag::Owner;
+    use crate::diagnostic::Owner;
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
 
@@ -96,17 +95,17 @@ mod tests {
     #[test]
     fn limits_are_compared_with_what_is_declared() {
         let two = "config = { maxmemory = \"4gb\", save = [] }\n";
-        assert_eq!(codes_of(&alone(", memory = \"7gb\"", two)), ["memory-overcommitted"]);
+        assert_eq!(rule_names(&alone(", memory = \"7gb\"", two)), ["memory-overcommitted"]);
         // This rule only adds up the limits.
-        assert_eq!(codes_of(&alone(", memory = \"8gb\"", two)), ["peak-above-memory"]);
-        assert_eq!(codes_of(&alone(", memory = \"9gb\"", two)), NONE);
-        assert_eq!(codes_of(&alone("", two)), NONE);
+        assert_eq!(rule_names(&alone(", memory = \"8gb\"", two)), ["peak-above-memory"]);
+        assert_eq!(rule_names(&alone(", memory = \"9gb\"", two)), NONE);
+        assert_eq!(rule_names(&alone("", two)), NONE);
         assert_eq!(
-            codes_of(&alone(", memory = \"1gb\"", "config = { maxmemory = \"lots\" }\n")),
+            rule_names(&alone(", memory = \"1gb\"", "config = { maxmemory = \"lots\" }\n")),
             ["invalid-value"]
         );
-        assert_eq!(codes_of(&alone(", memory = \"1gb\"", "config = 3\n")), ["wrong-type"]);
-        assert_eq!(codes_of(&alone(", memory = \"1gb\"", "")), NONE, "nothing is known without a limit");
+        assert_eq!(rule_names(&alone(", memory = \"1gb\"", "config = 3\n")), ["wrong-type"]);
+        assert_eq!(rule_names(&alone(", memory = \"1gb\"", "")), NONE, "nothing is known without a limit");
     }
 
     #[test]
@@ -120,7 +119,7 @@ mod tests {
              hosts = [\"h1\", \"h2\", \"h3\", \"h4\", \"h5\", \"h6\"]\nconfig = {{ maxmemory = \"4gb\" }}\n",
             hosts.concat()
         );
-        let findings = findings_of(&spec, &[]);
+        let findings = diagnose(&spec);
         assert_eq!(findings.len(), 1, "{findings:?}");
         assert_eq!(findings[0].owner, Some(Owner::Deployment("c".to_owned())));
         assert!(

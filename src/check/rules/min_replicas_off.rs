@@ -1,25 +1,25 @@
 //! The rule `min-replicas-off`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::MinReplicasOff, RuleGroup::Topology, Stage::Model(run));
+rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         findings.extend(switched_off(&Servers::of_deployment(deployment)));
     }
 }
 
-fn switched_off(servers: &Servers<'_>) -> Option<Finding> {
+fn switched_off(servers: &Servers<'_>) -> Option<Diagnostic> {
     const WANTED: &str = "min-replicas-to-write";
     const LAG: &str = "min-replicas-max-lag";
     let wants = |node| servers.on(node).integer(WANTED).is_some_and(|wanted| wanted > 0);
     let node = servers.nodes.iter().find(|node| wants(*node) && servers.on(node).integer(LAG) == Some(0))?;
     let title = format!("`{WANTED}` of {servers} has no effect: `{LAG}` is 0");
     Some(
-        Finding::new(Code::MinReplicasOff, servers.on(node).place_or_node(LAG), title)
+        Diagnostic::new(RULE, servers.on(node).place_or_node(LAG), title)
             .related(servers.on(node).place_or_node(WANTED), "this has no effect")
             .help(format!("write `{LAG} = 10`, the default, or remove `{WANTED}`"))
             .note("a lag of 0 disables the check: the primary accepts writes without any replica")
@@ -29,13 +29,13 @@ fn switched_off(servers: &Servers<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn only_a_lag_of_0_disables_the_check() {
         let spec = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&spec.replace("lag = 0", "lag = 1")), [""; 0]);
-        assert_eq!(codes_of(&spec.replace("write = 1", "write = 0")), [""; 0]);
-        assert_eq!(codes_of(&spec.replace("write = 1", "write = \"one\"")), ["invalid-value"]);
+        assert_eq!(rule_names(&spec.replace("lag = 0", "lag = 1")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("write = 1", "write = 0")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("write = 1", "write = \"one\"")), ["invalid-value"]);
     }
 }

@@ -1,17 +1,17 @@
 //! The rule `mute-subscriber`.
 
 use crate::check::access::{has_invalid, shown};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
 use crate::servers::text::acl::AclRule;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::MuteSubscriber, RuleGroup::Acl, Stage::Model(run));
+rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The commands that take a channel.
 const COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         if deployment.channels_open() {
             continue;
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn mute(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn mute(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let rights = deployment.rights(user);
     let channels = rights.all().any(|access| access.all_channels || !access.channels.is_empty());
     // `undone-rule` reports channels that a later rule revokes.
@@ -39,7 +39,7 @@ fn mute(deployment: &Deployment, user: &User) -> Option<Finding> {
     let (name, word) = (&user.name.value, shown(&granting.value));
     let title = format!("`{name}` has `{word}` but cannot use any channel: its rules have no `&` pattern");
     Some(
-        Finding::new(Code::MuteSubscriber, granting.span, title)
+        Diagnostic::new(RULE, granting.span, title)
             .help("add the channels it uses, such as `&orders:*`, or `&*` for all")
             .note("since 7.0, a new user has no channels unless `acl-pubsub-default` is `allchannels`")
             .of(&deployment.name),
@@ -48,10 +48,10 @@ fn mute(deployment: &Deployment, user: &User) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(version: &str, config: &str, rules: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(version: &str, config: &str, rules: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{config}\n\
              [redis.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"\n"

@@ -1,22 +1,21 @@
 //! The rule `no-crash-report`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::NoCrashReport, RuleGroup::Opinion, Stage::Model(run));
+rule!("no-crash-report", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 /// The setting in question.
 const NAME: &str = "crash-log-enabled";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         for (place, nodes) in faults(Servers::of_deployment(deployment), silent) {
             let title = format!("{} writes no report when it crashes", whose(&nodes));
             findings.push(
-                Finding::new(Code::NoCrashReport, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help(format!("write `{NAME} = true`, the default"))
                     .of(&deployment.name),
             );

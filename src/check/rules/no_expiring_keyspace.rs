@@ -1,12 +1,12 @@
 //! The rule `no-expiring-keyspace`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::NoExpiringKeyspace, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("no-expiring-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let keyspaces = || model.keyspaces_in(&deployment.name);
         if let Some(first) = keyspaces().next()
@@ -19,7 +19,7 @@ fn run(model: &Model, findings: &mut Findings) {
             );
             let help = "give a `ttl` to the keyspaces that may be lost, or write `noeviction`";
             findings.push(
-                Finding::new(RULE.code, policy.span, title)
+                Diagnostic::new(RULE, policy.span, title)
                     .related(first.name.span, "never expires")
                     .help(help)
                     .of(&deployment.name),

@@ -1,18 +1,18 @@
 //! The rule `no-free-connection`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::NoFreeConnection, RuleGroup::Memcached, Stage::Model(run));
+rule!("no-free-connection", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
 
 /// Files that each worker opens.
 const EACH: i64 = 5;
 /// The least that the server opens besides those of its workers.
 const OWN: i64 = 3;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let limit = server.given_number("conn-limit");
         let (Some((limit, place)), Some(threads)) = (limit, server.number("threads")) else { continue };
@@ -24,7 +24,7 @@ fn run(model: &Model, findings: &mut Findings) {
             "`conn-limit = {limit}` of `{}` is too low for its own files: {threads} workers need about {needed}",
             server.name()
         );
-        let mut finding = Finding::new(Code::NoFreeConnection, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
             .help("write that number plus the most clients you expect; 1024 is the default")
             .note("memcached does not start: \"Too many open files\"");
         if let Some(option) = server.given("threads") {
@@ -36,10 +36,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

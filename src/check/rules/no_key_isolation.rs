@@ -1,13 +1,13 @@
 //! The rule `no-key-isolation`.
 
 use crate::check::access::{has_invalid, some};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, User};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::NoKeyIsolation, RuleGroup::Opinion, Stage::Model(run));
+rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let everywhere = |user: &&User| {
             let rights = deployment.rights(user);
@@ -20,7 +20,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let names: Vec<String> = users.iter().map(|user| user.name.value.clone()).collect();
         let title = format!("{} can write each other's keys", some(&names));
         findings.push(
-            Finding::new(Code::NoKeyIsolation, second.name.span, title)
+            Diagnostic::new(RULE, second.name.span, title)
                 .related(first.name.span, "this user too")
                 .help("limit each to the prefix of its keys instead of `~*`, such as `~cart:*`")
                 .of(&deployment.name),
@@ -30,12 +30,12 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn readers_and_admins_do_not_count() {
         let asked = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&asked.replacen(" +@write", "", 1)), [""; 0]);
-        assert_eq!(codes_of(&asked.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
+        assert_eq!(rule_names(&asked.replacen(" +@write", "", 1)), [""; 0]);
+        assert_eq!(rule_names(&asked.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
     }
 }

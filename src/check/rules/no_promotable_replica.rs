@@ -1,14 +1,13 @@
 //! The rule `no-promotable-replica`.
 
 use crate::check::failover::{Promise, groups, may_be_promoted, promise};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, Model, Node, Servers, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::NoPromotableReplica, RuleGroup::Topology, Stage::Model(run));
+rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
         let unknown = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
@@ -35,15 +34,13 @@ fn stuck(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
     groups.filter(|(_, replicas)| !replicas.is_empty() && stuck(replicas)).collect()
 }
 
-fn watched(deployment: &Deployment, servers: &Servers<'_>) -> Option<Finding> {
+fn watched(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     if deployment.nodes.len() == 1 {
         let place = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
         let title = format!("`{name}` has no replica that its sentinels could promote");
         return Some(or_nothing(
-            Finding::new(Code::NoPromotableReplica, place, title)
-                .help("add `replicas = [ … ]` on other hosts")
-                .of(name),
+            Diagnostic::new(RULE, place, title).help("add `replicas = [ … ]` on other hosts").of(name),
         ));
     }
     let stuck = stuck(deployment);
@@ -57,14 +54,14 @@ fn watched(deployment: &Deployment, servers: &Servers<'_>) -> Option<Finding> {
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
     Some(or_nothing(
-        Finding::new(Code::NoPromotableReplica, servers.on(first).place_or_node("replica-priority"), title)
+        Diagnostic::new(RULE, servers.on(first).place_or_node("replica-priority"), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
             .of(name),
     ))
 }
 
-fn cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Finding> {
+fn cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let stuck = stuck(deployment);
     let first = stuck.first()?.1.first()?;
@@ -79,27 +76,23 @@ fn cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Finding> {
         )
     };
     Some(or_nothing(
-        Finding::new(
-            Code::NoPromotableReplica,
-            servers.on(first).place_or_node("cluster-replica-no-failover"),
-            title,
-        )
-        .help("remove it from a replica of each shard")
-        .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
-        .of(name),
+        Diagnostic::new(RULE, servers.on(first).place_or_node("cluster-replica-no-failover"), title)
+            .help("remove it from a replica of each shard")
+            .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
+            .of(name),
     ))
 }
 
-fn or_nothing(finding: Finding) -> Finding {
+fn or_nothing(finding: Diagnostic) -> Diagnostic {
     finding.help("or write `survives = \"nothing\"` if this is intended")
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(spec: &str, more: &str) -> Vec<String> {
-        codes_of(&format!("{spec}{more}"))
+    fn of(spec: &str, more: &str) -> Vec<&'static str> {
+        rule_names(&format!("{spec}{more}"))
     }
 
     const NONE: [&str; 0] = [];
@@ -110,19 +103,19 @@ mod tests {
         let (fails, passes) = (&super::RULE.failing().spec, &super::RULE.passing().spec);
         let without = passes.replace("replicas = [\"cache-b\", \"cache-c\"]\n", "");
         let (without, _) = without.split_once("\n[redis.sessions.nodes").unwrap();
-        assert_eq!(codes_of(without), FOUND);
+        assert_eq!(rule_names(without), FOUND);
         assert_eq!(of(without, "survives = \"nothing\"\n"), NONE);
         assert_eq!(of(without, "survives = \"host\"\n"), ["does-not-survive"]);
-        assert_eq!(codes_of(&fails.replace("priority = 0", "priority = 1")), NONE);
-        assert_eq!(codes_of(&fails.replace("priority = 0", "priority = \"none\"")), ["invalid-value"]);
+        assert_eq!(rule_names(&fails.replace("priority = 0", "priority = 1")), NONE);
+        assert_eq!(rule_names(&fails.replace("priority = 0", "priority = \"none\"")), ["invalid-value"]);
         let unread = without.replace("initial-primary", "replicas = 3\ninitial-primary");
-        assert_eq!(codes_of(&unread), ["wrong-type"]);
+        assert_eq!(rule_names(&unread), ["wrong-type"]);
     }
 
     #[test]
     fn clusters_without_failover_are_reported_by_shard() {
         let cluster = |more: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
                  c = {{ address = \"127.0.0.3\" }}\n[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\n\
                  hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\n{more}"

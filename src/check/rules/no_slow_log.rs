@@ -1,18 +1,17 @@
 //! The rule `no-slow-log`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::NoSlowLog, RuleGroup::Operations, Stage::Model(run));
+rule!("no-slow-log", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Microseconds from which a command is recorded. Valkey 8.1 has another name for it.
 const THRESHOLD: &str = "slowlog-log-slower-than";
 const LENGTH: &str = "slowlog-max-len";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         for (place, nodes) in faults(Servers::of_deployment(deployment), useless) {
             findings.extend(finding(place, &nodes).map(|finding| finding.of(&deployment.name)));
@@ -27,7 +26,7 @@ fn useless(running: &Running<'_>) -> Option<Span> {
     threshold.or_else(|| running.place(LENGTH).filter(|_| running.number(LENGTH) == Some(0)))
 }
 
-fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Finding> {
+fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let running = nodes.first()?;
     let whose = whose(nodes);
     let (name, title, usual) = match running.number(THRESHOLD)? {
@@ -38,7 +37,7 @@ fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Finding> {
         _ => (LENGTH, format!("the slow log of {whose} keeps no entries"), "128"),
     };
     let setting = running.setting(name)?;
-    let mut finding = Finding::new(Code::NoSlowLog, place, title)
+    let mut finding = Diagnostic::new(RULE, place, title)
         .help(format!("write `{} = {usual}`, the default", setting.name))
         .note("the slow log shows which commands block the server");
     if let Some(span) = setting.value_span {
@@ -49,11 +48,13 @@ fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(engine: &str, version: &str, config: &str) -> Vec<String> {
+    fn codes(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
         let spec = super::RULE.failing().spec.replace("slowlog-log-slower-than = -1", config);
-        codes_of(&spec.replace("redis.", &format!("{engine}.")).replace("\"7.2\"", &format!("\"{version}\"")))
+        rule_names(
+            &spec.replace("redis.", &format!("{engine}.")).replace("\"7.2\"", &format!("\"{version}\"")),
+        )
     }
 
     #[test]

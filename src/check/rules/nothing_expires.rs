@@ -1,14 +1,13 @@
 //! The rule `nothing-expires`.
 
 use crate::check::access::{default_user, has_invalid, users_by_hand};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::catalog::Modules;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::NothingExpires, RuleGroup::Memory, Stage::Model(run));
+rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
 const POLICY: &str = "maxmemory-policy";
 /// Commands that set the TTL of a key.
@@ -25,7 +24,7 @@ const GIVING: [&str; 10] = [
     "restore-asking",
 ];
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
         if may_expire(deployment) {
@@ -38,7 +37,7 @@ fn run(model: &Model, findings: &mut Findings) {
             let title =
                 format!("`{policy}` of {} finds no keys to evict: no user can set a TTL", whose(&nodes));
             findings.push(
-                Finding::new(Code::NothingExpires, place, title)
+                Diagnostic::new(RULE, place, title)
                     .related(users, "the first of the users")
                     .help("add `+expire` to the users who write keys, or use an `allkeys-…` policy")
                     .note("once the server is full, every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
@@ -71,13 +70,13 @@ fn may_expire(deployment: &Deployment) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const FOUND: [&str; 1] = ["nothing-expires"];
 
-    fn with(rules: &str, more: &str) -> Vec<String> {
+    fn with(rules: &str, more: &str) -> Vec<&'static str> {
         let spec = super::RULE.failing().spec.replace("~cart:* +@hash +@connection -@dangerous", rules);
-        codes_of(&format!("{spec}{more}"))
+        rule_names(&format!("{spec}{more}"))
     }
 
     #[test]
@@ -100,6 +99,6 @@ mod tests {
     fn without_users_any_client_can_set_a_ttl() {
         let spec = &super::RULE.failing().spec;
         let users = spec.find("[redis.carts.users.app]").unwrap();
-        assert!(!codes_of(&spec[..users]).contains(&FOUND[0].to_owned()));
+        assert!(!rule_names(&spec[..users]).contains(&FOUND[0]));
     }
 }

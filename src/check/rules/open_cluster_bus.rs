@@ -1,15 +1,15 @@
 //! The rule `open-cluster-bus`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Node, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::OpenClusterBus, RuleGroup::Topology, Stage::Model(run));
+rule!("open-cluster-bus", group: Topology, level: Error, enabled: Always, needs: Settings);
 
 const SETTING: &str = "cluster-bus-port-protected-mode";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
         let refuses = |node: &&Node| {
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let place = servers.on(node).setting(SETTING).and_then(|setting| setting.origin.span());
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
-        let finding = Finding::new(Code::OpenClusterBus, place.unwrap_or(servers.version_span), title)
+        let finding = Diagnostic::new(RULE, place.unwrap_or(servers.version_span), title)
             .help("declare a `tls` table: nodes then use TLS among themselves")
             .help(format!(
                 "or, if a firewall lets only trusted hosts reach the bus port, set `config.{SETTING} = false`"

@@ -2,14 +2,13 @@
 
 use crate::check::access::Reach;
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Origin};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::OpenMemcached, RuleGroup::Opinion, Stage::Model(run));
+rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported: Vec<Span> = Vec::new();
     for server in MemcachedServer::all(model).filter(|server| !server.asks_who_it_is()) {
         let name = &server.deployment.name;
@@ -22,8 +21,8 @@ fn run(model: &Model, findings: &mut Findings) {
         let listen = server.given("listen").map(|option| option.origin);
         let address = listen.and_then(Origin::span).unwrap_or(server.node.span);
         findings.push(
-            Finding::new(
-                Code::OpenMemcached,
+            Diagnostic::new(
+                RULE,
                 name.span,
                 format!("anyone on the network of `{}` can use it without a login", name.value),
             )
@@ -36,12 +35,12 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn once_for_all_servers_and_never_on_loopback() {
         let of = |address: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
                  version = \"1.6.38\"\nhosts = [\"a\", \"a\"]\nlints.open-memcached = \"warn\"\n"
             ))
@@ -58,7 +57,7 @@ mod tests {
                  ssl_chain_cert = \"/c\"\nssl_key = \"/k\""
             );
             let spec = super::RULE.passing().spec.replace("auth-file = \"/etc/memcached.auth\"", &config);
-            codes_of(&spec.replace("hosts = [\"cache-a\"]", "hosts = [\"cache-a\"]\nbuild.tls = true"))
+            rule_names(&spec.replace("hosts = [\"cache-a\"]", "hosts = [\"cache-a\"]\nbuild.tls = true"))
         };
         assert_eq!(of("notls:127.0.0.1:11212"), [""; 0]);
         assert_eq!(of("notls:10.0.1.11:11212"), ["open-memcached"]);

@@ -1,13 +1,13 @@
 //! The rule `open-sentinels`.
 
 use crate::check::access::{Reach, reach};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner};
 use crate::model::{Model, Origin};
-use crate::spec::diag::{Code, Finding, Findings, Owner};
 
-pub(super) static RULE: Rule = Rule::new(Code::OpenSentinels, RuleGroup::Opinion, Stage::Model(run));
+rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     const BY_HAND: [&str; 3] = ["requirepass", "user", "aclfile"];
     for set in &model.sentinels {
         if set.tls.is_some() || BY_HAND.iter().any(|name| set.invalid.contains(*name)) {
@@ -25,7 +25,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let name = &set.name.value;
         let title = format!("anyone who can reach the sentinels `{name}` can control them");
         findings.push(
-            Finding::new(Code::OpenSentinels, set.name.span, title)
+            Diagnostic::new(RULE, set.name.span, title)
                 .related(node.span, format!("other hosts can reach `{}`", node.id))
                 .help("set `requirepass` and `sentinel-pass` to the same secret under its `config`")
                 .note("sentinels have no protected mode")
@@ -36,14 +36,14 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn it_is_off_by_default_and_silent_on_one_host() {
         let asked = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&asked.replace("open-sentinels = \"warn\"", "")), [""; 0]);
-        assert_eq!(codes_of(&asked.replace("10.0.", "127.0.")), [""; 0]);
+        assert_eq!(rule_names(&asked.replace("open-sentinels = \"warn\"", "")), [""; 0]);
+        assert_eq!(rule_names(&asked.replace("10.0.", "127.0.")), [""; 0]);
         let observer = "[sentinels.main]\nobserver = { user = \"drift\", password = { env = \"O\" } }\n";
-        assert_eq!(codes_of(&asked.replace("[sentinels.main]\n", observer)), ["open-sentinels"]);
+        assert_eq!(rule_names(&asked.replace("[sentinels.main]\n", observer)), ["open-sentinels"]);
     }
 }

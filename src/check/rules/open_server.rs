@@ -4,20 +4,19 @@ use crate::check::access::{
     DEFAULT, Door, Reach, asks_for_certificates, default_user, door, has_invalid, is_harmless, is_protected,
     reach,
 };
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use crate::model::{Deployment, Model, Node};
-use crate::spec::diag::{Code, Finding, Findings, Level};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::OpenServer, RuleGroup::Security, Stage::Model(run));
+rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         findings.extend(open(model, deployment));
     }
 }
 
-fn open(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let is_tls_known =
         !["port", "tls-port", "tls-auth-clients"].iter().any(|name| deployment.invalid.contains(*name));
     let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.rights(user)));
@@ -44,7 +43,7 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Finding> {
     };
     let host = model.host(node.host);
     let (place, label, note) = because(deployment, node);
-    let mut finding = Finding::new(Code::OpenServer, place, title)
+    let mut finding = Diagnostic::new(RULE, place, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
         .help(closing(deployment))
@@ -99,8 +98,8 @@ fn off(deployment: &Deployment, node: &Node) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
-    use crate::spec::diag::Level;
+    use crate::diagnostic::Level;
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const OPEN: [&str; 1] = ["open-server"];
@@ -113,8 +112,8 @@ mod tests {
         )
     }
 
-    fn of(version: &str, address: &str, rest: &str) -> Vec<String> {
-        codes_of(&spec(version, address, rest))
+    fn of(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&spec(version, address, rest))
     }
 
     #[test]
@@ -138,8 +137,8 @@ mod tests {
 
     #[test]
     fn a_public_address_makes_it_an_error() {
-        assert_eq!(findings_of(&spec("7.2", "8.8.8.8", OFF), &[])[0].level, Level::Error);
-        assert_eq!(findings_of(&spec("7.2", "10.0.0.1", OFF), &[])[0].level, Level::Warning);
+        assert_eq!(diagnose(&spec("7.2", "8.8.8.8", OFF))[0].level, Level::Error);
+        assert_eq!(diagnose(&spec("7.2", "10.0.0.1", OFF))[0].level, Level::Warning);
     }
 
     #[test]

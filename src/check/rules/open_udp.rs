@@ -2,13 +2,13 @@
 
 use crate::check::access::Reach;
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings, Level};
 
-pub(super) static RULE: Rule = Rule::new(Code::OpenUdp, RuleGroup::Memcached, Stage::Model(run));
+rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((port, place)) = server.given_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
         }
         let clients = if reach == Reach::Internet { "the internet" } else { "other hosts" };
         let title = format!("`{}` answers UDP requests from {clients} on port {port}", server.name());
-        let mut finding = Finding::new(Code::OpenUdp, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
             .help("remove `udp-port`")
             .note("attackers can direct answers ten thousand times as large as the request at a forged address, and UDP has no logins")
             .of(server.name());
@@ -34,15 +34,15 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
-    use crate::spec::diag::Level;
+    use crate::diagnostic::Level;
+    use crate::testing::diagnose;
 
     fn found(address: &str, config: &str) -> Vec<(&'static str, Level)> {
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
              version = \"1.6.38\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         );
-        findings_of(&spec, &[]).into_iter().map(|finding| (finding.code.name(), finding.level)).collect()
+        diagnose(&spec).into_iter().map(|finding| (finding.rule.name, finding.level)).collect()
     }
 
     #[test]

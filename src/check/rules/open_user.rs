@@ -3,14 +3,14 @@
 use crate::check::access::{
     DEFAULT, Reach, asks_for_certificates, has_invalid, is_harmless, is_open, reach, shown,
 };
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
 use crate::servers::text::acl::AclRule;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::OpenUser, RuleGroup::Security, Stage::Model(run));
+rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let reached = deployment.nodes.iter().any(|node| {
             let beyond = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
@@ -23,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn open(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn open(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
     if name == DEFAULT || !is_open(deployment, user) || is_harmless(deployment.rights(user)) {
         return None;
@@ -31,7 +31,7 @@ fn open(deployment: &Deployment, user: &User) -> Option<Finding> {
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let title = format!("anyone can log in as `{name}`: `{}` accepts any password", shown(&nopass.value));
     Some(
-        Finding::new(Code::OpenUser, nopass.span, title)
+        Diagnostic::new(RULE, nopass.span, title)
             .help("remove `nopass` and add `passwords = { env = \"…\" }`")
             .note("protected mode only checks the default user")
             .of(&deployment.name),
@@ -40,10 +40,10 @@ fn open(deployment: &Deployment, user: &User) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(address: &str, rest: &str, rules: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(address: &str, rest: &str, rules: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}\n\
              [redis.s.users.app]\nrules = \"{rules}\"\n"

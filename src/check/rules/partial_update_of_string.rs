@@ -1,20 +1,19 @@
 //! The rule `partial-update-of-string`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::spec::DataType;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::PartialUpdateOfString, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("partial-update-of-string", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (keyspace, _) in model.stored().filter(|(keyspace, _)| keyspace.kind.value == DataType::String) {
         if let Some(updates) = keyspace.spec.partial_updates.filter(|updates| updates.value) {
             let title =
                 format!("`{}` is a string, so each update rewrites the whole value", keyspace.name.value);
             let help = "write `type = \"hash\"` and `strategy = \"none\"`, with a new prefix if there are keys already";
-            findings.push(Finding::new(RULE.code, updates.span, title).help(help).of(&keyspace.deployment));
+            findings.push(Diagnostic::new(RULE, updates.span, title).help(help).of(&keyspace.deployment));
         }
     }
 }

@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 
 use super::memory_overcommitted::{about, group_identical, is_overcommitted};
 use crate::check::footprint::{Footprint, Term, footprints};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostics, listed};
 use crate::model::Model;
 use crate::servers::value::rounded;
-use crate::spec::diag::{Code, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::PeakAboveMemory, RuleGroup::Memory, Stage::Model(run));
+rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let all = |_: Term| true;
     let over = footprints(model).into_iter().filter(|footprint| {
         let peak = footprint.sum(all) > footprint.memory.value;
@@ -26,7 +25,7 @@ fn run(model: &Model, findings: &mut Findings) {
             rounded(has),
             rounded(takes)
         );
-        let mut finding = about(model, Code::PeakAboveMemory, &footprint, &others, title)
+        let mut finding = about(model, RULE, &footprint, &others, title)
             .help(format!(
                 "lower `maxmemory` by {} in total, or move a server to another machine",
                 rounded(takes - has)
@@ -53,7 +52,7 @@ fn without_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
 
@@ -68,24 +67,24 @@ mod tests {
     fn a_server_that_never_forks_needs_no_room_for_copies() {
         let pure = "config = { maxmemory = \"7gb\", save = [] }\n";
         let saves = "config = { maxmemory = \"7gb\" }\n";
-        assert_eq!(codes_of(&on("8gb", pure)), NONE);
-        assert_eq!(codes_of(&on("8gb", saves)), ["peak-above-memory"]);
-        assert_eq!(codes_of(&on("8gb", &format!("write-rate = 0\n{saves}"))), NONE);
-        assert_eq!(codes_of(&on("8gb", &format!("write-rate = \"20mb\"\n{saves}"))), ["peak-above-memory"]);
+        assert_eq!(rule_names(&on("8gb", pure)), NONE);
+        assert_eq!(rule_names(&on("8gb", saves)), ["peak-above-memory"]);
+        assert_eq!(rule_names(&on("8gb", &format!("write-rate = 0\n{saves}"))), NONE);
+        assert_eq!(rule_names(&on("8gb", &format!("write-rate = \"20mb\"\n{saves}"))), ["peak-above-memory"]);
     }
 
     #[test]
     fn nothing_is_reported_if_a_server_has_no_limit() {
         let other = "[redis.t]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
         let spec = on("8gb", &format!("config = {{ maxmemory = \"7gb\" }}\n{other}"));
-        assert_eq!(codes_of(&spec), NONE);
+        assert_eq!(rule_names(&spec), NONE);
         // The other limits alone exceed the memory.
-        assert_eq!(codes_of(&spec.replace("7gb", "9gb")), ["memory-overcommitted"]);
+        assert_eq!(rule_names(&spec.replace("7gb", "9gb")), ["memory-overcommitted"]);
     }
 
     #[test]
     fn the_terms_are_a_table() {
-        let findings = findings_of(&super::RULE.failing().spec, &[]);
+        let findings = diagnose(&super::RULE.failing().spec);
         assert_eq!(
             findings[0].notes[0],
             "what counts:\n\

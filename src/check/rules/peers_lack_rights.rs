@@ -2,16 +2,15 @@
 
 use super::undone_rule;
 use crate::check::access::{DEFAULT, has_invalid, shown, some, users_by_hand};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::users::Rights;
 use crate::model::{Assigned, Deployment, Model, Topology, User};
 use crate::servers::catalog::{Engine, Version};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
-pub(super) static RULE: Rule = Rule::new(Code::PeersLackRights, RuleGroup::Security, Stage::Model(run));
+rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Spec);
 
 /// A command that a peer needs, with its subcommand.
 type Need = (&'static str, Option<&'static str>);
@@ -46,7 +45,7 @@ struct Peer<'m> {
     help: String,
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         findings.extend(peers(model, deployment).filter_map(|peer| lacks(deployment, &peer)));
     }
@@ -123,10 +122,10 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Peer<'m
     })
 }
 
-fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Finding> {
+fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
     let Peer { who, user: At { value: name, span }, needs, hello, help } = peer;
     let finding = |title: String, place: Span, because: &str| {
-        let finding = Finding::new(Code::PeersLackRights, *span, title).of(&deployment.name);
+        let finding = Diagnostic::new(RULE, *span, title).of(&deployment.name);
         if place == *span { finding } else { finding.related(place, because) }
     };
     let Some(user) = deployment.users.iter().find(|user| user.name.value == **name) else {
@@ -211,7 +210,7 @@ fn has_hello(rights: &Rights) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const LACKS: [&str; 1] = ["peers-lack-rights"];
@@ -234,28 +233,28 @@ mod tests {
 
     #[test]
     fn derived_rights_are_enough() {
-        assert_eq!(codes_of(&spec(AUTH, LOGIN, "")), NONE);
-        assert_eq!(codes_of(&spec(AUTH, &format!("{LOGIN}{}", user("app", "~* +get")), "")), NONE);
-        assert_eq!(codes_of(&spec("", "", "")), NONE);
+        assert_eq!(rule_names(&spec(AUTH, LOGIN, "")), NONE);
+        assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}{}", user("app", "~* +get")), "")), NONE);
+        assert_eq!(rule_names(&spec("", "", "")), NONE);
         let one = "replication = { password = { env = \"R\" } }\n";
-        assert_eq!(codes_of(&spec("auth = { password = { env = \"R\" } }\n", one, "")), NONE);
+        assert_eq!(rule_names(&spec("auth = { password = { env = \"R\" } }\n", one, "")), NONE);
     }
 
     #[test]
     fn users_by_hand_need_everything() {
         let hand = "config.masteruser = \"hand\"\nconfig.masterauth = { env = \"U_hand\" }\n";
-        let of = |rules: &str| codes_of(&spec(AUTH, &format!("{hand}{}", user("hand", rules)), ""));
+        let of = |rules: &str| rule_names(&spec(AUTH, &format!("{hand}{}", user("hand", rules)), ""));
         assert_eq!(of("+psync +replconf +ping"), NONE);
         assert_eq!(of("+@all"), NONE);
         assert_eq!(of("~* +@all -@dangerous"), LACKS);
         assert_eq!(of("+psync +ping"), LACKS);
-        assert_eq!(codes_of(&spec(AUTH, &format!("{hand}{}", user("app", "~* +get")), "")), LACKS);
+        assert_eq!(rule_names(&spec(AUTH, &format!("{hand}{}", user("app", "~* +get")), "")), LACKS);
     }
 
     #[test]
     fn rights_that_a_later_rule_revokes_are_reported_once() {
         let hand = "config.masteruser = \"hand\"\nconfig.masterauth = { env = \"U_hand\" }\n";
-        let of = |rules: &str| findings_of(&spec(AUTH, &format!("{hand}{}", user("hand", rules)), ""), &[]);
+        let of = |rules: &str| diagnose(&spec(AUTH, &format!("{hand}{}", user("hand", rules)), ""));
         let found = of("+psync +replconf +ping -@dangerous");
         assert_eq!(found.len(), 1, "{found:?}");
         assert_eq!(
@@ -264,35 +263,35 @@ mod tests {
         );
         assert_eq!(found[0].related[0].label, "`-@dangerous` revokes them");
         // `undone-rule` still reports what no peer needs.
-        let codes: Vec<_> = of("+psync +replconf +info -@dangerous").iter().map(|f| f.code.name()).collect();
+        let codes: Vec<_> = of("+psync +replconf +info -@dangerous").iter().map(|f| f.rule.name).collect();
         assert_eq!(codes, ["peers-lack-rights", "undone-rule"]);
     }
 
     #[test]
     fn sentinels_by_hand_need_everything() {
         let table = ", auth-user = \"hand\", auth-pass = { env = \"U_hand\" }";
-        let of = |rules: &str| codes_of(&spec("", &format!("{LOGIN}{}", user("hand", rules)), table));
+        let of = |rules: &str| rule_names(&spec("", &format!("{LOGIN}{}", user("hand", rules)), table));
         let enough = "+multi +exec +info +ping +publish +subscribe +slaveof +client|kill +config|rewrite";
         assert_eq!(of(&format!("&* {enough}")), NONE);
         assert_eq!(of(&format!("&__sentinel__:* {enough}")), NONE);
         assert_eq!(of(&format!("&other:* {enough}")), LACKS);
         assert_eq!(of("~* &* +@all -@dangerous"), LACKS);
-        let found = findings_of(&spec("", &format!("{LOGIN}{}", user("hand", "~* +@all")), table), &[]);
+        let found = diagnose(&spec("", &format!("{LOGIN}{}", user("hand", "~* +@all")), table));
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].title, "the sentinels `m` log in as `hand`, which lacks `&__sentinel__:hello`");
     }
 
     #[test]
     fn a_disabled_user_cannot_log_in() {
-        assert_eq!(codes_of(&spec(AUTH, &format!("{LOGIN}users.r.enabled = false\n"), "")), LACKS);
+        assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}users.r.enabled = false\n"), "")), LACKS);
         let default = "replication = { password = { env = \"D\" } }\n\
                        users.default = { passwords = { env = \"D\" }, rules = \"~* +@read\" }\n";
-        assert_eq!(codes_of(&spec(AUTH, default, "")), LACKS);
+        assert_eq!(rule_names(&spec(AUTH, default, "")), LACKS);
     }
 
     #[test]
     fn rules_of_a_derived_user_are_reported_once() {
-        let found = codes_of(&spec(AUTH, &format!("{LOGIN}{}", user("r", "+ping")), ""));
+        let found = rule_names(&spec(AUTH, &format!("{LOGIN}{}", user("r", "+ping")), ""));
         assert_eq!(found, ["derived-by-hand"]);
     }
 }

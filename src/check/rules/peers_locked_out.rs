@@ -1,14 +1,13 @@
 //! The rule `peers-locked-out`.
 
 use crate::check::access::{Door, default_user, door, has_invalid, is_given, refuses_other_hosts};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, SentinelSet, Topology, Watch};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::PeersLockedOut, RuleGroup::Security, Stage::Model(run));
+rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         if matches!(deployment.topology, Topology::Standalone) || has_invalid(deployment) {
             continue;
@@ -24,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// Replicas without credentials for servers that require them.
-fn replicas(deployment: &Deployment) -> Option<Finding> {
+fn replicas(deployment: &Deployment) -> Option<Diagnostic> {
     let password = |node: &Node| {
         let names = ["masterauth", "primaryauth"];
         names.into_iter().any(|name| deployment.setting(node, name).is_some_and(is_given))
@@ -47,7 +46,7 @@ fn replicas(deployment: &Deployment) -> Option<Finding> {
 }
 
 /// Sentinels without credentials for servers that require them.
-fn sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Finding> {
+fn sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
     let written = watch.settings.get("auth-pass").is_some();
     if written || set.spec.auth.is_some() || set.invalid.contains("auth") {
         return None;
@@ -59,7 +58,7 @@ fn sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Optio
         deployment.name.value
     );
     let mut finding = finding(deployment, title);
-    finding.place = crate::spec::diag::Place::Span(watch.set.span);
+    finding.place = crate::diagnostic::Place::Span(watch.set.span);
     Some(
         finding
             .label("they monitor it")
@@ -81,7 +80,7 @@ pub(super) fn refusing<'m>(model: &Model, deployment: &'m Deployment) -> Option<
 }
 
 /// Servers whose protected mode refuses all other hosts.
-fn protected(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn protected(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let watched = matches!(deployment.topology, Topology::Sentinel { .. });
     let node = refusing(model, deployment)?;
     let host = model.host(node.host);
@@ -108,9 +107,9 @@ fn protected(model: &Model, deployment: &Deployment) -> Option<Finding> {
     )
 }
 
-fn finding(deployment: &Deployment, title: String) -> Finding {
+fn finding(deployment: &Deployment, title: String) -> Diagnostic {
     let place = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
-    Finding::new(Code::PeersLockedOut, place, title).of(&deployment.name)
+    Diagnostic::new(RULE, place, title).of(&deployment.name)
 }
 
 fn has_replicas(deployment: &Deployment) -> bool {
@@ -137,8 +136,8 @@ fn locked(deployment: &Deployment) -> Option<(Span, &'static str)> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
-    use crate::spec::diag::Level;
+    use crate::diagnostic::Level;
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const LOCKED: [&str; 1] = ["peers-locked-out"];
@@ -148,17 +147,17 @@ mod tests {
     /// The finding for servers without authentication.
     const OPEN: [&str; 1] = ["open-server"];
 
-    fn of(version: &str, address: &str, rest: &str) -> Vec<String> {
+    fn of(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
         let first = if address.starts_with("10.") { "10.0.0.1" } else { "127.0.0.9" };
-        codes_of(&format!(
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{first}\" }}\nb = {{ address = \"{address}\" }}\n\
              [redis.s]\nversion = \"{version}\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\n\
              replicas = [\"b\"]\n{rest}"
         ))
     }
 
-    fn watched(set: &str, rest: &str, table: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn watched(set: &str, rest: &str, table: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
              c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{set}\
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
@@ -169,9 +168,9 @@ mod tests {
     #[test]
     fn it_is_an_error_that_can_be_silenced() {
         let spec = &super::RULE.failing().spec;
-        assert_eq!(findings_of(spec, &[])[0].level, Level::Error);
+        assert_eq!(diagnose(spec)[0].level, Level::Error);
         let lints = "[lints]\npeers-locked-out = { level = \"allow\", reason = \"set by hand\" }\n";
-        assert_eq!(codes_of(&format!("{spec}{lints}")), NONE);
+        assert_eq!(rule_names(&format!("{spec}{lints}")), NONE);
     }
 
     #[test]

@@ -1,20 +1,20 @@
 //! The rule `plain-links`.
 
 use crate::check::access::{Reach, reach_of};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::PlainLinks, RuleGroup::Security, Stage::Model(run));
+rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         findings.append(plain(model, deployment));
     }
 }
 
-fn plain(model: &Model, deployment: &Deployment) -> Findings {
-    let mut findings = Findings::default();
+fn plain(model: &Model, deployment: &Deployment) -> Diagnostics {
+    let mut findings = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
     let mut machines = deployment.nodes.iter().map(|node| model.machine(node.host));
     let first = machines.next();
@@ -42,7 +42,7 @@ fn plain(model: &Model, deployment: &Deployment) -> Findings {
         let title =
             format!("`{}` uses TLS for clients, but plain text between its servers", deployment.name.value);
         findings.push(
-            Finding::new(Code::PlainLinks, flag.span, title)
+            Diagnostic::new(RULE, flag.span, title)
                 .help(format!("remove `{key} = false`: the default is `true`"))
                 .note(note)
                 .guess(flag.span, "true")
@@ -54,12 +54,12 @@ fn plain(model: &Model, deployment: &Deployment) -> Findings {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn machines_decide() {
         let of = |other: &str, flag: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"{other}\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
                  replication = {{ password = {{ env = \"P\" }} }}\n\
@@ -68,6 +68,6 @@ mod tests {
         };
         assert_eq!(of("10.0.0.2", "false"), ["plain-links"]);
         assert_eq!(of("10.0.0.2", "true"), [""; 0]);
-        assert!(!of("10.0.0.1", "false").contains(&"plain-links".to_owned()));
+        assert!(!of("10.0.0.1", "false").contains(&"plain-links"));
     }
 }

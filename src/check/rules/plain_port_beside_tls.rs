@@ -1,12 +1,12 @@
 //! The rule `plain-port-beside-tls`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::PlainPortBesideTls, RuleGroup::Opinion, Stage::Model(run));
+rule!("plain-port-beside-tls", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(port) = deployment.spec.tls.as_ref().and_then(|tls| tls.port) else { continue };
         if deployment.tls.is_none_or(|tls| !tls.plain_too) {
@@ -14,7 +14,7 @@ fn run(model: &Model, findings: &mut Findings) {
         }
         let title = format!("`{}` has a plain-text port next to its TLS port", deployment.name.value);
         findings.push(
-            Finding::new(Code::PlainPortBesideTls, port.span, title)
+            Diagnostic::new(RULE, port.span, title)
                 .help("once all clients use TLS, remove `port` from the table: the only port then uses TLS")
                 .of(&deployment.name),
         );
@@ -23,11 +23,11 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn it_is_off_by_default() {
         let asked = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&asked.replace("plain-port-beside-tls = \"warn\"", "")), [""; 0]);
+        assert_eq!(rule_names(&asked.replace("plain-port-beside-tls = \"warn\"", "")), [""; 0]);
     }
 }

@@ -2,14 +2,14 @@
 
 use crate::check::access::{Door, Reach, door, has_invalid, reach};
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Assigned, Deployment, Memcached, Model};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings, Level};
 
-pub(super) static RULE: Rule = Rule::new(Code::PlainTextInPublic, RuleGroup::Security, Stage::Model(run));
+rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         findings.extend(plain(model, deployment));
     }
@@ -18,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn plain(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn plain(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let lost_tls = deployment.spec.tls.is_some() && deployment.tls.is_none();
     let known = !deployment.invalid.iter().any(|name| name == "port" || name.starts_with("tls"));
     let node = deployment.nodes.iter().find(|node| {
@@ -36,7 +36,7 @@ fn plain(model: &Model, deployment: &Deployment) -> Option<Finding> {
     let title =
         format!("`{name}` uses plain text on the internet: `{}` is a public address", host.address.value);
     Some(
-        Finding::new(Code::PlainTextInPublic, host.address.span, title)
+        Diagnostic::new(RULE, host.address.span, title)
             .related(deployment.name.span, format!("`{}` stands there", node.id))
             .help("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
             .note("AUTH and HELLO send passwords unencrypted")
@@ -44,7 +44,7 @@ fn plain(model: &Model, deployment: &Deployment) -> Option<Finding> {
     )
 }
 
-fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Finding> {
+fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
     const NAMES: [&str; 6] =
         ["listen", "enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode", "unix-socket"];
     if NAMES.iter().any(|name| deployment.invalid.contains(*name)) {
@@ -55,7 +55,7 @@ fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Finding> {
     let node = open.find(|server| server.reach(model) == Some(Reach::Internet))?.node;
     let (name, host) = (&deployment.name.value, model.host(node.host));
     let title = format!("`{name}` is open to the internet without a login");
-    let mut finding = Finding::new(Code::PlainTextInPublic, host.address.span, title)
+    let mut finding = Diagnostic::new(RULE, host.address.span, title)
         .label("a public address")
         .related(deployment.name.span, format!("`{}` stands there", node.id))
         .help("use a private address, or require client certificates (`enable-ssl`, `ssl_verify_mode = 2`)")
@@ -67,14 +67,14 @@ fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
-    use crate::spec::diag::Level;
+    use crate::diagnostic::Level;
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const PLAIN: [&str; 1] = ["plain-text-in-public"];
 
-    fn redis(address: &str, rest: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn redis(address: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}"
         ))
@@ -100,13 +100,10 @@ mod tests {
     #[test]
     fn memcached_is_open_there() {
         let of = |address: &str, config: &str| {
-            findings_of(
-                &format!(
-                    "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
+            diagnose(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
                      [memcached.s]\nversion = \"1.6\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\nconfig = {{ {config} }}\n"
-                ),
-                &[],
-            )
+            ))
         };
         let open = of("8.8.4.4", "");
         assert_eq!((open.len(), open[0].level), (1, Level::Error));

@@ -1,13 +1,12 @@
 //! The rule `pools-exceed-maxclients`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::PoolsExceedMaxclients, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     const RESERVED: i128 = 10;
     for deployment in &model.deployments {
         let users = deployment.spec.users.iter();
@@ -34,7 +33,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 deployment.name.value
             );
             let help = format!("lower `pool-size`, or raise `maxclients` to at least {}", needed + others);
-            let mut finding = Finding::new(RULE.code, largest.span, title).help(help).of(&deployment.name);
+            let mut finding = Diagnostic::new(RULE, largest.span, title).help(help).of(&deployment.name);
             finding.notes.extend(pools.iter().map(|(name, processes, size)| {
                 format!("`{}`: {processes} × {size} connections", name.value)
             }));

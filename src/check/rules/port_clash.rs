@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin, listed};
 use crate::model::{HostId, Memcached, Model, Node, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::PortClash, RuleGroup::Topology, Stage::Model(run));
+rule!(builtin::PORT_CLASH);
 
 /// The bus port of a cluster node is this much above its client port (`CLUSTER_PORT_INCR`, cluster.h).
 const BUS: i128 = 10_000;
@@ -52,7 +50,7 @@ impl fmt::Display for Purpose {
     }
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut claims: Vec<Claim<'_>> = Vec::new();
     for servers in Servers::all(model) {
         for node in servers.nodes {
@@ -131,7 +129,7 @@ fn of_memcached<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) 
     [tcp, udp].into_iter().filter(|claim| claim.port != 0).collect()
 }
 
-fn finding(model: &Model, first: Claim<'_>, other: Claim<'_>, more: &[(Claim<'_>, Claim<'_>)]) -> Finding {
+fn finding(model: &Model, first: Claim<'_>, other: Claim<'_>, more: &[(Claim<'_>, Claim<'_>)]) -> Diagnostic {
     let (here, there) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
     let what = if first.udp { "UDP port" } else { "port" };
     let title = if first.owner == other.owner {
@@ -142,7 +140,7 @@ fn finding(model: &Model, first: Claim<'_>, other: Claim<'_>, more: &[(Claim<'_>
     // If one line sets the port of both, point at the nodes instead.
     let (place, related) =
         if first.span == other.span { (other.node, first.node) } else { (other.span, first.span) };
-    let mut finding = Finding::new(Code::PortClash, place, title).of(other.owner);
+    let mut finding = Diagnostic::new(RULE, place, title).of(other.owner);
     if place != related {
         finding = finding
             .label(format!("{} of `{}`", other.purpose, other.owner))
@@ -167,13 +165,13 @@ fn finding(model: &Model, first: Claim<'_>, other: Claim<'_>, more: &[(Claim<'_>
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const HOSTS: &str = "[hosts]\na = { address = \"127.0.0.1\" }\nb = { address = \"127.0.0.2\" }\nc = { address = \"127.0.0.3\" }\n";
 
     fn clashes(rest: &str) -> usize {
-        let codes = codes_of(&format!("format = 1\nname = \"x\"\n{HOSTS}{rest}"));
-        assert!(codes.iter().all(|code| code == "port-clash"), "{codes:?}");
+        let codes = rule_names(&format!("format = 1\nname = \"x\"\n{HOSTS}{rest}"));
+        assert!(codes.iter().all(|code| *code == "port-clash"), "{codes:?}");
         codes.len()
     }
 
@@ -195,7 +193,7 @@ mod tests {
     fn localhost_is_an_address() {
         let hosts = HOSTS.replace("127.0.0.2", "localhost");
         let server = "version = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\", \"c\"]\n";
-        let codes = codes_of(&format!("format = 1\nname = \"x\"\n{hosts}[redis.s]\n{server}"));
+        let codes = rule_names(&format!("format = 1\nname = \"x\"\n{hosts}[redis.s]\n{server}"));
         assert_eq!(codes, ["port-clash"]);
     }
 

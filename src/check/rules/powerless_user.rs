@@ -2,30 +2,28 @@
 
 use super::undone_rule::undoes;
 use crate::check::access::has_invalid;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::users::{Access, Rights};
 use crate::model::{Deployment, Model, User};
 use crate::servers::text::acl::AclRule;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::PowerlessUser, RuleGroup::Acl, Stage::Model(run));
+rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         findings.extend(declared.filter_map(|user| powerless(deployment, user)));
     }
 }
 
-fn powerless(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn powerless(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let rights = deployment.rights(user);
     let name = &user.name.value;
     // `undone-rule` reports rights that a later rule revokes.
     let undone = (0..user.rules.len()).any(|at| undoes(deployment, user, at).is_some());
     let spec = deployment.spec.users.get(name)?;
-    let finding =
-        |place: Span, title: String| Finding::new(Code::PowerlessUser, place, title).of(&deployment.name);
+    let finding = |place: Span, title: String| Diagnostic::new(RULE, place, title).of(&deployment.name);
     if undone {
         return None;
     }
@@ -79,7 +77,7 @@ fn lacks_keys(rights: &Rights) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     fn spec(version: &str, user: &str) -> String {
         format!(
@@ -90,7 +88,7 @@ mod tests {
     }
 
     fn title(user: &str) -> Option<String> {
-        let found = findings_of(&spec("7.2", user), &[]);
+        let found = diagnose(&spec("7.2", user));
         assert!(found.len() < 2, "{user}: {found:?}");
         found.into_iter().next().map(|finding| finding.title)
     }
@@ -135,7 +133,7 @@ mod tests {
             "passwords = 3",
             "rules = \"+nope\"",
         ] {
-            assert_eq!(codes_of(&spec("7.2", broken)).len(), 1, "{broken}");
+            assert_eq!(rule_names(&spec("7.2", broken)).len(), 1, "{broken}");
         }
     }
 }

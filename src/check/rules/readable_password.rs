@@ -1,18 +1,18 @@
 //! The rule `readable-password`.
 
 use crate::check::access::{DEFAULT, has_invalid};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::users::{replication_rules, rights};
 use crate::model::{Assigned, Deployment, Login, Model, Origin, Setting, User};
 use crate::spec::SecretRef;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ReadablePassword, RuleGroup::Security, Stage::Model(run));
+rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The settings that hold passwords of users; Valkey has two names for one of them.
 const READABLE: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let Some(observer) = &deployment.observer else { continue };
         let mut reported: Vec<&SecretRef> = Vec::new();
@@ -43,7 +43,7 @@ fn may_more_than_replicate(deployment: &Deployment, user: &User) -> bool {
     own.enabled && own.all().any(|access| needed.root.lacks(access).next().is_some())
 }
 
-fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &User) -> Option<Finding> {
+fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &User) -> Option<Diagnostic> {
     let user = &user.name.value;
     let title = format!("the observer can read the password of `{user}`, which allows more than replication");
     let by_hand = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
@@ -53,7 +53,7 @@ fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"
     };
     Some(
-        Finding::new(Code::ReadablePassword, setting.origin.span()?, title)
+        Diagnostic::new(RULE, setting.origin.span()?, title)
             .related(observer.password.span, "anyone with this password can read the other one")
             .help(help)
             .note(format!("`CONFIG GET {}` shows it in plain text", setting.name))
@@ -63,12 +63,12 @@ fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn passwords_for_replication_alone_may_be_read() {
         let of = |rest: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
             ))

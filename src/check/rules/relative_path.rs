@@ -1,15 +1,14 @@
 //! The rule `relative-path`.
 
 use super::log_file_called_stdout::names_a_stream;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::RelativePath, RuleGroup::Operations, Stage::Model(run));
+rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// `unseen-include` does not report relative paths, because this rule does.
 const INCLUDE: &str = "include";
@@ -18,7 +17,7 @@ const LOG: &str = "logfile";
 /// Since this version, the path of the log file is relative to the data folder.
 const LOG_IN_DATA_FOLDER: Version = Version::new(7, 0, 0);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         let opens_log_early = servers.target.versions.first < LOG_IN_DATA_FOLDER;
         for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
@@ -36,7 +35,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn finding(name: &str, path: &str, whose: &str, place: Span) -> Finding {
+fn finding(name: &str, path: &str, whose: &str, place: Span) -> Diagnostic {
     const WORKING_FOLDER: &str = "in the folder it is started in, which is `/` for the rendered unit";
     let title = match name {
         LOG => format!("{whose} opens its log `{path}` {WORKING_FOLDER}"),
@@ -44,8 +43,7 @@ fn finding(name: &str, path: &str, whose: &str, place: Span) -> Finding {
         _ if path.contains('/') => format!("{whose} looks for `{path}` in its data folder"),
         _ => format!("{whose} looks for `{path}` in the system's library folders"),
     };
-    let finding =
-        Finding::new(Code::RelativePath, place, title).help("write the absolute path, starting with `/`");
+    let finding = Diagnostic::new(RULE, place, title).help("write the absolute path, starting with `/`");
     match name {
         LOG => finding.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")"),
         INCLUDE => finding
@@ -75,12 +73,13 @@ pub(super) fn first_relative(running: &Running<'_>, name: &str) -> Option<String
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn an_include_has_one_finding() {
-        let with =
-            |config: &str| codes_of(&super::RULE.failing().spec.replace("loadmodule = \"bloom.so\"", config));
+        let with = |config: &str| {
+            rule_names(&super::RULE.failing().spec.replace("loadmodule = \"bloom.so\"", config))
+        };
         assert_eq!(with("include = \"base.conf\""), ["relative-path"]);
         assert_eq!(with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
         assert_eq!(with("include = \"/etc/redis/base.conf\""), ["unseen-include"]);
@@ -92,7 +91,7 @@ mod tests {
                 .failing()
                 .spec
                 .replace("loadmodule = \"bloom.so\"", &format!("logfile = \"{file}\""));
-            codes_of(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
+            rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
         };
         for file in ["redis.log", "logs/redis.log"] {
             assert_eq!(with("6.0", file), ["relative-path"], "{file}");

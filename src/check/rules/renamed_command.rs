@@ -1,12 +1,12 @@
 //! The rule `renamed-command`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::RenamedCommand, RuleGroup::Opinion, Stage::Model(run));
+rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !deployment.spec.users.is_empty()) {
         let mut nodes = deployment.nodes.iter();
         let setting = nodes.find_map(|node| deployment.setting(node, "rename-command"));
@@ -14,7 +14,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let name = &deployment.name.value;
         let title = format!("`{name}` renames commands for everyone instead of denying them to some users");
         findings.push(
-            Finding::new(Code::RenamedCommand, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("remove the line, and forbid the command in the rules of users")
                 .of(name),
         );
@@ -23,11 +23,11 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn nothing_is_reported_without_the_setting() {
         let asked = super::RULE.failing().spec.replace("rename-command", "#");
-        assert_eq!(codes_of(&asked).len(), 0);
+        assert_eq!(rule_names(&asked).len(), 0);
     }
 }

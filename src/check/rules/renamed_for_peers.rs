@@ -1,14 +1,12 @@
 //! The rule `renamed-for-peers`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
 use crate::model::{Assigned, Deployment, Model, Running, Servers, Setting, Topology, Watch};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::RenamedForPeers, RuleGroup::Operations, Stage::Model(run));
+rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
 
 /// The setting in question; the sentinels' own has the same name.
 const NAME: &str = "rename-command";
@@ -25,7 +23,7 @@ const OF_CLUSTERS: &str = "CLUSTER";
 /// A command and its new name, which is empty if the command is disabled.
 type Renamed = (String, String);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let has_peers = |deployment: &&Deployment| {
         deployment.has_replicas() || matches!(deployment.topology, Topology::Cluster { .. })
     };
@@ -104,7 +102,7 @@ fn knows_new_name(watch: &Watch, (old, new): &Renamed) -> bool {
         && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
 }
 
-fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Option<Finding> {
+fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let missed = missed(deployment, &renamed(nodes.first()?));
     let commands =
         |renamed: &[Renamed]| listed(&renamed.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>());
@@ -141,7 +139,7 @@ fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Optio
         ),
         (None, None, None) => return None,
     };
-    let mut finding = Finding::new(Code::RenamedForPeers, place, title)
+    let mut finding = Diagnostic::new(RULE, place, title)
         .help("instead of renaming commands, use `users` and give each only the commands it needs");
     let of_sentinels = missed
         .sentinels
@@ -158,10 +156,10 @@ fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Optio
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
-    fn with(renames: &str) -> Vec<String> {
-        codes_of(&super::RULE.failing().spec.replace("\"CONFIG admin-config\"", renames))
+    fn with(renames: &str) -> Vec<&'static str> {
+        rule_names(&super::RULE.failing().spec.replace("\"CONFIG admin-config\"", renames))
     }
 
     #[test]
@@ -189,8 +187,8 @@ mod tests {
     #[test]
     fn sentinels_can_use_a_new_name_and_replicas_cannot() {
         let spec = &super::RULE.passing().spec;
-        assert_eq!(codes_of(&spec.replacen("admin-config", "other", 1)), ["renamed-for-peers"]);
-        assert_eq!(codes_of(&spec.replace("CONFIG", "REPLCONF")), ["renamed-for-peers"]);
+        assert_eq!(rule_names(&spec.replacen("admin-config", "other", 1)), ["renamed-for-peers"]);
+        assert_eq!(rule_names(&spec.replace("CONFIG", "REPLCONF")), ["renamed-for-peers"]);
     }
 
     #[test]
@@ -199,7 +197,7 @@ mod tests {
             .failing()
             .spec
             .replace("admin-config\"", "admin-config\", \"SLAVEOF x\", \"PSYNC y\"");
-        let findings = findings_of(&spec, &[]);
+        let findings = diagnose(&spec);
         assert_eq!(findings.len(), 1);
         assert!(
             findings[0].title.contains("hides `PSYNC` of `sessions` from its replicas"),
@@ -216,14 +214,11 @@ mod tests {
     #[test]
     fn bootstrap_needs_some_as_well() {
         let cluster = |renames: &str| {
-            findings_of(
-                &format!(
-                    "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
+            diagnose(&format!(
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
                      topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\nsurvives = \"nothing\"\n\
                      config.rename-command = [{renames}]\n"
-                ),
-                &[],
-            )
+            ))
         };
         let found = cluster("\"CLUSTER \\\"\\\"\", \"FLUSHALL x\"");
         assert_eq!(found.len(), 1, "{found:?}");
@@ -234,7 +229,7 @@ mod tests {
         assert_eq!(cluster("\"INFO x\"").len(), 1);
         assert_eq!(cluster("\"REPLCONF x\"").len(), 0, "there are no replicas");
         let replicated = |renames: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
                  config.rename-command = [{renames}]\n"

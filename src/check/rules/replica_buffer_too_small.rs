@@ -1,15 +1,14 @@
 //! The rule `replica-buffer-too-small`.
 
 use crate::check::footprint::{SHARED_BUFFERS, SPEED, has_second_channel, in_a_save, shards};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, OUTPUT_LIMITS, Servers};
 use crate::servers::value::{Limit, rounded};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
-pub(super) static RULE: Rule = Rule::new(Code::ReplicaBufferTooSmall, RuleGroup::Memory, Stage::Model(run));
+rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let shards = shards(deployment);
         if shards.iter().all(|shard| shard.len() < 2) {
@@ -33,7 +32,11 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// Up to 6.2: a hard limit below the size of the backlog.
-fn below_backlog<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m Node) -> Option<Finding> {
+fn below_backlog<'m>(
+    deployment: &'m Deployment,
+    servers: &Servers<'m>,
+    node: &'m Node,
+) -> Option<Diagnostic> {
     let limit = servers.on(node).output_limits()?.replica?;
     let backlog = servers.on(node).bytes("repl-backlog-size")?;
     if deployment.target.versions.first >= SHARED_BUFFERS || limit.hard == 0 || limit.hard >= backlog {
@@ -47,7 +50,7 @@ fn below_backlog<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'
     );
     let (small, large) =
         (servers.on(node).place_or_node(OUTPUT_LIMITS), servers.on(node).place_or_node("repl-backlog-size"));
-    let mut finding = Finding::new(Code::ReplicaBufferTooSmall, small, title);
+    let mut finding = Diagnostic::new(RULE, small, title);
     if small != large {
         finding = finding.related(large, "a replica may get this much at once");
     }
@@ -60,7 +63,7 @@ fn below_backlog<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'
 }
 
 /// Limits below what is written during a full sync.
-fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m Node) -> Option<Finding> {
+fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m Node) -> Option<Diagnostic> {
     let At { value: rate, span: declared } = deployment.write_rate()?;
     let data = servers.on(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     if has_second_channel(servers, node) {
@@ -78,7 +81,7 @@ fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m
         rounded(written)
     );
     let set = servers.on(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
-    let mut finding = Finding::new(Code::ReplicaBufferTooSmall, set.unwrap_or(declared), title);
+    let mut finding = Diagnostic::new(RULE, set.unwrap_or(declared), title);
     if set.is_some() {
         finding = finding.related(declared, "the write rate is set here");
     }
@@ -110,13 +113,13 @@ fn exceeded(limit: Limit, rate: u64, written: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["replica-buffer-too-small"];
 
-    fn codes(target: &str, more: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(target: &str, more: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              {target}\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{more}"
         ))

@@ -1,16 +1,16 @@
 //! The rule `replica-placement`.
 
 use crate::check::failover::groups;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, builtin, listed};
 use crate::model::{Deployment, Model, Node, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::{Survives, listed};
+use crate::spec::Survives;
 
-pub(super) static RULE: Rule = Rule::new(Code::ReplicaPlacement, RuleGroup::Topology, Stage::Model(run));
+rule!(builtin::REPLICA_PLACEMENT);
 
 /// Primaries and replicas that the spec itself puts on one machine. Clusters are placed and checked while names are
 /// resolved.
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let meant = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid.contains("survives");
@@ -22,7 +22,7 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// One finding for all replicas of a deployment that are on the machine of their primary.
-fn together(model: &Model, deployment: &Deployment) -> Option<Finding> {
+fn together(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let on_one_machine = |(primary, replicas): (usize, Vec<usize>)| {
         let primary = deployment.nodes.get(primary)?;
         let replicas = replicas.into_iter().filter_map(|replica| deployment.nodes.get(replica));
@@ -37,7 +37,7 @@ fn together(model: &Model, deployment: &Deployment) -> Option<Finding> {
         "the replica `{}` of `{}` is on the machine of its primary `{}`",
         replica.id, deployment.name.value, primary.id
     );
-    let mut finding = Finding::new(Code::ReplicaPlacement, replica.span, title);
+    let mut finding = Diagnostic::new(RULE, replica.span, title);
     if primary.span != replica.span {
         finding = finding.label("a replica").related(primary.span, "its primary");
     }
@@ -59,14 +59,14 @@ fn together(model: &Model, deployment: &Deployment) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn all_replicas_of_a_deployment_are_one_finding_unless_intended() {
         let text = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"a\", \"a\"]\n";
-        assert_eq!(codes_of(text), ["replica-placement"]);
-        assert!(codes_of(&format!("{text}survives = \"nothing\"\n")).is_empty());
-        assert_eq!(codes_of(&format!("{text}survives = \"host\"\n")).len(), 2);
+        assert_eq!(rule_names(text), ["replica-placement"]);
+        assert!(rule_names(&format!("{text}survives = \"nothing\"\n")).is_empty());
+        assert_eq!(rule_names(&format!("{text}survives = \"host\"\n")).len(), 2);
     }
 }

@@ -1,19 +1,19 @@
 //! The rule `replicas-sync-at-once`.
 
 use crate::check::failover::{counted, watch_number, watched};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Servers, Watch};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ReplicasSyncAtOnce, RuleGroup::Opinion, Stage::Model(run));
+rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, _) in watched(model) {
         findings.extend(at_once(deployment, watch));
     }
 }
 
-fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
+fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     const STALE: &str = "replica-serve-stale-data";
     let servers = Servers::of_deployment(deployment);
     let (syncs, place) = watch_number(deployment, watch, "parallel-syncs")?;
@@ -29,7 +29,7 @@ fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
     let title =
         format!("after a failover of `{name}`, no replica serves queries: the remaining {left} sync at once");
     Some(
-        Finding::new(Code::ReplicasSyncAtOnce, place, title)
+        Diagnostic::new(RULE, place, title)
             .related(servers.on(node).place_or_node(STALE), "they refuse queries until they have caught up")
             .help("write `parallel-syncs = 1`")
             .note(format!("of {}, one is promoted", counted(left + 1, "replica")))
@@ -39,11 +39,11 @@ fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn replicas_that_serve_stale_data_are_not_reported() {
         let spec = &super::RULE.failing().spec;
-        assert_eq!(codes_of(&spec.replace("data = false", "data = true")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("data = false", "data = true")), [""; 0]);
     }
 }

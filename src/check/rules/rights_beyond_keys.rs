@@ -1,15 +1,14 @@
 //! The rule `rights-beyond-keys`.
 
 use crate::check::access::{has_invalid, shown, some};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::users::Rights;
 use crate::model::{Deployment, Model, User};
 use crate::servers::catalog::acl;
 use crate::servers::text::acl::AclRule;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
-pub(super) static RULE: Rule = Rule::new(Code::RightsBeyondKeys, RuleGroup::Security, Stage::Model(run));
+rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Commands without a key that affect all keys, the worst first.
 const BEYOND: [(&str, Option<&str>); 13] = [
@@ -28,14 +27,14 @@ const BEYOND: [(&str, Option<&str>); 13] = [
     ("shutdown", None),
 ];
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         findings.extend(declared.filter_map(|user| beyond(deployment, user)));
     }
 }
 
-fn beyond(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn beyond(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let rights = deployment.rights(user);
     let limited = rights.all().all(|access| !access.all_keys) && !rights.root.keys.is_empty();
     if !limited || !rights.enabled {
@@ -54,7 +53,7 @@ fn beyond(deployment: &Deployment, user: &User) -> Option<Finding> {
     let last = user.rules.last()?;
     let name = &user.name.value;
     let title = format!("`{name}` is limited to `{}`, but can run {}", keys(rights), some(&commands));
-    let mut finding = Finding::new(Code::RightsBeyondKeys, pattern.span, title)
+    let mut finding = Diagnostic::new(RULE, pattern.span, title)
         .label("only limits commands that take keys")
         .help("add `-@dangerous` at the end of its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
@@ -94,8 +93,8 @@ fn keys(rights: &Rights) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
-    use crate::spec::diag::Edit;
+    use crate::diagnostic::Edit;
+    use crate::testing::{diagnose, rule_names};
 
     fn spec(engine: &str, version: &str, rules: &str) -> String {
         format!(
@@ -111,7 +110,7 @@ mod tests {
         for (engine, version) in
             [("redis", "6.0"), ("redis", "6.2"), ("redis", "7.2"), ("redis", "8.0"), ("valkey", "9.1")]
         {
-            let codes = |rules: &str| codes_of(&spec(engine, version, rules));
+            let codes = |rules: &str| rule_names(&spec(engine, version, rules));
             assert_eq!(codes("~a:* +@write"), ["rights-beyond-keys"], "{engine} {version}");
             assert_eq!(codes("~a:* +@all"), ["rights-beyond-keys"]);
             for sound in [
@@ -131,7 +130,7 @@ mod tests {
 
     #[test]
     fn reversed_rules_are_left_to_undone_rule() {
-        let codes = |rules: &str| codes_of(&spec("redis", "7.2", rules));
+        let codes = |rules: &str| rule_names(&spec("redis", "7.2", rules));
         assert_eq!(codes("~a:* -@dangerous +@read +@write"), ["undone-rule"]);
         assert_eq!(codes("~a:* -flushall -flushdb -swapdb +@write"), ["undone-rule"]);
     }
@@ -139,7 +138,7 @@ mod tests {
     #[test]
     fn the_commands_are_named_and_the_fix_works() {
         let text = spec("redis", "7.2", "~a:* ~b:* +@all");
-        let found = &findings_of(&text, &[])[0];
+        let found = &diagnose(&text)[0];
         assert_eq!(
             found.title,
             "`app` is limited to `a:* …`, but can run `flushall`, `flushdb`, `swapdb` and 10 more"
@@ -148,8 +147,8 @@ mod tests {
         let mut fixed = text.clone();
         let [Edit::Replace { span, text: new }] = &fix.edits[..] else { panic!("{fix:?}") };
         fixed.replace_range(span.range(), new);
-        assert_eq!(codes_of(&fixed), [""; 0], "{fixed}");
+        assert_eq!(rule_names(&fixed), [""; 0], "{fixed}");
         // With `+@all` in escapes, the end of the word is not known.
-        assert!(findings_of(&spec("redis", "7.2", "~a +\\u0040all"), &[])[0].fix.is_none());
+        assert!(diagnose(&spec("redis", "7.2", "~a +\\u0040all"))[0].fix.is_none());
     }
 }

@@ -1,15 +1,14 @@
 //! The rule `same-password`.
 
 use crate::check::access::has_invalid;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
 use crate::spec::UserPassword;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::At;
 
-pub(super) static RULE: Rule = Rule::new(Code::SamePassword, RuleGroup::Security, Stage::Model(run));
+rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         for (at, user) in deployment.users.iter().enumerate() {
             findings.extend(twice(deployment, user));
@@ -19,7 +18,7 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// One secret twice in the list of a user.
-fn twice(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn twice(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let (at, again) =
         user.passwords.iter().enumerate().find(|(at, password)| {
             user.passwords[..*at].iter().any(|earlier| earlier.value == password.value)
@@ -27,7 +26,7 @@ fn twice(deployment: &Deployment, user: &User) -> Option<Finding> {
     let first = user.passwords[..at].iter().find(|earlier| earlier.value == again.value)?;
     let title = format!("two passwords of `{}` use the same secret", user.name.value);
     Some(
-        Finding::new(Code::SamePassword, again.span, title)
+        Diagnostic::new(RULE, again.span, title)
             .related(first.span, "first used here")
             .help("write the secret of the other password, or remove this one")
             .of(&deployment.name),
@@ -35,7 +34,7 @@ fn twice(deployment: &Deployment, user: &User) -> Option<Finding> {
 }
 
 /// A secret that an earlier user has too. Users for servers may share one: cachewright creates them.
-fn shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Finding> {
+fn shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diagnostic> {
     let has = |other: &User, password: &At<UserPassword>| {
         other.passwords.iter().find(|known| known.value == password.value).map(|known| known.span)
     };
@@ -46,7 +45,7 @@ fn shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Find
     })?;
     let title = format!("`{}` and `{}` have the same password", other.name.value, user.name.value);
     Some(
-        Finding::new(Code::SamePassword, password.span, title)
+        Diagnostic::new(RULE, password.span, title)
             .related(there, format!("`{}` has it here", other.name.value))
             .help("give each user its own secret")
             .note("anyone who can log in as one can also log in as the other")
@@ -56,10 +55,10 @@ fn shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Find
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn of(rest: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(rest: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
         ))

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::unlimited_memory::wants_a_limit;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers, Setting};
 use crate::servers::catalog::{Group, Kind, in_group};
 use crate::servers::value::Value;
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::SettingWithoutEffect, RuleGroup::Settings, Stage::Model(run));
+rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Spec);
 
 const ASKED: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
 
@@ -24,7 +23,7 @@ struct Idle<'m> {
     because: Option<Span>,
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut places: BTreeMap<Span, Idle<'_>> = BTreeMap::new();
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
@@ -42,8 +41,7 @@ fn run(model: &Model, findings: &mut Findings) {
     for (place, idle) in places {
         let Some(lack) = idle.lack else { continue };
         let title = format!("`{}` has no effect on `{}`: {}", idle.name, idle.deployment, lack.why);
-        let mut finding =
-            Finding::new(RULE.code, place, title).help(format!("remove it, or {}", lack.instead));
+        let mut finding = Diagnostic::new(RULE, place, title).help(format!("remove it, or {}", lack.instead));
         if let Some(because) = idle.because.filter(|because| *because != place) {
             finding = finding.related(because, "because of this");
         }
@@ -159,13 +157,13 @@ fn is_used(running: &Running<'_>, setting: &Setting) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["setting-without-effect"];
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"{version}\"\n\
              topology = \"standalone\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
         ))
@@ -216,8 +214,8 @@ mod tests {
                 deployment("two", two, 2)
             )
         };
-        assert!(findings_of(&spec("allkeys-lfu", "allkeys-lru"), &[]).is_empty());
-        assert!(findings_of(&spec("allkeys-lru", "allkeys-lfu"), &[]).is_empty());
-        assert_eq!(codes_of(&spec("allkeys-lru", "allkeys-random")), FOUND);
+        assert!(diagnose(&spec("allkeys-lfu", "allkeys-lru")).is_empty());
+        assert!(diagnose(&spec("allkeys-lru", "allkeys-lfu")).is_empty());
+        assert_eq!(rule_names(&spec("allkeys-lru", "allkeys-random")), FOUND);
     }
 }

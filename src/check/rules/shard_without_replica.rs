@@ -1,20 +1,20 @@
 //! The rule `shard-without-replica`.
 
 use crate::check::failover::{Promise, groups, promise};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::ShardWithoutReplica, RuleGroup::Opinion, Stage::Model(run));
+rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         findings.extend(lone(deployment));
     }
 }
 
-fn lone(deployment: &Deployment) -> Option<Finding> {
+fn lone(deployment: &Deployment) -> Option<Diagnostic> {
     let Topology::Cluster { .. } = &deployment.topology else { return None };
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let replicas = groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
@@ -30,7 +30,7 @@ fn lone(deployment: &Deployment) -> Option<Finding> {
         "the shards of `{name}` have no replicas: if a server fails, its keys are unavailable or lost"
     );
     Some(
-        Finding::new(Code::ShardWithoutReplica, shards.unwrap_or(deployment.name.span), title)
+        Diagnostic::new(RULE, shards.unwrap_or(deployment.name.span), title)
             .help("write `replicas = 1`")
             .help("or write `survives = \"nothing\"` if this is intended")
             .of(name),
@@ -39,12 +39,12 @@ fn lone(deployment: &Deployment) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn intended_clusters_are_not_reported() {
         let spec = &super::RULE.failing().spec;
-        let with = |line: &str| codes_of(&spec.replace("shards = 3\n", &format!("shards = 3\n{line}\n")));
+        let with = |line: &str| rule_names(&spec.replace("shards = 3\n", &format!("shards = 3\n{line}\n")));
         assert_eq!(with("replicas = 0"), ["shard-without-replica"]);
         assert_eq!(with("survives = \"nothing\""), [""; 0]);
         assert_eq!(with("survives = \"host\""), ["does-not-survive"]);

@@ -3,15 +3,13 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::file_machine;
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Span, listed};
 use crate::model::{Assigned, Model, Node, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings, Owner};
-use crate::spec::listed;
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::SharedDataDir, RuleGroup::Topology, Stage::Model(run));
+rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Topology);
 
 /// The directives that decide which files a server writes.
 const NAMES: [&str; 8] = [
@@ -37,7 +35,7 @@ struct Writer<'m> {
     node: &'m Node,
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut writers: Vec<Writer<'_>> = Vec::new();
     for servers in Servers::all(model) {
         if !servers.has_invalid(&NAMES) {
@@ -151,7 +149,7 @@ fn finding(
     first: &Writer<'_>,
     other: &Writer<'_>,
     more: &[(&Writer<'_>, &Writer<'_>)],
-) -> Finding {
+) -> Diagnostic {
     let (one, two) = (first.servers, other.servers);
     let is_one = one.owner() == two.owner();
     let host = &model.host(other.node.host).name.value;
@@ -162,7 +160,7 @@ fn finding(
     } else {
         format!("{one} and {two} share the folder {} of `{host}`", other.folder)
     };
-    let mut finding = Finding::new(Code::SharedDataDir, place(other), title).of(two.owner());
+    let mut finding = Diagnostic::new(RULE, place(other), title).of(two.owner());
     if place(first) != place(other) {
         finding = finding
             .label(format!("the folder of {two}"))
@@ -203,16 +201,16 @@ fn finding(
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
     const SHARED: [&str; 1] = ["shared-data-dir"];
 
-    fn of(hosts: &str, rest: &str) -> Vec<String> {
-        codes_of(&format!("format = 1\nname = \"x\"\n[hosts]\n{hosts}\n{rest}"))
+    fn of(hosts: &str, rest: &str) -> Vec<&'static str> {
+        rule_names(&format!("format = 1\nname = \"x\"\n[hosts]\n{hosts}\n{rest}"))
     }
 
-    fn two(hosts: &str, one: &str, other: &str) -> Vec<String> {
+    fn two(hosts: &str, one: &str, other: &str) -> Vec<&'static str> {
         let at =
             |name: &str| if hosts.contains(&format!("{name} =")) { name.to_owned() } else { "a".to_owned() };
         let server = "version = \"7.2\"\ntopology = \"standalone\"";
@@ -247,7 +245,7 @@ mod tests {
             let hosts = [("a", 1), ("b", 2), ("c", 3)];
             let hosts = hosts.map(|(name, at)| format!("{name} = {{ address = \"10.0.0.{at}\" }}"));
             let mut found = of(&hosts.join("\n"), &rest);
-            found.retain(|code| code == SHARED[0]);
+            found.retain(|code| *code == SHARED[0]);
             found
         };
         assert_eq!(with("data-dir = \"/srv/r/\""), SHARED);
@@ -261,7 +259,7 @@ mod tests {
         assert_eq!(two(&format!("{ONE}{same}"), DIR, DIR), SHARED);
         assert_eq!(two(&format!("{ONE}{other}"), DIR, DIR), SHARED, "loopback addresses have one disk");
         let hosts = "a = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }";
-        assert!(!two(hosts, DIR, DIR).contains(&SHARED[0].to_owned()));
+        assert!(!two(hosts, DIR, DIR).contains(&SHARED[0]));
     }
 
     #[test]

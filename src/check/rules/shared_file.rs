@@ -4,13 +4,13 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::shared_data_dir::normal;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{file_machine, those};
+use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings, Level};
 
-pub(super) static RULE: Rule = Rule::new(Code::SharedFile, RuleGroup::Topology, Stage::Model(run));
+rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 /// A file that servers can share without reporting an error.
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ const FILES: [File; 3] = [
     },
 ];
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for file in FILES {
         let mut first_users: BTreeMap<(&str, String), Running<'_>> = BTreeMap::new();
         let mut reported = BTreeSet::new();
@@ -68,17 +68,16 @@ fn path(running: &Running<'_>, file: File) -> Option<String> {
     (path.starts_with('/') && !path.starts_with("/dev/")).then_some(path)
 }
 
-fn finding(model: &Model, file: File, first: &Running<'_>, other: &Running<'_>, path: &str) -> Finding {
+fn finding(model: &Model, file: File, first: &Running<'_>, other: &Running<'_>, path: &str) -> Diagnostic {
     let File { directive, what, effect } = file;
     let (one, two) = (first.servers, other.servers);
     let host = &model.host(other.node.host).name.value;
     let is_one = one.owner() == two.owner();
     let who = if is_one { format!("several nodes of {one}") } else { format!("{one} and {two}") };
     let (place, related) = (other.place_or_node(directive), first.place_or_node(directive));
-    let mut finding =
-        Finding::new(Code::SharedFile, place, format!("{who} share the {what} {path} on `{host}`"))
-            .note(effect)
-            .of(two.owner());
+    let mut finding = Diagnostic::new(RULE, place, format!("{who} share the {what} {path} on `{host}`"))
+        .note(effect)
+        .of(two.owner());
     if place != related {
         finding = finding.related(related, format!("the {what} of {one}"));
     }
@@ -94,8 +93,8 @@ fn finding(model: &Model, file: File, first: &Running<'_>, other: &Running<'_>, 
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
-    use crate::spec::diag::Level;
+    use crate::diagnostic::Level;
+    use crate::testing::diagnose;
 
     /// What is found about a cluster with two nodes on each host.
     fn found(config: &str) -> Vec<(&'static str, Level)> {
@@ -105,7 +104,7 @@ mod tests {
              hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n{config}\n",
             hosts.concat()
         );
-        findings_of(&spec, &[]).iter().map(|finding| (finding.code.name(), finding.level)).collect()
+        diagnose(&spec).iter().map(|finding| (finding.rule.name, finding.level)).collect()
     }
 
     #[test]
@@ -114,9 +113,9 @@ mod tests {
         for (other, expected) in [("127.0.0.2", 1), ("::1", 1), ("localhost", 1), ("10.0.0.1", 0)] {
             let spec =
                 spec.replace("[hosts]\n", &format!("[hosts]\ncache-b = {{ address = \"{other}\" }}\n"));
-            let found = findings_of(&spec, &[]);
+            let found = diagnose(&spec);
             assert_eq!(
-                found.iter().filter(|one| one.code.name() == "shared-file").count(),
+                found.iter().filter(|one| one.rule.name == "shared-file").count(),
                 expected,
                 "{other}"
             );

@@ -1,13 +1,12 @@
 //! The rule `short-accept-queue`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{Machines, kernel_setting};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{HostId, Model, Running};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::ShortAcceptQueue, RuleGroup::Operations, Stage::Model(run));
+rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The kernel's setting in question.
 const NAME: &str = "net.core.somaxconn";
@@ -17,7 +16,7 @@ const ASKED_BY_MEMCACHED: &str = "listen-backlog";
 /// The kernel's own default since 5.4.
 const USUAL: i128 = 4096;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = Machines::of(model);
     findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
 }
@@ -52,7 +51,7 @@ fn queues(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator
     machines.on(host).iter().filter_map(redis).chain(memcacheds)
 }
 
-fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Finding> {
+fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, NAME)?;
     let most: i128 = declared.value.trim().parse().ok()?;
     let Queue { length: asked, who, option, place } = queues(model, machines, host).max()?;
@@ -64,7 +63,7 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
         "`{}` only queues {most} new connections, but {who} asks for {asked} (`{option}`)",
         model.host(host).name.value
     );
-    let mut finding = Finding::new(Code::ShortAcceptQueue, declared.span, title)
+    let mut finding = Diagnostic::new(RULE, declared.span, title)
         .help(format!("set `{NAME}` to {enough} on the host, and write `{enough}` here"))
         .note("if many clients reconnect at once, those that do not fit into the queue retry seconds later")
         .guess(declared.span, enough);
@@ -76,12 +75,12 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn a_queue_as_long_as_requested_is_fine() {
         let with =
-            |most: u32| codes_of(&super::RULE.failing().spec.replace("= 128 }", &format!("= {most} }}")));
+            |most: u32| rule_names(&super::RULE.failing().spec.replace("= 128 }", &format!("= {most} }}")));
         assert_eq!(with(510), ["short-accept-queue"]);
         assert_eq!(with(511), [""; 0]);
     }
@@ -89,7 +88,7 @@ mod tests {
     #[test]
     fn memcached_has_a_queue_too() {
         let with = |most: u32, config: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", sysctl = {{ \"net.core.somaxconn\" = {most} }} }}\n\
                  [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
             ))

@@ -1,13 +1,12 @@
 //! The rule `short-backlog`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::value::size_text;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::ShortBacklog, RuleGroup::Durability, Stage::Model(run));
+rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The settings in question.
 const SIZE: &str = "repl-backlog-size";
@@ -15,14 +14,14 @@ const TTL: &str = "repl-backlog-ttl";
 const TIMEOUT: &str = "repl-timeout";
 const MEGABYTE: i128 = 1 << 20;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         findings.extend(too_small(deployment));
         findings.extend(too_short_lived(deployment));
     }
 }
 
-fn too_small(deployment: &Deployment) -> Vec<Finding> {
+fn too_small(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(rate) = deployment.write_rate() else { return Vec::new() };
     let needed = |running: &Running<'_>| Some(i128::from(rate.value) * running.number(TIMEOUT)?);
     let place = |running: &Running<'_>| {
@@ -39,7 +38,7 @@ fn too_small(deployment: &Deployment) -> Vec<Finding> {
             whose(&nodes),
             seconds(size, i128::from(rate.value))
         );
-        let mut finding = Finding::new(Code::ShortBacklog, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
             .help(format!("write `{SIZE} = \"{enough}\"` or more, or lower `{TIMEOUT}`"))
             .note(format!(
                 "{} a second for {timeout} seconds is {enough}; a replica that misses more than the {} in the backlog needs a full sync",
@@ -54,7 +53,7 @@ fn too_small(deployment: &Deployment) -> Vec<Finding> {
     faults(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
 }
 
-fn too_short_lived(deployment: &Deployment) -> Vec<Finding> {
+fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
     let place = |running: &Running<'_>| {
         let ttl = running.number(TTL)?;
         running.place(TTL).filter(|_| ttl > 0 && Some(ttl) < running.number(TIMEOUT))
@@ -67,7 +66,7 @@ fn too_short_lived(deployment: &Deployment) -> Vec<Finding> {
             whose(&nodes)
         );
         Some(
-            Finding::new(Code::ShortBacklog, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help(format!("write `{TTL} = 3600`, the default, or at least {timeout} (`{TIMEOUT}`)"))
                 .note("without the backlog, the replica needs a full sync")
                 .of(&deployment.name),
@@ -87,7 +86,7 @@ fn seconds(size: i128, rate: i128) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     fn with(config: &str) -> String {
         super::RULE.failing().spec.replace("appendonly = true", &format!("appendonly = true\n{config}"))
@@ -96,23 +95,23 @@ mod tests {
     #[test]
     fn the_rate_times_the_timeout() {
         let reported = ["short-backlog"];
-        assert_eq!(codes_of(&with("repl-backlog-size = \"299mb\"")), reported);
-        assert_eq!(codes_of(&with("repl-backlog-size = \"300mb\"")), [""; 0]);
-        assert_eq!(codes_of(&with("repl-backlog-size = \"60mb\"\nrepl-timeout = 12")), [""; 0]);
-        assert_eq!(codes_of(&with("").replace("write-rate = \"5mb\"\n", "")), [""; 0]);
+        assert_eq!(rule_names(&with("repl-backlog-size = \"299mb\"")), reported);
+        assert_eq!(rule_names(&with("repl-backlog-size = \"300mb\"")), [""; 0]);
+        assert_eq!(rule_names(&with("repl-backlog-size = \"60mb\"\nrepl-timeout = 12")), [""; 0]);
+        assert_eq!(rule_names(&with("").replace("write-rate = \"5mb\"\n", "")), [""; 0]);
     }
 
     #[test]
     fn the_message_has_the_numbers() {
-        let finding = &findings_of(&super::RULE.failing().spec, &[])[0];
+        let finding = &diagnose(&super::RULE.failing().spec)[0];
         assert!(finding.title.contains("holds less than a second of writes"), "{}", finding.title);
-        assert!(finding.help[0].contains("\"300mb\""), "{:?}", finding.help);
+        assert!(finding.help[0].text.contains("\"300mb\""), "{:?}", finding.help);
     }
 
     #[test]
     fn the_backlog_must_last_as_long_as_the_timeout() {
         let with =
-            |ttl: u32| codes_of(&with(&format!("repl-backlog-size = \"300mb\"\nrepl-backlog-ttl = {ttl}")));
+            |ttl: u32| rule_names(&with(&format!("repl-backlog-size = \"300mb\"\nrepl-backlog-ttl = {ttl}")));
         assert_eq!(with(59), ["short-backlog"]);
         assert_eq!(with(60), [""; 0]);
         assert_eq!(with(0), [""; 0], "it is never freed");
@@ -121,13 +120,13 @@ mod tests {
     #[test]
     fn each_shard_gets_its_share_of_the_writes() {
         let cluster = |rate: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[valkey.s]\nversion = \"8.0\"\n\
                  topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\nreplicas = 1\nsurvives = \"nothing\"\n\
                  write-rate = \"{rate}\"\n"
             ))
         };
-        let reported = |rate| cluster(rate).iter().any(|code| code == "short-backlog");
+        let reported = |rate| cluster(rate).iter().any(|code| *code == "short-backlog");
         assert!(!reported("512kb"), "10 MB are enough for 170 kB a second");
         assert!(reported("513kb"));
     }

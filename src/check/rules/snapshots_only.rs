@@ -1,13 +1,12 @@
 //! The rule `snapshots-only`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, kept_data, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
 use crate::servers::value::SavePoint;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::SnapshotsOnly, RuleGroup::Durability, Stage::Model(run));
+rule!("snapshots-only", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// Seconds between snapshots up to which we assume that the loss is accepted.
 const ACCEPTED: i64 = 300;
@@ -16,13 +15,13 @@ const RESTART: i128 = 5000;
 /// Milliseconds after which Sentinel considers a server down by default (sentinel.c).
 const DOWN_AFTER: i128 = 30_000;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         findings.extend(judge(deployment));
     }
 }
 
-fn judge(deployment: &Deployment) -> Vec<Finding> {
+fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = kept_data(deployment) else { return Vec::new() };
     let place = |running: &Running<'_>| {
         let rare = running.only_snapshots() && lost(running.save_points()?).is_some();
@@ -33,10 +32,10 @@ fn judge(deployment: &Deployment) -> Vec<Finding> {
     faults.into_iter().filter_map(|(place, nodes)| finding(deployment, purpose.span, place, &nodes)).collect()
 }
 
-fn finding(deployment: &Deployment, purpose: Span, place: Span, nodes: &[Running<'_>]) -> Option<Finding> {
+fn finding(deployment: &Deployment, purpose: Span, place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let lost = lost(nodes.first()?.save_points()?)?;
     let title = format!("a crash of {} loses {lost}: it only saves snapshots", whose(nodes));
-    let mut finding = Finding::new(Code::SnapshotsOnly, place, title)
+    let mut finding = Diagnostic::new(RULE, place, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
     if place != purpose {
         finding = finding.related(purpose, "the purpose is set here");
@@ -85,12 +84,12 @@ fn noticed(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
 
-    fn codes(config: &str) -> Vec<String> {
-        codes_of(
+    fn codes(config: &str) -> Vec<&'static str> {
+        rule_names(
             &super::RULE
                 .failing()
                 .spec
@@ -111,9 +110,7 @@ mod tests {
     fn the_title_says_what_is_lost() {
         let title = |save: &str| {
             let config = format!("[redis.sessions.config]\n{save}");
-            findings_of(&super::RULE.failing().spec.replace("[redis.sessions.config]", &config), &[])[0]
-                .title
-                .clone()
+            diagnose(&super::RULE.failing().spec.replace("[redis.sessions.config]", &config))[0].title.clone()
         };
         assert!(title("").contains("up to 60 minutes of writes"));
         assert!(title("save = [\"301 1\"]").contains("up to 301 seconds"));

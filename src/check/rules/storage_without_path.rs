@@ -1,19 +1,19 @@
 //! The rule `storage-without-path`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::StorageWithoutPath, RuleGroup::Memcached, Stage::Model(run));
+rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| server.given("ext_path").is_none()) {
         for option in server.node.own.list().filter(|option| option.name.starts_with("ext_")) {
             let place = server.place(option);
             let title = format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.name());
             findings.push(
-                Finding::new(Code::StorageWithoutPath, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help("write `ext_path = \"FILE:SIZE\"`, or remove the option")
                     .of(server.name()),
             );
@@ -23,10 +23,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

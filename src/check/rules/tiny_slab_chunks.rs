@@ -1,18 +1,18 @@
 //! The rule `tiny-slab-chunks`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::servers::catalog::Unit;
 use crate::servers::catalog::memcached::OptionValue;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::TinySlabChunks, RuleGroup::Memcached, Stage::Model(run));
+rule!("tiny-slab-chunks", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
 
 /// Smaller numbers were most likely meant as kilobytes, which go up to this one.
 const LEAST: i64 = 1024;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((bytes, place)) = server.given_number("slab_chunk_max") else { continue };
         let in_bytes = server.facts("slab_chunk_max").is_some_and(
@@ -26,7 +26,7 @@ fn run(model: &Model, findings: &mut Findings) {
             server.deployment.target.versions
         );
         findings.push(
-            Finding::new(Code::TinySlabChunks, place, title)
+            Diagnostic::new(RULE, place, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .help(format!("write `slab_chunk_max = {}`", bytes * 1024))
                 .note("with 16 or 32, the server crashes (signal 11) at the first large item; from 1.6.24 on, the number is in kilobytes")
@@ -37,10 +37,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

@@ -1,24 +1,24 @@
 //! The rule `too-few-clients`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{copies, faults, watching, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::TooFewClients, RuleGroup::Operations, Stage::Model(run));
+rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
 
 /// The setting in question.
 const NAME: &str = "maxclients";
 /// Connections of a sentinel to a server: for commands and for messages (`sentinelReconnectInstance` in sentinel.c).
 const OF_SENTINEL: usize = 2;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         findings.extend(judge(model, deployment));
     }
 }
 
-fn judge(model: &Model, deployment: &Deployment) -> Vec<Finding> {
+fn judge(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let Some((peers, who)) = peers(model, deployment) else { return Vec::new() };
     let too_few = |running: &Running<'_>| {
         let clients = running.number(NAME)?;
@@ -30,7 +30,7 @@ fn judge(model: &Model, deployment: &Deployment) -> Vec<Finding> {
             "no client can connect to {}: `{NAME}` is {clients}, and {who} use {peers}",
             whose(&nodes)
         );
-        Finding::new(Code::TooFewClients, place, title)
+        Diagnostic::new(RULE, place, title)
             .help(format!("write the number of clients you need plus {peers}"))
             .note("further connections are refused: \"ERR max number of clients reached\"")
             .of(&deployment.name)
@@ -55,25 +55,25 @@ fn peers(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> 
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     #[test]
     fn two_replicas_and_three_sentinels_take_eight() {
         let with = |clients: u32| {
-            codes_of(
+            rule_names(
                 &super::RULE.failing().spec.replace("maxclients = 8", &format!("maxclients = {clients}")),
             )
         };
         assert_eq!(with(8), ["too-few-clients"]);
         assert_eq!(with(9), [""; 0]);
-        let title = &findings_of(&super::RULE.failing().spec, &[])[0].title;
+        let title = &diagnose(&super::RULE.failing().spec)[0].title;
         assert!(title.contains("`maxclients` is 8, and replicas and sentinels use 8"), "{title}");
     }
 
     #[test]
     fn a_bus_has_two_links_for_each_other_node() {
         let with = |clients: u32| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\nsurvives = \"nothing\"\nconfig.maxclients = {clients}\n"
             ))

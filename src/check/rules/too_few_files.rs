@@ -1,13 +1,12 @@
 //! The rule `too-few-files`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{Machines, kernel_setting};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, HostId, Model, Running, Service};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::TooFewFiles, RuleGroup::Operations, Stage::Model(run));
+rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The limits of open files for one process, and for all together.
 const PROCESS: &str = "fs.nr_open";
@@ -15,7 +14,7 @@ const MACHINE: &str = "fs.file-max";
 const CLIENTS: &str = "maxclients";
 const CONNECTIONS: &str = "conn-limit";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = Machines::of(model);
     for host in (0..model.hosts.len()).map(HostId) {
         findings.extend(process(model, &machines, host).or_else(|| machine(model, &machines, host)));
@@ -60,7 +59,7 @@ fn files(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator<
 }
 
 /// A server that needs more files than the kernel allows a process.
-fn process(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Finding> {
+fn process(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, PROCESS)?;
     let most: i128 = declared.value.trim().parse().ok()?;
     let Files { number: needed, who, option, place } = files(model, machines, host).max()?;
@@ -76,7 +75,7 @@ fn process(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
     } else {
         format!("the server lowers `{CLIENTS}` to fit, and refuses clients later")
     };
-    let finding = Finding::new(Code::TooFewFiles, declared.span, title)
+    let finding = Diagnostic::new(RULE, declared.span, title)
         .help(format!("raise `{PROCESS}` to {needed} or more on the host and here, or lower `{option}`"))
         .note(note);
     Some(match place {
@@ -86,7 +85,7 @@ fn process(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
 }
 
 /// Servers that together need more files than the kernel allows.
-fn machine(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Finding> {
+fn machine(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, MACHINE)?;
     let most: i128 = declared.value.trim().parse().ok()?;
     let needed: i128 = files(model, machines, host).map(|files| files.number).sum();
@@ -95,7 +94,7 @@ fn machine(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
             "the servers of `{}` may need {needed} open files in total, but it only allows {most} (`{MACHINE}`)",
             model.host(host).name.value
         );
-        Finding::new(Code::TooFewFiles, declared.span, title)
+        Diagnostic::new(RULE, declared.span, title)
             .help(format!("raise `{MACHINE}` above {needed} on the host and here, or lower `{CLIENTS}` or `{CONNECTIONS}`"))
             .note("when none are left, servers can neither accept clients nor save their data")
     })
@@ -103,10 +102,10 @@ fn machine(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Findi
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn with(sysctl: &str) -> Vec<String> {
-        codes_of(&super::RULE.failing().spec.replace("\"fs.nr_open\" = 32768", sysctl))
+    fn with(sysctl: &str) -> Vec<&'static str> {
+        rule_names(&super::RULE.failing().spec.replace("\"fs.nr_open\" = 32768", sysctl))
     }
 
     #[test]
@@ -121,7 +120,7 @@ mod tests {
     #[test]
     fn connections_of_memcached() {
         let with = |most: u32, limit: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", sysctl = {{ \"fs.nr_open\" = {most} }} }}\n\
                  [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nconfig = {{ {limit} }}\n"
             ))

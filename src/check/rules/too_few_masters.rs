@@ -1,15 +1,15 @@
 //! The rule `too-few-masters`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::TooFewMasters, RuleGroup::Topology, Stage::Model(run));
+rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: Topology);
 
 /// The fewest masters that still have a majority when one fails.
 pub(super) const FEWEST: usize = 3;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Cluster { shards } = &deployment.topology else { continue };
         if shards.len() >= FEWEST {
@@ -20,7 +20,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let title =
             format!("the cluster `{}` has {count}, but needs at least {FEWEST}", deployment.name.value);
         findings.push(
-            Finding::new(Code::TooFewMasters, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("write `shards = 3` or more, or use `topology = \"sentinel\"` for one data set")
                 .note(
                     "a failover needs a majority of all masters; redis-cli refuses to create such a cluster",

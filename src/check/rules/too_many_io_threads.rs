@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{HostId, Model, Node, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
-pub(super) static RULE: Rule = Rule::new(Code::TooManyIoThreads, RuleGroup::Operations, Stage::Model(run));
+rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// A machine with declared CPUs, and its servers with several threads.
 struct Machine<'m> {
@@ -22,7 +21,7 @@ struct Threads<'m> {
     place: Span,
 }
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported: BTreeSet<Span> = BTreeSet::new();
     for machine in machines(model).into_values() {
         let sum: i128 = machine.servers.iter().map(|server| server.number).sum();
@@ -34,7 +33,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn finding(model: &Model, machine: &Machine<'_>, most: &Threads<'_>, sum: i128) -> Finding {
+fn finding(model: &Model, machine: &Machine<'_>, most: &Threads<'_>, sum: i128) -> Diagnostic {
     let host = &model.host(machine.host).name.value;
     let cpus = machine.cpus.value;
     let unit = if cpus == 1 { "CPU" } else { "CPUs" };
@@ -54,10 +53,8 @@ fn finding(model: &Model, machine: &Machine<'_>, most: &Threads<'_>, sum: i128) 
             (cpus - 1).max(1)
         )
     };
-    let mut finding = Finding::new(Code::TooManyIoThreads, most.place, title)
-        .related(machine.cpus.span, "its CPUs")
-        .help(help)
-        .note(
+    let mut finding =
+        Diagnostic::new(RULE, most.place, title).related(machine.cpus.span, "its CPUs").help(help).note(
             "a thread that waits for a CPU delays all others, so the server is slower than with one thread",
         );
     if !alone {
@@ -107,7 +104,7 @@ fn threads<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<i128> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::{codes_of, findings_of};
+    use crate::testing::{diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["too-many-io-threads"];
@@ -124,25 +121,25 @@ mod tests {
 
     #[test]
     fn threads_are_compared_with_declared_cpus() {
-        assert_eq!(codes_of(&spec(", cpus = 4", REDIS, "\"a\"", 4)), NONE);
-        assert_eq!(codes_of(&spec(", cpus = 4", REDIS, "\"a\"", 5)), FOUND);
-        assert_eq!(codes_of(&spec("", REDIS, "\"a\"", 64)), NONE);
-        assert_eq!(codes_of(&spec(", cpus = 4", REDIS, "\"a\", \"a\"", 2)), NONE);
-        assert_eq!(codes_of(&spec(", cpus = 4", REDIS, "\"a\", \"a\"", 3)), FOUND);
-        assert_eq!(codes_of(&spec(", cpus = 1", REDIS, "\"a\", \"a\"", 1)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\"", 4)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\"", 5)), FOUND);
+        assert_eq!(rule_names(&spec("", REDIS, "\"a\"", 64)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\", \"a\"", 2)), NONE);
+        assert_eq!(rule_names(&spec(", cpus = 4", REDIS, "\"a\", \"a\"", 3)), FOUND);
+        assert_eq!(rule_names(&spec(", cpus = 1", REDIS, "\"a\", \"a\"", 1)), NONE);
     }
 
     #[test]
     fn valkey_8_0_starts_sixteen_at_most() {
-        assert!(codes_of(&spec(", cpus = 16", VALKEY, "\"a\"", 64)).iter().all(|code| code != FOUND[0]));
-        assert!(codes_of(&spec(", cpus = 15", VALKEY, "\"a\"", 64)).iter().any(|code| code == FOUND[0]));
+        assert!(rule_names(&spec(", cpus = 16", VALKEY, "\"a\"", 64)).iter().all(|code| *code != FOUND[0]));
+        assert!(rule_names(&spec(", cpus = 15", VALKEY, "\"a\"", 64)).iter().any(|code| *code == FOUND[0]));
     }
 
     #[test]
     fn the_help_has_the_right_number() {
-        let findings = findings_of(&spec(", cpus = 4", REDIS, "\"a\"", 8), &[]);
-        assert_eq!(findings[0].help, ["write `io-threads = 3` or less"]);
-        let findings = findings_of(&spec(", cpus = 1", REDIS, "\"a\"", 8), &[]);
-        assert_eq!(findings[0].help, ["write `io-threads = 1`"]);
+        let findings = diagnose(&spec(", cpus = 4", REDIS, "\"a\"", 8));
+        assert_eq!(findings[0].help, ["write `io-threads = 3` or less".into()]);
+        let findings = diagnose(&spec(", cpus = 1", REDIS, "\"a\"", 8));
+        assert_eq!(findings[0].help, ["write `io-threads = 1`".into()]);
     }
 }

@@ -1,16 +1,16 @@
 //! The rule `too-many-workers`.
 
 use crate::check::memcacheds::MemcachedServer;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::TooManyWorkers, RuleGroup::Memcached, Stage::Model(run));
+rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// memcached itself warns above this number.
 const MOST: i64 = 64;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((threads, place)) = server.given_number("threads") else { continue };
         let host = model.host(server.node.host);
@@ -27,7 +27,7 @@ fn run(model: &Model, findings: &mut Findings) {
             ),
             None => format!("`threads = {threads}` of `{}` is more than memcached recommends", server.name()),
         };
-        let mut finding = Finding::new(Code::TooManyWorkers, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
             .help(format!("write {} or fewer", cpus.map_or(MOST, |cpus| cpus.value)))
             .note("extra workers do not increase throughput, and wait for each other's locks");
         if let Some(cpus) = cpus {
@@ -39,10 +39,10 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(version: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(version: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
              version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         ))

@@ -1,12 +1,11 @@
 //! The rule `unannounced-hostname`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Assigned, Model, Node, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::UnannouncedHostname, RuleGroup::Topology, Stage::Model(run));
+rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 const TYPE: &str = "cluster-preferred-endpoint-type";
 const NAME: &str = "cluster-announce-hostname";
@@ -14,7 +13,7 @@ const NAME: &str = "cluster-announce-hostname";
 /// The title names up to this many nodes, and otherwise says how many there are.
 const NAMED: usize = 3;
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model).filter(Servers::in_cluster) {
         if !servers.has_invalid(&[TYPE, NAME, "config", "profiles"]) {
             findings.extend(unannounced(&servers));
@@ -26,7 +25,7 @@ fn value<'s>(servers: &'s Servers<'_>, node: &'s Node, name: &str) -> Option<&'s
     node.own.get(name).or_else(|| servers.shared.get(name)).map(|setting| &setting.value)
 }
 
-fn unannounced(servers: &Servers<'_>) -> Option<Finding> {
+fn unannounced(servers: &Servers<'_>) -> Option<Diagnostic> {
     let by_name =
         |node: &&Node| value(servers, node, TYPE) == Some(&Assigned::Value(Value::Word("hostname")));
     let asks = servers.nodes.iter().find(by_name)?;
@@ -44,7 +43,7 @@ fn unannounced(servers: &Servers<'_>) -> Option<Finding> {
     };
     let title = format!("clients of {servers} are redirected to `?` instead of a host name: {who}");
     Some(
-        Finding::new(Code::UnannouncedHostname, servers.on(asks).place_or_node(TYPE), title)
+        Diagnostic::new(RULE, servers.on(asks).place_or_node(TYPE), title)
             .help(format!("set `{NAME}` under `config` of each node, such as `nodes.{first}`"))
             .help(format!("or remove `{TYPE}`: clients then get IP addresses"))
             .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
@@ -54,16 +53,16 @@ fn unannounced(servers: &Servers<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const FOUND: [&str; 1] = ["unannounced-hostname"];
 
     #[test]
     fn every_node_has_to_announce_its_name() {
         let (fails, passes) = (&super::RULE.failing().spec, &super::RULE.passing().spec);
-        assert_eq!(codes_of(&passes.replacen("cache-c.example.org", "", 1)), FOUND);
-        assert_eq!(codes_of(&fails.replace("\"hostname\"", "\"ip\"")), [""; 0]);
-        assert_eq!(codes_of(&fails.replace("\"hostname\"", "\"unknown-endpoint\"")), [""; 0]);
-        assert_eq!(codes_of(&fails.replace("\"hostname\"", "\"name\"")), ["invalid-value"]);
+        assert_eq!(rule_names(&passes.replacen("cache-c.example.org", "", 1)), FOUND);
+        assert_eq!(rule_names(&fails.replace("\"hostname\"", "\"ip\"")), [""; 0]);
+        assert_eq!(rule_names(&fails.replace("\"hostname\"", "\"unknown-endpoint\"")), [""; 0]);
+        assert_eq!(rule_names(&fails.replace("\"hostname\"", "\"name\"")), ["invalid-value"]);
     }
 }

@@ -1,18 +1,17 @@
 //! The rule `unbounded-subscribers`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, OUTPUT_LIMITS, Running, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::UnboundedSubscribers, RuleGroup::Memory, Stage::Model(run));
+rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The limit for all clients together, since 7.0.
 const TOGETHER: &str = "maxmemory-clients";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         for (place, nodes) in faults(Servers::of_deployment(deployment), unbounded) {
             let title = format!("a subscriber that stops reading can use up all memory of {}", whose(&nodes));
@@ -24,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 "there is no `maxmemory`: the server grows until the kernel kills it"
             };
             findings.push(
-                Finding::new(Code::UnboundedSubscribers, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help("write `pubsub 32mb 8mb 60`, the default, or a limit that leaves room for the data")
                     .note(end)
                     .of(&deployment.name),
@@ -43,12 +42,12 @@ fn unbounded(running: &Running<'_>) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn with(version: &str, config: &str) -> Vec<String> {
+    fn with(version: &str, config: &str) -> Vec<&'static str> {
         let spec =
             super::RULE.failing().spec.replace("client-output-buffer-limit = \"pubsub 0 0 0\"", config);
-        codes_of(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
+        rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
     }
 
     #[test]

@@ -1,16 +1,16 @@
 //! The rule `unbounded-write-loss`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, kept_data, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UnboundedWriteLoss, RuleGroup::Opinion, Stage::Model(run));
+rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
 /// The setting in question.
 const NAME: &str = "min-replicas-to-write";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let fails_over = matches!(deployment.topology, Topology::Sentinel { .. } | Topology::Cluster { .. });
         let Some(purpose) = kept_data(deployment).filter(|_| fails_over) else { continue };
@@ -23,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
                 whose(&nodes)
             );
             findings.push(
-                Finding::new(Code::UnboundedWriteLoss, place, title)
+                Diagnostic::new(RULE, place, title)
                     .help(format!(
                         "write `{NAME} = 1`: you then lose at most `min-replicas-max-lag` seconds of writes"
                     ))

@@ -1,14 +1,14 @@
 //! The rule `uncovered-keyspace`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::users::Needs;
 use crate::model::{Application, Model, Servers};
 use crate::servers::catalog::Version;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UncoveredKeyspace, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for Application { deployment, user, grants, .. } in model.applications().into_values().flatten() {
         let (rights, in_cluster) = (deployment.rights(user), Servers::of_deployment(deployment).in_cluster());
         for grant in grants.into_iter().filter(|_| user.complete) {
@@ -40,7 +40,7 @@ fn run(model: &Model, findings: &mut Findings) {
                     user.name.value, grant.keyspace.name.value
                 );
                 let finding =
-                    Finding::new(RULE.code, grant.span, title).help(format!("add `{}`", missing.join(" ")));
+                    Diagnostic::new(RULE, grant.span, title).help(format!("add `{}`", missing.join(" ")));
                 findings.push(
                     finding
                         .help("or remove `rules`, if it needs nothing but its keyspaces")

@@ -4,16 +4,15 @@ use std::collections::BTreeMap;
 
 use super::peers_lack_rights::is_reported;
 use crate::check::access::{has_invalid, shown, some};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, User};
 use crate::servers::catalog::acl;
 use crate::servers::text::acl::AclRule;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
-pub(super) static RULE: Rule = Rule::new(Code::UndoneRule, RuleGroup::Acl, Stage::Model(run));
+rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived.is_none() && user.complete) {
             findings.append(undone_by_order(model, deployment, user));
@@ -24,7 +23,7 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// One finding for each rule that reverses others.
-fn undone_by_order(model: &Model, deployment: &Deployment, user: &User) -> Findings {
+fn undone_by_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnostics {
     let mut by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for at in 0..user.rules.len() {
         let undoing = undoes(deployment, user, at);
@@ -169,7 +168,7 @@ fn grants(rule: &AclRule) -> bool {
     )
 }
 
-fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize]) -> Option<Finding> {
+fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize]) -> Option<Diagnostic> {
     let by = &user.rules[undoing];
     let first = &user.rules[*undone.first()?];
     let names: Vec<String> = undone.iter().map(|at| shown(&user.rules[*at].value)).collect();
@@ -207,7 +206,7 @@ fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize
         }
         _ => (format!("`{name}` does not have {what}: `{word}` revokes {them}"), after),
     };
-    let mut finding = Finding::new(Code::UndoneRule, first.span, title);
+    let mut finding = Diagnostic::new(RULE, first.span, title);
     // In a text with escapes, both spans are the whole text.
     if by.span != first.span {
         finding = finding.related(by.span, "this comes later and wins");
@@ -216,7 +215,7 @@ fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize
 }
 
 /// `nopass` of a user with passwords.
-fn needless_nopass(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn needless_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let password = user.passwords.first()?;
     if !deployment.rights(user).free {
@@ -225,7 +224,7 @@ fn needless_nopass(deployment: &Deployment, user: &User) -> Option<Finding> {
     let name = &user.name.value;
     let title = format!("`nopass` of `{name}` has no effect: the user has a password");
     Some(
-        Finding::new(Code::UndoneRule, nopass.span, title)
+        Diagnostic::new(RULE, nopass.span, title)
             .related(password.span, "the password")
             .help("remove `nopass`, or remove `passwords` if anyone may log in as this user")
             .note("a password after `nopass` cancels it")
@@ -234,7 +233,7 @@ fn needless_nopass(deployment: &Deployment, user: &User) -> Option<Finding> {
 }
 
 /// An `on` or `off` in the rules that contradicts `enabled`.
-fn two_states(deployment: &Deployment, user: &User) -> Option<Finding> {
+fn two_states(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let declared: At<bool> = deployment.spec.users.get(&user.name)?.enabled?;
     let is_state = |rule: &&At<AclRule>| matches!(rule.value, AclRule::On | AclRule::Off);
     let state = user.rules.iter().skip(1).rfind(is_state)?;
@@ -247,7 +246,7 @@ fn two_states(deployment: &Deployment, user: &User) -> Option<Finding> {
         format!("`{name}` is {becomes} although `enabled = {}`: `{word}` in its rules wins", declared.value);
     let place: Span = state.span;
     Some(
-        Finding::new(Code::UndoneRule, place, title)
+        Diagnostic::new(RULE, place, title)
             .related(declared.span, "declared here")
             .help(format!("remove `{word}` from the rules"))
             .of(&deployment.name),
@@ -256,7 +255,7 @@ fn two_states(deployment: &Deployment, user: &User) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::findings_of;
+    use crate::testing::diagnose;
 
     fn titles(version: &str, user: &str) -> Vec<String> {
         let spec = format!(
@@ -266,10 +265,10 @@ mod tests {
              unused-lint-level = \"allow\"\n\
              [redis.s.users.app]\n{user}\n"
         );
-        findings_of(&spec, &[])
+        diagnose(&spec)
             .into_iter()
             .map(|finding| {
-                assert_eq!(finding.code.name(), "undone-rule", "{user}: {}", finding.title);
+                assert_eq!(finding.rule.name, "undone-rule", "{user}: {}", finding.title);
                 finding.title
             })
             .collect()
@@ -363,7 +362,7 @@ mod tests {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
              users.app = { passwords = { env = \"P\" }, rules = \"+info -@dangerous +nope\" }\n";
-        let codes: Vec<_> = findings_of(spec, &[]).iter().map(|finding| finding.code.name()).collect();
+        let codes: Vec<_> = diagnose(spec).iter().map(|finding| finding.rule.name).collect();
         assert_eq!(codes, ["invalid-acl"]);
     }
 }

@@ -2,15 +2,14 @@
 
 use crate::check::failover::may_lead;
 use crate::check::footprint::shards;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, Servers, Topology};
 use crate::servers::value::rounded;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::UnequalMaxmemory, RuleGroup::Memory, Stage::Model(run));
+rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let servers = Servers::of_deployment(deployment);
         let invalid = ["replica-priority", "cluster-replica-no-failover"];
@@ -51,7 +50,7 @@ fn finding<'m>(
     servers: &Servers<'m>,
     primary: &'m Node,
     smaller: &'m Node,
-) -> Finding {
+) -> Diagnostic {
     let name = &deployment.name.value;
     let limit = |node: &'m Node| match servers.on(node).bytes("maxmemory") {
         Some(0) | None => "no limit".to_owned(),
@@ -67,8 +66,7 @@ fn finding<'m>(
         Topology::Cluster { .. } => "cluster-replica-no-failover = true",
         _ => "replica-priority = 0",
     };
-    let mut finding =
-        Finding::new(Code::UnequalMaxmemory, servers.on(smaller).place_or_node("maxmemory"), title);
+    let mut finding = Diagnostic::new(RULE, servers.on(smaller).place_or_node("maxmemory"), title);
     let set = servers.on(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
     if let Some(set) = set {
         finding = finding.related(set, format!("the limit of `{}`", primary.id));
@@ -81,12 +79,12 @@ fn finding<'m>(
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
 
-    fn codes(primary: &str, replica: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(primary: &str, replica: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
              nodes.a.config = {{ {primary} }}\nnodes.b.config = {{ {replica} }}\n"

@@ -1,17 +1,16 @@
 //! The rule `unfit-log-level`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::UnfitLogLevel, RuleGroup::Operations, Stage::Model(run));
+rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The setting in question.
 const NAME: &str = "loglevel";
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         for (place, nodes) in faults(servers, unfit) {
             let silent = nodes.first().is_some_and(|running| running.says(NAME, "nothing"));
@@ -23,7 +22,7 @@ fn run(model: &Model, findings: &mut Findings) {
                     "one line for each client that connects or disconnects, and in a cluster for each packet",
                 )
             };
-            let mut finding = Finding::new(Code::UnfitLogLevel, place, format!("{} {what}", whose(&nodes)))
+            let mut finding = Diagnostic::new(RULE, place, format!("{} {what}", whose(&nodes)))
                 .help(format!("write `{NAME} = \"notice\"`, the default"))
                 .note(note);
             if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
@@ -41,11 +40,11 @@ fn unfit(running: &Running<'_>) -> Option<Span> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn verbose_and_warning_are_fine() {
-        let with = |level: &str| codes_of(&super::RULE.passing().spec.replace("notice", level));
+        let with = |level: &str| rule_names(&super::RULE.passing().spec.replace("notice", level));
         for level in ["verbose", "notice", "warning"] {
             assert_eq!(with(level), [""; 0], "{level}");
         }
@@ -56,6 +55,6 @@ mod tests {
     fn sentinels_log_too() {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
                     [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\"]\nconfig.loglevel = \"debug\"\n";
-        assert_eq!(codes_of(spec), ["unused-sentinels", "unfit-log-level"]);
+        assert_eq!(rule_names(spec), ["unused-sentinels", "unfit-log-level"]);
     }
 }

@@ -1,18 +1,18 @@
 //! The rule `unfit-mcp-user`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::users::Access;
 use crate::model::{Deployment, Model, User};
 use crate::spec::SecretRef;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UnfitMcpUser, RuleGroup::Security, Stage::Model(run));
+rule!("unfit-mcp-user", group: Security, level: Error, enabled: Always, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let Some(name) = model.mcp.as_ref().and_then(|mcp| mcp.user.as_ref()) else { return };
     let users: Vec<_> = model.deployments.iter().filter_map(|one| Some((one, one.user(name)?))).collect();
     let finding = |why: &str| {
-        Finding::new(RULE.code, name.span, format!("the MCP user `{}` {why}", name.value)).help(
+        Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {why}", name.value)).help(
             "declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info\"`",
         )
     };

@@ -1,14 +1,14 @@
 //! The rule `unlimited-memory`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::those;
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, Model, Origin, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::{Purpose, listed};
+use crate::spec::Purpose;
 
-pub(super) static RULE: Rule = Rule::new(Code::UnlimitedMemory, RuleGroup::Memory, Stage::Model(run));
+rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let unlimited =
             those(Servers::of_deployment(deployment), |running| wants_a_limit(deployment, running));
@@ -31,7 +31,7 @@ fn evicting(running: &Running<'_>) -> Option<&'static str> {
     running.word("maxmemory-policy").filter(|policy| *policy != "noeviction")
 }
 
-fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Finding> {
+fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let running = nodes.first()?;
     let name = &deployment.name.value;
     let origin = |name: &str| running.setting(name).map(|setting| setting.origin);
@@ -53,7 +53,7 @@ fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Finding> {
     // Not in a profile: other deployments may use the same one and have a limit.
     let own = written.filter(|origin| !matches!(origin, Origin::Profile(_))).and_then(Origin::span);
     let place = zero.or(own).or(purpose).unwrap_or(deployment.name.span);
-    let mut finding = Finding::new(Code::UnlimitedMemory, place, title);
+    let mut finding = Diagnostic::new(RULE, place, title);
     if zero.is_some() {
         finding = finding.label("0 means no limit");
     }
@@ -74,13 +74,13 @@ fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["unlimited-memory"];
 
-    fn codes(table: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn codes(table: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
              topology = \"standalone\"\nhosts = [\"a\"]\n{table}"
         ))

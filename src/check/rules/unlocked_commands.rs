@@ -1,13 +1,13 @@
 //! The rule `unlocked-commands`.
 
 use crate::check::access::{Reach, reach, refuses_other_hosts};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::faults;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UnlockedCommands, RuleGroup::Security, Stage::Model(run));
+rule!("unlocked-commands", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Each switch, what it unlocks, and what that allows.
 const SWITCHES: [(&str, &str, &str); 3] = [
@@ -20,7 +20,7 @@ const SWITCHES: [(&str, &str, &str); 3] = [
     ),
 ];
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         for (name, what, note) in SWITCHES {
             let unlocked = |running: &Running<'_>| {
@@ -35,7 +35,7 @@ fn run(model: &Model, findings: &mut Findings) {
             };
             for (place, nodes) in faults(servers, unlocked) {
                 let title = format!("`{name}` of {servers} lets clients on other hosts use {what}");
-                let mut finding = Finding::new(Code::UnlockedCommands, place, title)
+                let mut finding = Diagnostic::new(RULE, place, title)
                     .help("write `\"local\"`, which only lets clients on the same host use it, or remove the line")
                     .note(note)
                     .of(servers.owner());
@@ -50,12 +50,12 @@ fn run(model: &Model, findings: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     const NONE: [&str; 0] = [];
 
-    fn of(address: &str, config: &str) -> Vec<String> {
-        codes_of(&format!(
+    fn of(address: &str, config: &str) -> Vec<&'static str> {
+        rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\n\
              [redis.s.config]\n{config}\n"

@@ -1,13 +1,12 @@
 //! The rule `unpinned-node`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Model, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::listed;
 
-pub(super) static RULE: Rule = Rule::new(Code::UnpinnedNode, RuleGroup::Topology, Stage::Model(run));
+rule!("unpinned-node", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let pins = &deployment.spec.pins;
         let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
@@ -23,7 +22,7 @@ fn run(model: &Model, findings: &mut Findings) {
         let verb = if unpinned.len() == 1 { "is" } else { "are" };
         let title = format!("{} of `{}` {verb} not pinned", listed(&unpinned), deployment.name.value);
         findings.push(
-            Finding::new(Code::UnpinnedNode, deployment.name.span, title)
+            Diagnostic::new(RULE, deployment.name.span, title)
                 .related(first.name.span, "other nodes are pinned")
                 .help("run `cachewright place --write` and commit what it writes")
                 .of(&deployment.name),

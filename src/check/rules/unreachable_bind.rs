@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use crate::check::failover::watched;
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, HostId, Model, Node, Origin, Servers};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UnreachableBind, RuleGroup::Topology, Stage::Model(run));
+rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 /// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
 const ORDER_IS_FREE: Version = Version::new(7, 0, 0);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
     for servers in Servers::all(model) {
         let written = |node: &&Node| {
@@ -56,7 +56,7 @@ fn peers(model: &Model, servers: &Servers<'_>) -> Vec<HostId> {
     if alone { Vec::new() } else { hosts }
 }
 
-fn unreachable(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostId]) -> Option<Finding> {
+fn unreachable(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
     let setting = node.own.get("bind").or_else(|| servers.shared.get("bind"))?;
     let Assigned::Value(Value::Addresses(addresses)) = &setting.value else { return None };
     let (own, host) = (model.machine(node.host), model.host(node.host));
@@ -78,7 +78,7 @@ fn unreachable(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostI
         format!("{servers} cannot reach `{there}`: they connect from {first}, the first address in `bind`")
     };
     let place = setting.origin.span().unwrap_or(node.span);
-    let finding = Finding::new(Code::UnreachableBind, place, title)
+    let finding = Diagnostic::new(RULE, place, title)
         .related(host.address.span, format!("other hosts reach `{}` at this address", host.name.value));
     let finding = if only {
         finding.help("remove the line: cachewright sets `bind` to the host's address")
@@ -89,11 +89,11 @@ fn unreachable(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostI
 }
 
 /// A host with a loopback address, although other hosts need to reach it.
-fn local_address(model: &Model, servers: &Servers<'_>, local: HostId, remote: HostId) -> Finding {
+fn local_address(model: &Model, servers: &Servers<'_>, local: HostId, remote: HostId) -> Diagnostic {
     let (local, remote) = (model.host(local), model.host(remote));
     let (here, there, address) = (&local.name.value, &remote.name.value, &local.address.value);
     let title = format!("`{there}` cannot reach {servers} on `{here}`: {address} is a loopback address");
-    Finding::new(Code::UnreachableBind, local.address.span, title)
+    Diagnostic::new(RULE, local.address.span, title)
         .related(remote.address.span, format!("`{there}` is another machine"))
         .help(format!("write the address that other hosts use to reach `{here}`"))
         .of(servers.owner())
@@ -108,10 +108,10 @@ fn is_loopback(address: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn bind(list: &str) -> Vec<String> {
-        codes_of(&super::RULE.failing().spec.replace("[\"127.0.0.1\"]", list))
+    fn bind(list: &str) -> Vec<&'static str> {
+        rule_names(&super::RULE.failing().spec.replace("[\"127.0.0.1\"]", list))
     }
 
     const NONE: [&str; 0] = [];
@@ -123,27 +123,27 @@ mod tests {
         assert_eq!(bind("[\"127.0.0.1\", \"10.9.9.9\"]"), NONE);
         assert_eq!(bind("[\"*\"]"), NONE);
         let local = super::RULE.failing().spec.replace("10.0.2.11", "10.0.1.11");
-        assert_eq!(codes_of(&local), ["port-clash", "replica-placement"]);
+        assert_eq!(rule_names(&local), ["port-clash", "replica-placement"]);
     }
 
     #[test]
     fn other_hosts_cannot_use_a_loopback_address() {
         let spec = &super::RULE.passing().spec;
         for own in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
-            assert_eq!(codes_of(&spec.replace("10.0.1.11", own)), FOUND, "{own}");
+            assert_eq!(rule_names(&spec.replace("10.0.1.11", own)), FOUND, "{own}");
         }
         let all = spec.replace("10.0.1.11", "127.0.0.1").replace("10.0.2.11", "127.0.0.2");
-        assert_eq!(codes_of(&all), NONE);
+        assert_eq!(rule_names(&all), NONE);
         let alone = "[redis.sessions]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"cache-a\", \"cache-b\"]\n";
         let (hosts, _) = spec.split_once("[redis.sessions]").unwrap();
         let alone = format!("{}{alone}", hosts.replace("10.0.1.11", "127.0.0.1"));
-        assert!(!codes_of(&alone).contains(&FOUND[0].to_owned()));
+        assert!(!rule_names(&alone).contains(&FOUND[0]));
     }
 
     #[test]
     fn sentinels_of_redis_6_connect_from_the_first_address() {
         let spec = |version: &str, bind: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
                  c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"{version}\"\nhosts = [\"a\", \"b\", \"c\"]\n\
                  auth = {{ password = {{ env = \"P\" }} }}\nconfig.bind = {{ override = {bind} }}\n\

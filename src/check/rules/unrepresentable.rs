@@ -1,15 +1,15 @@
 //! The rule `unrepresentable`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 use crate::model::{Model, Topology};
 use crate::servers::text::sentinel::survives_rewrite;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::Unrepresentable, RuleGroup::Settings, Stage::Model(run));
+rule!(builtin::UNREPRESENTABLE);
 
 /// Names that Sentinel cannot read back. Values that redis.conf and ACL files cannot hold are reported when they are
 /// parsed.
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
         let Err(why) = survives_rewrite(watch.master_name.as_bytes()) else { continue };
@@ -21,7 +21,7 @@ fn run(model: &Model, findings: &mut Findings) {
             why.reason
         );
         findings.push(
-            Finding::new(Code::Unrepresentable, place, title)
+            Diagnostic::new(RULE, place, title)
                 .help("use letters, digits, `-`, `_` and `.`")
                 .note("Sentinel rewrites its file without quotes at its first start, and refuses it at the next")
                 .of(&deployment.name),

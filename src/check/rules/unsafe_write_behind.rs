@@ -1,19 +1,19 @@
 //! The rule `unsafe-write-behind`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers};
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UnsafeWriteBehind, RuleGroup::Keyspaces, Stage::Model(run));
+rule!("unsafe-write-behind", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for (keyspace, deployment) in model.stored().filter(|(keyspace, _)| keyspace.queue().is_some()) {
         let servers = Servers::of_deployment(deployment);
         let title = format!(
             "`{}` can lose writes that `{}` has accepted",
             deployment.name.value, keyspace.name.value
         );
-        let mut finding = Finding::new(RULE.code, keyspace.strategy.span, title).of(&deployment.name);
+        let mut finding = Diagnostic::new(RULE, keyspace.strategy.span, title).of(&deployment.name);
         if let Some(policy) = servers.policy("allkeys") {
             finding = finding
                 .related(policy.span, "can evict the queue")

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
 use crate::check::running::{copies, faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
 use crate::spec::Purpose;
-use crate::spec::diag::{Code, Finding, Findings};
 
-pub(super) static RULE: Rule = Rule::new(Code::UnsavedPrimary, RuleGroup::Durability, Stage::Model(run));
+rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
@@ -19,7 +19,7 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn judge(deployment: &Deployment) -> Vec<Finding> {
+fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
     let some = |wanted| {
         Running::each(Servers::of_deployment(deployment)).any(|running| running.persists() == Some(wanted))
     };
@@ -51,7 +51,7 @@ fn judge(deployment: &Deployment) -> Vec<Finding> {
             }
             _ => "",
         };
-        Finding::new(Code::UnsavedPrimary, place, title)
+        Diagnostic::new(RULE, place, title)
             .help(format!("let it save too, with `appendonly = true` or `save` points{keep}"))
             .note("if it restarts empty, its replicas copy that and overwrite what they saved")
             .of(&deployment.name)
@@ -73,11 +73,11 @@ fn may_lead(deployment: &Deployment, running: &Running<'_>, first: bool) -> bool
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
-    fn codes(own: &str) -> Vec<String> {
+    fn codes(own: &str) -> Vec<&'static str> {
         let spec = super::RULE.passing().spec.replace("save = []", own);
-        codes_of(&spec)
+        rule_names(&spec)
     }
 
     #[test]
@@ -85,7 +85,7 @@ mod tests {
         let replica = |priority| {
             let spec = super::RULE.passing().spec.replace("nodes.cache-a.config", "nodes.cache-b.config");
             let own = format!("appendonly = false\nsave = []\nreplica-priority = {priority}");
-            codes_of(&spec.replace("save = []", &own))
+            rule_names(&spec.replace("save = []", &own))
         };
         assert_eq!(replica(100), ["unsaved-primary"]);
         assert_eq!(replica(0), [""; 0]);

@@ -1,14 +1,13 @@
 //! The rule `weak-tls`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Assigned, Model, Node, Servers};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::WeakTls, RuleGroup::Security, Stage::Model(run));
+rule!("weak-tls", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         findings.append(of_servers(&servers));
     }
@@ -28,7 +27,7 @@ fn run(model: &Model, findings: &mut Findings) {
                     deployment.name.value
                 );
                 findings.push(
-                    Finding::new(Code::WeakTls, place, title)
+                    Diagnostic::new(RULE, place, title)
                         .help("write 2 for TLS 1.2 and later, which is the default, or 3 for TLS 1.3 only")
                         .of(&deployment.name),
                 );
@@ -37,8 +36,8 @@ fn run(model: &Model, findings: &mut Findings) {
     }
 }
 
-fn of_servers(servers: &Servers<'_>) -> Findings {
-    let mut findings = Findings::default();
+fn of_servers(servers: &Servers<'_>) -> Diagnostics {
+    let mut findings = Diagnostics::default();
     let mut reported: Vec<(&str, Span)> = Vec::new();
     for node in servers.nodes {
         for (name, weak) in
@@ -63,8 +62,7 @@ fn of_servers(servers: &Servers<'_>) -> Findings {
                     "attackers can read or change data that these ciphers protect (RFC 7465, RFC 9325)",
                 )
             };
-            findings
-                .push(Finding::new(Code::WeakTls, place, title).help(help).note(note).of(servers.owner()));
+            findings.push(Diagnostic::new(RULE, place, title).help(help).note(note).of(servers.owner()));
         }
     }
     findings
@@ -109,7 +107,7 @@ fn ciphers(text: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::{ciphers, protocols};
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn deprecated_versions() {
@@ -136,7 +134,7 @@ mod tests {
     #[test]
     fn only_servers_with_tls_are_reported() {
         let of = |tls: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{tls}\n\
                  config.tls-ciphers = \"RC4-SHA\"\n"
@@ -148,7 +146,7 @@ mod tests {
         );
         assert_eq!(of(""), [""; 0]);
         let memcached = |version: &str| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [memcached.s]\nversion = \"1.6.38\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n\
                  config = {{ enable-ssl = true, ssl_chain_cert = \"/c\", ssl_key = \"/k\", ssl_min_version = \"{version}\" }}\n"

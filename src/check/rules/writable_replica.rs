@@ -1,13 +1,12 @@
 //! The rule `writable-replica`.
 
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Servers, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule = Rule::new(Code::WritableReplica, RuleGroup::Topology, Stage::Model(run));
+rule!("writable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates =
             matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
@@ -18,10 +17,10 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// One finding for each place where it is set. The primary's own setting counts too, because it may become a replica.
-fn writable(deployment: &Deployment) -> Findings {
+fn writable(deployment: &Deployment) -> Diagnostics {
     const NAME: &str = "replica-read-only";
     let servers = Servers::of_deployment(deployment);
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
         let place = servers.on(node).place_or_node(NAME);
@@ -36,7 +35,7 @@ fn writable(deployment: &Deployment) -> Findings {
             format!("replicas of `{name}` accept writes and lose them")
         };
         let title = format!("{problem}: `{NAME}` is off");
-        let mut finding = Finding::new(Code::WritableReplica, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
             .help("remove the line, or write `true`, the default")
             .note("the writes stay on that replica until its next full sync discards them")
             .of(name);
@@ -50,18 +49,20 @@ fn writable(deployment: &Deployment) -> Findings {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn each_place_is_reported_once() {
         let spec = &super::RULE.failing().spec;
         let (head, _) = spec.split_once("\n[redis.sessions.config]").unwrap();
         assert_eq!(
-            codes_of(&format!("{head}profiles = [\"p\"]\n[profiles.p.config]\nreplica-read-only = \"no\"\n")),
+            rule_names(&format!(
+                "{head}profiles = [\"p\"]\n[profiles.p.config]\nreplica-read-only = \"no\"\n"
+            )),
             ["writable-replica"]
         );
         assert_eq!(
-            codes_of(&format!("{head}[redis.sessions.nodes.cache-b.config]\nreplica-read-only = false\n")),
+            rule_names(&format!("{head}[redis.sessions.nodes.cache-b.config]\nreplica-read-only = false\n")),
             ["writable-replica"]
         );
     }

@@ -2,15 +2,13 @@
 
 use super::impossible_writes::has;
 use crate::check::failover::{Promise, leaders, promise, replicas_to_write, wants_replicas};
-use crate::check::rule::{Rule, RuleGroup, Stage};
+use crate::check::rule;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Servers, Topology};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Span;
 
-pub(super) static RULE: Rule =
-    Rule::new(Code::WritesNeedEveryReplica, RuleGroup::Topology, Stage::Model(run));
+rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn run(model: &Model, findings: &mut Findings) {
+fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         // `does-not-survive` checks what a deployment promises to survive.
         let declared = promise(deployment) != Promise::Undeclared;
@@ -21,10 +19,10 @@ fn run(model: &Model, findings: &mut Findings) {
 }
 
 /// One finding for each place where the number is set.
-fn fragile(deployment: &Deployment) -> Findings {
+fn fragile(deployment: &Deployment) -> Diagnostics {
     const NAME: &str = "min-replicas-to-write";
     let servers = Servers::of_deployment(deployment);
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, followers) in leaders(deployment) {
         let place = servers.on(node).place_or_node(NAME);
@@ -42,7 +40,7 @@ fn fragile(deployment: &Deployment) -> Findings {
             1 => "add a replica".to_owned(),
             _ => format!("write `{NAME} = {}`, or add a replica", followers - 1),
         };
-        let mut finding = Finding::new(Code::WritesNeedEveryReplica, place, title).help(help);
+        let mut finding = Diagnostic::new(RULE, place, title).help(help);
         if !matches!(deployment.topology, Topology::Replicated { .. }) {
             finding = finding.note("after a failover, the new primary has one replica fewer and refuses writes until the old one is back");
         }
@@ -53,13 +51,13 @@ fn fragile(deployment: &Deployment) -> Findings {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::rules::tests::codes_of;
+    use crate::testing::rule_names;
 
     #[test]
     fn declared_survival_is_left_to_does_not_survive() {
         let spec = &super::RULE.failing().spec;
         let survives = |kind: &str| {
-            codes_of(&spec.replace("quorum = 2 }", &format!("quorum = 2 }}\nsurvives = \"{kind}\"")))
+            rule_names(&spec.replace("quorum = 2 }", &format!("quorum = 2 }}\nsurvives = \"{kind}\"")))
         };
         assert_eq!(survives("host"), ["does-not-survive"]);
         assert_eq!(survives("nothing"), [""; 0]);
@@ -68,7 +66,7 @@ mod tests {
     #[test]
     fn a_cluster_counts_by_shard() {
         let cluster = |replicas: u8, write: u8| {
-            codes_of(&format!(
+            rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
                  c = {{ address = \"127.0.0.3\" }}\n[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\n\
                  hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = {replicas}\nconfig.min-replicas-to-write = {write}\n"

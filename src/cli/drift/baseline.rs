@@ -8,8 +8,9 @@ use super::super::files::{in_days, reason, write_whole};
 use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;
+use crate::diagnostic::counted;
 use crate::report::drift::{AppliedBaseline, Report};
-use crate::report::{self, Options, counted};
+use crate::report::{self, Options};
 
 /// How long a new entry is valid, in days.
 const DAYS: i64 = 90;

@@ -1,7 +1,7 @@
 //! Selects the nodes to check.
 
+use crate::diagnostic::nearest;
 use crate::model::{AnyNode, Model};
-use crate::spec::nearest;
 
 /// The nodes that the selectors name, in the order of the spec; all without selectors.
 pub(in crate::cli) fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {

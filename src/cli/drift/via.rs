@@ -5,9 +5,9 @@ use std::path::Path;
 
 use super::super::args::{Via, one_via};
 use super::super::files::reason;
+use crate::diagnostic::nearest;
 use crate::live::{Address, address_of};
 use crate::model::{AnyNode, Model};
-use crate::spec::nearest;
 
 /// A pair of addresses, and where it was written.
 type Written = (String, (Address, Address));

@@ -4,10 +4,10 @@
 use std::fmt::Write as _;
 
 use super::{Spec, described};
+use crate::diagnostic::Diagnostic;
 use crate::model::{Deployment, Model, Node, Origin};
 use crate::render::first_primary;
 use crate::servers::catalog::{self, Directive, Owner};
-use crate::spec::diag::Finding;
 
 /// A node, and the context to explain its settings.
 pub(super) struct Unset<'a> {
@@ -54,12 +54,12 @@ impl Unset<'_> {
 /// node for people.
 pub(super) fn wrong(compiled: &Spec, owner: &str, name: &str, words: &str, shown: &str) -> String {
     let quoted = format!("`{name}`");
-    let is_meant = |finding: &&Finding| {
+    let is_meant = |finding: &&Diagnostic| {
         let of_others = finding.owner.as_ref().is_some_and(|other| other.name() != owner);
         finding.title.contains(&quoted) && !of_others
     };
     let mut text = format!("{words}  ({shown})\n  its value in the spec is invalid, see below\n");
-    if let Some(span) = compiled.findings.iter().filter(is_meant).find_map(Finding::span) {
+    if let Some(span) = compiled.findings.iter().filter(is_meant).find_map(Diagnostic::span) {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "  set by     {}", described(compiled, Origin::Deployment(span)));
     }

@@ -1,11 +1,10 @@
 //! The user's own artifacts: looks up their templates and deployments.
 
 use super::Lowering;
+use crate::diagnostic::{At, Diagnostic, builtin, listed, nearest};
 use crate::model::artifacts::{OwnArtifact, OwnTemplates};
-use crate::spec::diag::{Code, Finding};
 use crate::spec::raw::Raw;
-use crate::spec::source::At;
-use crate::spec::{ArtifactSpec, Layers, Per, listed, nearest};
+use crate::spec::{ArtifactSpec, Layers, Per};
 
 /// The default permissions of an artifact.
 const MODE: u32 = 0o644;
@@ -59,7 +58,7 @@ fn template_is_there(lowering: &mut Lowering<'_>, layers: &Layers, template: &At
         if !layers.lossy && !layers.root.entries.contains_key("templates") {
             let title = format!("`{}` needs a template folder", template.value.escape_debug());
             lowering.findings.push(
-                Finding::new(Code::UndefinedTemplate, template.span, title)
+                Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
                     .help("set the folder at the top of the spec: `templates = \"templates\"`"),
             );
         }
@@ -68,8 +67,8 @@ fn template_is_there(lowering: &mut Lowering<'_>, layers: &Layers, template: &At
     if !folder.lossy {
         let title = format!("there is no file `{}` in `{}`", template.value.escape_debug(), place.value);
         let names = || folder.files.iter().map(|file| file.name.as_str());
-        let finding =
-            Finding::new(Code::UndefinedTemplate, template.span, title).related(place.span, "the folder");
+        let finding = Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
+            .related(place.span, "the folder");
         let known: Vec<&str> = names().take(12).collect();
         lowering.findings.push(match nearest(template, names()) {
             Some(near) => {
@@ -95,7 +94,7 @@ fn filters_fit(lowering: &mut Lowering<'_>, name: &At<String>, artifact: &Artifa
         let title =
             format!("`{key}` of `{}` has no meaning with `per = \"{}\"`", name.value, per.value.name());
         lowering.findings.push(
-            Finding::new(Code::MisplacedKey, span, title)
+            Diagnostic::new(builtin::MISPLACED_KEY, span, title)
                 .related(per.span, "one file for all deployments")
                 .help("remove it, and filter in the template: it has all deployments"),
         );

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use super::Lowering;
 use super::nodes::{BareNode, report_no_hosts};
 use super::redis::{PORT, Placed, required};
+use crate::diagnostic::{At, Diagnostic, Span, builtin};
 use crate::model::placement::{self, PlaceHost, Placement, Problem, Request};
 use crate::model::topology::{NodeId, Shard, ShardId, Topology};
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::{At, Span};
 use crate::spec::{RedisSpec, Replicas, Survives, TopologyKind};
 
 /// Places the nodes of a cluster.
@@ -67,7 +66,7 @@ fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &At<String>) ->
         Some(At { value: Replicas::PerShard(number), .. }) => Some(*number),
         Some(At { value: Replicas::Hosts(_), span }) => {
             let title = format!("`replicas` of the cluster `{}` must be a number", name.value);
-            let finding = Finding::new(Code::WrongType, *span, title);
+            let finding = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
             lowering.findings.push(
                 finding.help("write how many replicas each shard has; `hosts` lists them all").of(name),
             );

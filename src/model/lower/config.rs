@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::named::{self, Named};
 use super::setting;
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, builtin};
 use crate::model::origin::Origin;
 use crate::model::settings::{Assigned, Setting, Settings};
 use crate::servers::catalog::Target;
 use crate::servers::catalog::sentinel::Scope;
-use crate::spec::diag::{Code, Finding, Findings, Owner};
-use crate::spec::source::{Sources, Span};
 use crate::spec::{Config, ConfigEntry};
 
 /// Which `config` table a setting comes from.
@@ -98,7 +97,7 @@ pub(super) fn lay_over(
     level: Level,
     config: &Config,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) {
     for unset in &config.unset {
         let known = named::newest_name(&unset.name, subject);
@@ -107,7 +106,7 @@ pub(super) fn lay_over(
         let inherited = below.is_some_and(|below| below.get(name).is_some());
         if !taken && !inherited && !unset.used {
             let title = format!("`unset` removes `{}`, but nothing sets it", unset.name.value);
-            let finding = Finding::new(Code::UnsetWithoutEffect, unset.name.span, title)
+            let finding = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
                 .help("remove the name, or correct its spelling")
                 .of(subject.deployment);
             let is_known = known.is_some();
@@ -125,8 +124,9 @@ pub(super) fn lay_over(
         };
         if let Some(other) = first.insert(named.name().to_owned(), entry) {
             let both = [Some(entry.name.span), Some(other.name.span)];
-            findings
-                .retain_mut(|found| found.code != Code::RenamedDirective || !both.contains(&found.span()));
+            findings.retain_mut(|found| {
+                found.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&found.span())
+            });
             findings.push(contradiction(entry, other, subject));
             typed.invalid.insert(named.name().to_owned());
             continue;
@@ -142,7 +142,7 @@ fn place(
     entry: &ConfigEntry,
     named: &Named,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) {
     let name = named.name().to_owned();
     let Some(value) = setting::value(entry, named, subject, findings) else {
@@ -177,10 +177,10 @@ fn place(
     });
 }
 
-fn contradiction(entry: &ConfigEntry, other: &ConfigEntry, subject: Subject<'_>) -> Finding {
+fn contradiction(entry: &ConfigEntry, other: &ConfigEntry, subject: Subject<'_>) -> Diagnostic {
     let title = format!("`{}` and `{}` are the same directive", other.name.value, entry.name.value);
     let best = named::newest_name(&entry.name, subject).unwrap_or(&entry.name);
-    let finding = Finding::new(Code::AliasContradiction, entry.name.span, title)
+    let finding = Diagnostic::new(builtin::ALIAS_CONTRADICTION, entry.name.span, title)
         .related(other.name.span, "also set here")
         .help(format!("keep one of them, preferably `{best}`"))
         .note("in a file, the last line would win, but a table has no order")

@@ -8,13 +8,12 @@ use std::sync::Arc;
 use super::config::{Subject, Typed};
 use super::directive::{follows_in_all_versions, newest};
 use super::nodes::BareNode;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 use crate::model::origin::{Derivation, Origin};
 use crate::model::settings::{Assigned, Setting};
 use crate::model::topology::{Host, Login, Tls, User};
 use crate::servers::catalog::{self, Target};
 use crate::servers::value::{Value, fold_lines};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 use crate::spec::{RedisSpec, SecretRef, TlsSpec, TopologyKind};
 
 /// A value that follows from the rest of the spec.
@@ -207,7 +206,7 @@ impl Judged {
         &mut self,
         derived: &Derived,
         subject: Subject<'_>,
-        findings: &mut Findings,
+        findings: &mut Diagnostics,
     ) -> Option<Arc<Setting>> {
         let origin = Origin::Derived(derived.because, derived.span);
         let DerivedValue::Args(args) = &derived.value else {
@@ -234,7 +233,7 @@ pub(super) fn add(
     derived: Vec<Derived>,
     judged: &mut Judged,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) {
     for derived in derived {
         let Some(setting) = judged.setting(&derived, subject, findings) else { continue };
@@ -249,7 +248,7 @@ pub(super) fn place(
     setting: Arc<Setting>,
     unwritten: bool,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) {
     let name = &setting.name;
     if hand.iter().any(|layer| layer.invalid.contains(name)) {
@@ -283,7 +282,7 @@ pub(super) fn text(name: &str, value: String, because: Derivation, span: Span) -
 
 /// Reports TLS that was switched on by hand although other servers depend on it and there is no `tls` table. The
 /// reported settings are invalid; settings that the spec insists on are left alone.
-pub(super) fn tls_by_hand(hand: &mut Typed, subject: Subject<'_>) -> Option<Finding> {
+pub(super) fn tls_by_hand(hand: &mut Typed, subject: Subject<'_>) -> Option<Diagnostic> {
     let is_on = |setting: &Setting| match &setting.value {
         Assigned::Value(Value::Integer(port)) => *port != 0,
         value => *value == Assigned::Value(Value::Bool(true)),
@@ -296,7 +295,7 @@ pub(super) fn tls_by_hand(hand: &mut Typed, subject: Subject<'_>) -> Option<Find
         .collect();
     let ((name, span), others) = written.split_first()?;
     let title = format!("`{name}` follows from the `tls` table, and `{}` has none", subject.deployment);
-    let mut finding = Finding::new(Code::DerivedByHand, *span, title)
+    let mut finding = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
         .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }`, and remove the line; `port = …` in it opens a TLS port beside the plain one")
         .help("or insist on it with `{ override = … }`")
         .note("the port that sentinels watch and the links of the bootstrap script follow the table: they would not speak TLS")
@@ -308,7 +307,7 @@ pub(super) fn tls_by_hand(hand: &mut Typed, subject: Subject<'_>) -> Option<Find
     Some(finding)
 }
 
-fn by_hand(written: &Setting, derived: &Setting, subject: Subject<'_>) -> Option<Finding> {
+fn by_hand(written: &Setting, derived: &Setting, subject: Subject<'_>) -> Option<Diagnostic> {
     let Origin::Derived(because, place) = derived.origin else { return None };
     let value = match &derived.value {
         Assigned::Secret(_) => "another secret".to_owned(),
@@ -316,14 +315,14 @@ fn by_hand(written: &Setting, derived: &Setting, subject: Subject<'_>) -> Option
     };
     let title = format!("`{}` follows from {because}: it is {value}", written.name);
     Some(
-        Finding::new(Code::DerivedByHand, written.origin.span().unwrap_or(place), title)
+        Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(place), title)
             .related(place, "it follows from this")
             .help("remove the line, or insist on it with `{ override = … }`")
             .of(subject.deployment),
     )
 }
 
-fn setting(derived: &Derived, subject: Subject<'_>, findings: &mut Findings) -> Option<Setting> {
+fn setting(derived: &Derived, subject: Subject<'_>, findings: &mut Diagnostics) -> Option<Setting> {
     let target = subject.target;
     let directive = catalog::directive(target, derived.name)?;
     if let Err(finding) = follows_in_all_versions(directive, derived.span, subject) {
@@ -339,7 +338,7 @@ fn setting(derived: &Derived, subject: Subject<'_>, findings: &mut Findings) -> 
             if let Some((_, reason)) = folded.judgements.first().and_then(|judgement| judgement.refusal()) {
                 let title = format!("`{}` would be `{}`: {reason}", facts.name, args.join(" "));
                 findings.push(
-                    Finding::new(Code::InvalidValue, derived.span, title)
+                    Diagnostic::new(builtin::INVALID_VALUE, derived.span, title)
                         .note(format!("the value follows from {}", derived.because))
                         .of(subject.deployment),
                 );

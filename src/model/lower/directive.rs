@@ -2,10 +2,9 @@
 
 use super::config::Subject;
 use super::named::{Named, available, old_name, refusal, short, unknown};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 use crate::servers::catalog::{self, Directive, Engine, Facts, Kind, Owner, Target, WithoutFeature};
 use crate::servers::value::{Unknown, unknown_directive};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
 /// The facts of the newest version of the target that has the directive.
 pub(super) fn newest(directive: &'static Directive, target: &Target) -> Option<&'static Facts> {
@@ -16,7 +15,7 @@ pub(super) fn newest(directive: &'static Directive, target: &Target) -> Option<&
 pub(super) fn resolve(
     name: &At<String>,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Result<Named, String> {
     let target = subject.target;
     let Some(directive) = catalog::directive(target, name) else {
@@ -40,8 +39,8 @@ pub(super) fn resolve(
 }
 
 /// `replicaof` and the like change while servers run, so a file must not set them.
-fn servers_own(name: &At<String>) -> Finding {
-    Finding::new(Code::DerivedByHand, name.span, format!("`{}` cannot be set by hand", name.value))
+fn servers_own(name: &At<String>) -> Diagnostic {
+    Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, format!("`{}` cannot be set by hand", name.value))
         .help("set the initial roles with `initial-primary` and `replicas`")
         .note("servers change it at every failover; a fixed value would demote a promoted primary")
 }
@@ -52,7 +51,7 @@ pub(super) fn follows_in_all_versions(
     directive: &'static Directive,
     key: Span,
     subject: Subject<'_>,
-) -> Result<(), Box<Finding>> {
+) -> Result<(), Box<Diagnostic>> {
     let target = subject.target;
     let Some(later) = directive.revisions.iter().find(|facts| facts.since > target.versions.first) else {
         return Ok(());
@@ -64,7 +63,7 @@ pub(super) fn follows_in_all_versions(
     let (engine, since) = (target.engine.title(), short(later.since));
     let title =
         format!("{word} needs {engine} {since}, and `{}` runs {}", subject.deployment, target.versions);
-    let finding = Finding::new(Code::UnavailableDirective, key, title)
+    let finding = Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, key, title)
         .related(subject.version_span, "the version is set here")
         .help(format!("raise `version` to {since} or later, or remove it"))
         .note(format!("it sets `{}`: {}", directive.name, refusal(subject)));
@@ -77,7 +76,7 @@ fn missing_feature(
     last: &'static Facts,
     name: &At<String>,
     subject: Subject<'_>,
-) -> Option<Finding> {
+) -> Option<Diagnostic> {
     let target = subject.target;
     let all = directive.at(target.versions.first).into_iter().chain([last]);
     let unknown_without = all.filter(|facts| facts.without_feature == WithoutFeature::Unknown);
@@ -85,11 +84,11 @@ fn missing_feature(
         unknown_without.filter_map(|facts| facts.needs).find(|feature| !target.build.has(*feature))?;
     let title = format!("`{}` needs a build with {}", name.value, feature.title());
     let help = format!("remove it, or set `build = {{ {} }}` if the build has it", feature.declaration());
-    Some(Finding::new(Code::UnavailableDirective, name.span, title).help(help))
+    Some(Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title).help(help))
 }
 
 /// Reports a directive that the target ignores or has renamed.
-fn remark(facts: &'static Facts, name: &At<String>, subject: Subject<'_>) -> Option<Finding> {
+fn remark(facts: &'static Facts, name: &At<String>, subject: Subject<'_>) -> Option<Diagnostic> {
     let engine = subject.target.engine.title();
     let versions = subject.target.versions;
     if facts.kind != Kind::Ignored {
@@ -97,7 +96,7 @@ fn remark(facts: &'static Facts, name: &At<String>, subject: Subject<'_>) -> Opt
         return old_name(facts, name).map(|finding| finding.note(note));
     }
     let title = format!("{engine} {versions} accepts `{}` and ignores it", name.value);
-    let finding = Finding::new(Code::IgnoredDirective, name.span, title);
+    let finding = Diagnostic::new(builtin::IGNORED_DIRECTIVE, name.span, title);
     Some(match (facts.renamed, facts.instead) {
         (Some(renamed), _) => finding.help(format!("use `{renamed}` instead")),
         (None, Some(instead)) => {
@@ -132,7 +131,7 @@ mod tests {
         let unknown: Vec<&str> = compiled
             .findings
             .iter()
-            .filter(|finding| finding.code.name() == "unverified-version")
+            .filter(|finding| finding.rule.name == "unverified-version")
             .filter_map(|finding| finding.title.split('`').nth(1))
             .collect();
         assert_eq!(unknown, ["frob-watch", "frob-server", "frob-all", "frob_size", "frob-mode", "frob_on"]);

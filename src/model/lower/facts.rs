@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
+use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 use crate::servers::catalog::{Catalog, Changes, Engine, Learned, Version, VersionRange, supported};
-use crate::spec::diag::{Code, Finding, Findings};
 use crate::spec::raw::{Node, Raw};
 use crate::spec::{Config, FactsSpec, Layers};
 
@@ -17,7 +17,7 @@ pub(super) struct Facts {
 
 impl Facts {
     /// Merges each file into the built-in facts.
-    pub(super) fn read(layers: &Layers, findings: &mut Findings) -> Self {
+    pub(super) fn read(layers: &Layers, findings: &mut Diagnostics) -> Self {
         let before = findings.len();
         let learned = layers.facts.iter().filter_map(|file| catalog(file, findings)).collect();
         Facts { learned, lost: layers.facts_lost || findings.len() > before }
@@ -34,19 +34,19 @@ impl Facts {
 }
 
 /// The built-in facts merged with those of a file; `None` if it has mistakes, which are reported.
-fn catalog(file: &FactsSpec, findings: &mut Findings) -> Option<(Version, Catalog)> {
+fn catalog(file: &FactsSpec, findings: &mut Diagnostics) -> Option<(Version, Catalog)> {
     let (engine, declared) = (Engine::from(file.engine.as_ref()?.value), file.version.as_ref()?);
     let version = declared.value.first;
     if version != declared.value.last {
         let title = format!("facts are about one release, but {} has several", declared.value);
-        let finding = Finding::new(Code::InvalidField, declared.span, title);
+        let finding = Diagnostic::new(builtin::INVALID_FIELD, declared.span, title);
         findings.push(finding.help(format!("write the version with its patch, such as `\"{version}\"`")));
         return None;
     }
     let oldest = supported(engine).first().map(|minor| minor.range);
     if let Some(oldest) = oldest.filter(|oldest| version < oldest.first) {
         let title = format!("{} {version} is older than all supported versions", engine.title());
-        let finding = Finding::new(Code::UnsupportedVersion, declared.span, title);
+        let finding = Diagnostic::new(builtin::UNSUPPORTED_VERSION, declared.span, title);
         findings.push(finding.help(format!("the oldest supported version is {oldest}")));
         return None;
     }
@@ -72,14 +72,15 @@ fn catalog(file: &FactsSpec, findings: &mut Findings) -> Option<(Version, Catalo
                     _ => None,
                 });
                 let span = key.or(entry.map(|entry| entry.name.span)).unwrap_or(declared.span);
-                let code = if unknown_field.is_some() { Code::UnknownKey } else { Code::InvalidField };
+                let code =
+                    if unknown_field.is_some() { builtin::UNKNOWN_KEY } else { builtin::INVALID_FIELD };
                 let title = match unknown_field {
                     Some(field) => format!("the facts of `{}` have no field `{field}`", problem.name),
                     None => format!("the facts of `{}` are invalid: {}", problem.name, problem.message),
                 };
                 let help =
                     "facts have `kind`, `default`, `runtime` and the other fields of schemas/directives.toml";
-                findings.push(Finding::new(code, span, title).help(help));
+                findings.push(Diagnostic::new(code, span, title).help(help));
             }
             None
         }
@@ -89,7 +90,7 @@ fn catalog(file: &FactsSpec, findings: &mut Findings) -> Option<(Version, Catalo
 /// The differences by name; `false` means that the release does not have it.
 fn changes(
     entries: Option<&Config>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
     fields: impl Fn(&Raw) -> Option<Map<String, Value>>,
 ) -> Changes {
     let mut changes = Changes::new();
@@ -101,7 +102,7 @@ fn changes(
                 None => {
                     let title = format!("`{}` cannot be {}", entry.name.value, value.what());
                     let help = "write the differences, or `false` if the release does not have it";
-                    findings.push(Finding::new(Code::WrongType, entry.value.span, title).help(help));
+                    findings.push(Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title).help(help));
                     continue;
                 }
             },
@@ -138,11 +139,11 @@ mod tests {
 
     fn found(config: &str, facts: &str) -> Vec<(&'static str, String)> {
         let compiled = compile_example(&format!("{SPEC}{config}"), &[("redis.toml", facts)]);
-        let place = |finding: &crate::spec::diag::Finding| {
+        let place = |finding: &crate::diagnostic::Diagnostic| {
             let place = compiled.sources.locate(finding.span().unwrap());
             format!("{}:{}", place.file, place.at.line)
         };
-        compiled.findings.iter().map(|finding| (finding.code.name(), place(finding))).collect()
+        compiled.findings.iter().map(|finding| (finding.rule.name, place(finding))).collect()
     }
 
     #[test]
@@ -167,7 +168,7 @@ mod tests {
             [("wrong-type", at("6")), ("invalid-field", at("7"))]
         );
         let compiled = compile_example(SPEC, &[]);
-        let codes: Vec<&str> = compiled.findings.iter().map(|finding| finding.code.name()).collect();
+        let codes: Vec<&str> = compiled.findings.iter().map(|finding| finding.rule.name).collect();
         assert_eq!(codes, ["unreadable-layer"]);
     }
 }

@@ -1,18 +1,17 @@
 //! Hosts with a valid address, sorted by name.
 
+use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
 use crate::model::topology::Host;
 use crate::spec::Spec;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::At;
 
 /// The hosts with a valid address. Invalid addresses are reported.
-pub(super) fn hosts(spec: &Spec, findings: &mut Findings) -> Vec<Host> {
+pub(super) fn hosts(spec: &Spec, findings: &mut Diagnostics) -> Vec<Host> {
     let mut hosts = Vec::new();
     for (name, host) in spec.hosts.iter() {
         let Some(address) = &host.address else { continue };
         if let Some(why) = no_address(address) {
             let title = format!("`{}` is not an address", address.value.escape_debug());
-            findings.push(Finding::new(Code::InvalidField, address.span, title).help(why));
+            findings.push(Diagnostic::new(builtin::INVALID_FIELD, address.span, title).help(why));
         }
         hosts.push(Host { name: name.clone(), address: address.clone(), spec: host.value.clone() });
     }
@@ -48,7 +47,7 @@ fn no_address(address: &At<String>) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::source::Span;
+    use crate::diagnostic::Span;
 
     #[test]
     fn only_addresses_and_host_names_are_accepted() {

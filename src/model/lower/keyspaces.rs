@@ -1,11 +1,10 @@
 //! Keyspaces: looks up their deployments, and the names that refer to them.
 
 use super::Lowering;
+use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
 use crate::model::keyspace::{Keyspace, Tag, identifier};
-use crate::spec::diag::{Code, Finding};
 use crate::spec::raw::Raw;
-use crate::spec::source::{At, Span};
-use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, Spec, Strategy, nearest};
+use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, Spec, Strategy};
 
 /// The keyspaces without errors.
 pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
@@ -45,7 +44,7 @@ fn has_errors(lowering: &Lowering<'_>, name: &str) -> bool {
     let Some(Raw::Table(all)) = lowering.root.get("keyspaces").map(|node| &node.value) else { return true };
     let Some(Raw::Table(own)) = all.get(name).map(|node| &node.value) else { return true };
     let is_own = |span: Span| own.entries.values().any(|entry| span == entry.key || span == entry.value.span);
-    lowering.lossy || lowering.findings.iter().filter_map(Finding::span).any(is_own)
+    lowering.lossy || lowering.findings.iter().filter_map(Diagnostic::span).any(is_own)
 }
 
 fn tag(mut tag: At<KeyTemplate>, key: &KeyTemplate) -> Tag {
@@ -58,9 +57,13 @@ fn tag(mut tag: At<KeyTemplate>, key: &KeyTemplate) -> Tag {
 }
 
 /// The finding for a name that is not that of a keyspace in this deployment.
-fn undefined(spec: &Spec, all: &[Keyspace], name: &At<String>, deployment: &str) -> Option<Finding> {
+fn undefined(spec: &Spec, all: &[Keyspace], name: &At<String>, deployment: &str) -> Option<Diagnostic> {
     let finding = |what: String| {
-        Finding::new(Code::UndefinedKeyspace, name.span, format!("`{}` is {what}", name.escape_debug()))
+        Diagnostic::new(
+            builtin::UNDEFINED_KEYSPACE,
+            name.span,
+            format!("`{}` is {what}", name.escape_debug()),
+        )
     };
     if !spec.keyspaces.declares(name) {
         let near = nearest(name, spec.keyspaces.names()).map(|near| format!("did you mean `{near}`?"));

@@ -12,13 +12,12 @@ use super::redis::profile_configs;
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, memcached_option};
+use crate::diagnostic::{At, Diagnostic, Span, builtin};
 use crate::model::origin::Derivation;
 use crate::model::settings::Setting;
 use crate::model::topology::{Host, Memcached, Node};
 use crate::servers::catalog::Engine;
 use crate::spec::MemcachedSpec;
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::{At, Span};
 
 /// The default port.
 const PORT: u16 = 11211;
@@ -120,8 +119,8 @@ fn common_user(nodes: &[Node]) -> Option<String> {
     nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
 }
 
-fn no_data_dir(span: Span, subject: Subject<'_>) -> Finding {
-    Finding::new(Code::MisplacedKey, span, "memcached has no data folder")
+fn no_data_dir(span: Span, subject: Subject<'_>) -> Diagnostic {
+    Diagnostic::new(builtin::MISPLACED_KEY, span, "memcached has no data folder")
         .help("remove `data-dir`; for storage on disk, use `ext_path` under `config`")
         .of(subject.deployment)
 }

@@ -3,16 +3,15 @@
 use super::config::{Subject, Typed};
 use super::named::{Named, available, unknown};
 use super::setting::Reading;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 use crate::servers::catalog::memcached::{self, MemcachedOption, OptionValue};
 use crate::servers::value::{Misread, Written, judge_option, option_rules};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
 /// Finds the option, or reports why there is none; the error is the invalid name.
 pub(super) fn resolve(
     name: &At<String>,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Result<Named, String> {
     let plain = name.value.trim_start_matches('-');
     let finding = match memcached::option(name) {
@@ -29,7 +28,7 @@ pub(super) fn resolve(
                 return unknown(name, &near, subject, findings);
             };
             let title = format!("write memcached options with their long names, not `{}`", name.value);
-            Finding::new(Code::UnknownDirective, name.span, title)
+            Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title)
                 .help(format!("write `{}`", known.name))
                 .fix(name.span, known.name)
         }
@@ -42,17 +41,17 @@ fn kind(known: &MemcachedOption) -> Option<OptionValue> {
     known.revisions.last().map(|facts| facts.value)
 }
 
-fn action(known: &MemcachedOption, name: &At<String>) -> Finding {
+fn action(known: &MemcachedOption, name: &At<String>) -> Diagnostic {
     if known.name == "extended" {
-        return Finding::new(
-            Code::UnknownDirective,
+        return Diagnostic::new(
+            builtin::UNKNOWN_DIRECTIVE,
             name.span,
             "`extended` is only a container for other options",
         )
         .help("write these options directly, by name");
     }
     let title = format!("`{}` is not a setting: memcached prints something and exits", known.name);
-    Finding::new(Code::UnknownDirective, name.span, title).help("remove it")
+    Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title).help("remove it")
 }
 
 /// The canonical value each time that the option is given, and the place of a value that is not read as written. `None` if
@@ -61,7 +60,7 @@ pub(super) fn lines(
     reading: &Reading<'_>,
     option: &'static MemcachedOption,
     written: &Written<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Option<(Vec<Vec<String>>, Option<Span>)> {
     let (mut lines, mut place) = (Vec::new(), None);
     let unit = match kind(option) {
@@ -82,7 +81,7 @@ pub(super) fn lines(
         if judgement.misread() == Some(Misread::Ignored) {
             let (name, span) = (&reading.name.value, reading.name.span);
             let title = format!("memcached accepts `{name}` and ignores it");
-            let finding = Finding::new(Code::IgnoredDirective, span, title).help("remove it");
+            let finding = Diagnostic::new(builtin::IGNORED_DIRECTIVE, span, title).help("remove it");
             findings.push(finding.fix_by_removing(span).of(reading.subject.deployment));
             place = Some(span);
         } else {
@@ -99,7 +98,7 @@ fn texts(
     reading: &Reading<'_>,
     option: &'static MemcachedOption,
     written: &Written<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Option<Vec<Option<String>>> {
     let facts = option.within(reading.subject.target.versions).last()?;
     let scalar = |value: &Written<'_>| match value {
@@ -135,7 +134,7 @@ fn texts(
 }
 
 /// Reports options that do not work together.
-pub(super) fn report_together(typed: &Typed, subject: Subject<'_>, findings: &mut Findings) {
+pub(super) fn report_together(typed: &Typed, subject: Subject<'_>, findings: &mut Diagnostics) {
     if !typed.invalid.is_empty() {
         return;
     }
@@ -152,28 +151,28 @@ pub(super) fn report_together(typed: &Typed, subject: Subject<'_>, findings: &mu
     for problem in problems {
         let mut spans = problem.options.iter().filter_map(|name| typed.settings.get(name)?.origin.span());
         let span = spans.next().unwrap_or(subject.version_span);
-        let mut finding = Finding::new(Code::ContradictorySettings, span, problem.to_string())
+        let mut finding = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, problem.to_string())
             .note("memcached refuses to start with it");
         for other in spans.filter(|other| *other != span) {
             finding = finding.related(other, "set here");
         }
         let cause = typed.misread.iter().find(|(name, _)| problem.options.contains(&name.as_str()));
         if let Some((_, cause)) = cause {
-            finding = finding.follows_from(Code::ReinterpretedValue, *cause);
+            finding = finding.follows_from(builtin::REINTERPRETED_VALUE, *cause);
         }
         findings.push(finding.of(subject.deployment));
     }
 }
 
 /// Reports a switch together with its negation: on a command line the later one wins, but a table has no order.
-fn report_negations(typed: &Typed, subject: Subject<'_>, findings: &mut Findings) {
+fn report_negations(typed: &Typed, subject: Subject<'_>, findings: &mut Diagnostics) {
     for option in typed.settings.list() {
         let facts =
             memcached::option(&option.name).and_then(|known| known.within(subject.target.versions).last());
         let Some(negated) = facts.and_then(|facts| facts.negates) else { continue };
         let (Some(other), Some(span)) = (typed.settings.get(negated), option.origin.span()) else { continue };
         let title = format!("`{}` and `{negated}` contradict each other", option.name);
-        let mut finding = Finding::new(Code::AliasContradiction, span, title)
+        let mut finding = Diagnostic::new(builtin::ALIAS_CONTRADICTION, span, title)
             .help("keep one of them")
             .note("on a command line, the last one would win, but a table has no order");
         if let Some(other) = other.origin.span() {

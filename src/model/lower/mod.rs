@@ -31,13 +31,12 @@ use profiles::TypedProfiles;
 
 use super::keyspace::Keyspace;
 use super::topology::{Host, HostId, Model, SentinelSet};
-use crate::spec::diag::{Code, Finding, Findings};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin, nearest};
 use crate::spec::raw::{Raw, Table};
-use crate::spec::source::{At, Sources, Span};
-use crate::spec::{Layers, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec, nearest};
+use crate::spec::{Layers, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
 /// Resolves a spec. The model contains what could be resolved; the rest is reported.
-pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Findings) -> Model {
+pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model {
     let span = layers.main.map(Span::start_only).unwrap_or_default();
     let hosts = hosts::hosts(spec, findings);
     let facts = Facts::read(layers, findings);
@@ -65,8 +64,9 @@ pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Findings) -> Model {
     lowering.report_names();
     if lowering.facts.lost {
         // Skip findings that are only caused by the missing facts.
-        let follow = [Code::UnverifiedVersion, Code::UnknownDirective, Code::UnavailableDirective];
-        lowering.findings.retain_mut(|finding| !follow.contains(&finding.code));
+        let follow =
+            [builtin::UNVERIFIED_VERSION, builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE];
+        lowering.findings.retain_mut(|finding| !follow.contains(&finding.rule));
     }
     let integrations = spec.integrations.as_ref();
     Model {
@@ -91,7 +91,7 @@ struct Lowering<'a> {
     /// The texts of the spec.
     sources: &'a Sources,
     /// Where findings go.
-    findings: &'a mut Findings,
+    findings: &'a mut Diagnostics,
     /// Parts of the spec were lost, so a missing entry proves nothing.
     lossy: bool,
     /// The settings are those of existing servers: none are derived.
@@ -212,7 +212,7 @@ impl Lowering<'_> {
             if pair[0].value == pair[1].value {
                 let title = format!("two deployments are called `{}`", pair[1].value);
                 self.findings.push(
-                    Finding::new(Code::DuplicateName, pair[1].span, title)
+                    Diagnostic::new(builtin::DUPLICATE_NAME, pair[1].span, title)
                         .related(pair[0].span, "the other deployment")
                         .help("rename one: each deployment has its own folder in the output"),
                 );
@@ -223,7 +223,7 @@ impl Lowering<'_> {
             for name in names.iter().filter(|name| name.value == folder) {
                 let title = format!("`{folder}` is the folder of the sentinels `{}`", set.name.value);
                 self.findings.push(
-                    Finding::new(Code::DuplicateName, name.span, title)
+                    Diagnostic::new(builtin::DUPLICATE_NAME, name.span, title)
                         .related(set.name.span, "the sentinels")
                         .help("rename the deployment: each has its own folder in the output"),
                 );

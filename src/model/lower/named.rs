@@ -3,12 +3,11 @@
 
 use super::config::{Kind, Subject};
 use super::{directive, memcached_option, sentinel_setting};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
 use crate::servers::catalog::memcached::{self, MemcachedOption};
 use crate::servers::catalog::sentinel::{self, SentinelDirective, SentinelFacts};
 use crate::servers::catalog::{self, Directive, Facts, Revision, Target, Version, Versioned};
 use crate::servers::value::{Unknown, unknown_directive};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::At;
 
 /// What a name means, with the facts of the newest version of the target.
 #[derive(Debug, Clone)]
@@ -51,7 +50,7 @@ impl Named {
 pub(super) fn resolve(
     name: &At<String>,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Result<Named, String> {
     match subject.kind {
         Kind::Server => directive::resolve(name, subject, findings),
@@ -78,7 +77,7 @@ pub(super) fn available<D, F>(
     known: &'static Versioned<D, F>,
     name: &At<String>,
     subject: Subject<'_>,
-) -> Result<&'static Revision<F>, Box<Finding>> {
+) -> Result<&'static Revision<F>, Box<Diagnostic>> {
     let target = subject.target;
     let in_all = known.at(last_known(target)).and(known.at(target.versions.first));
     let (Some(first), Some(last)) = (in_all, known.within(target.versions).last()) else {
@@ -90,7 +89,7 @@ pub(super) fn available<D, F>(
             let (engine, versions) = (target.engine.title(), target.versions);
             let title = format!("`{}` is called `{}` in {engine} {versions}", name.value, facts.name);
             Err(Box::new(
-                Finding::new(Code::UnavailableDirective, name.span, title)
+                Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title)
                     .related(subject.version_span, subject.version_here())
                     .help(format!("write `{}`", facts.name))
                     .fix(name.span, facts.name),
@@ -100,10 +99,10 @@ pub(super) fn available<D, F>(
 }
 
 /// Reports an old name that still works.
-pub(super) fn old_name<F>(facts: &Revision<F>, name: &At<String>) -> Option<Finding> {
+pub(super) fn old_name<F>(facts: &Revision<F>, name: &At<String>) -> Option<Diagnostic> {
     let title = format!("`{}` is the old name of `{}`", name.value, facts.name);
     (!facts.name.eq_ignore_ascii_case(name)).then(|| {
-        Finding::new(Code::RenamedDirective, name.span, title)
+        Diagnostic::new(builtin::RENAMED_DIRECTIVE, name.span, title)
             .help(format!("write `{}`", facts.name))
             .fix(name.span, facts.name)
     })
@@ -117,7 +116,11 @@ fn last_known(target: &Target) -> Version {
     })
 }
 
-fn not_in_version<D, F>(known: &'static Versioned<D, F>, name: &At<String>, subject: Subject<'_>) -> Finding {
+fn not_in_version<D, F>(
+    known: &'static Versioned<D, F>,
+    name: &At<String>,
+    subject: Subject<'_>,
+) -> Diagnostic {
     let target = subject.target;
     let engine = target.engine.title();
     let runs = match subject.kind {
@@ -127,7 +130,7 @@ fn not_in_version<D, F>(known: &'static Versioned<D, F>, name: &At<String>, subj
     let later = known.revisions.iter().find(|facts| facts.since > target.versions.first);
     let gone = known.revisions.iter().rev().find_map(|facts| facts.until.map(|until| (until, facts)));
     let finding = |title: String| {
-        Finding::new(Code::UnavailableDirective, name.span, title)
+        Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title)
             .related(subject.version_span, subject.version_here())
             .note(refusal(subject))
     };
@@ -180,10 +183,10 @@ pub(super) fn unknown(
     name: &At<String>,
     near: &[&'static str],
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Result<Named, String> {
     let others = (!near.is_empty())
-        .then(|| format!("did you mean {}?", crate::spec::listed(near).replace(" and ", " or ")));
+        .then(|| format!("did you mean {}?", crate::diagnostic::listed(near).replace(" and ", " or ")));
     if subject.target.is_unknown() {
         let finding = perhaps_new("directive", name, subject.target).of(subject.deployment);
         findings.push(match near.first() {
@@ -193,7 +196,7 @@ pub(super) fn unknown(
         return Ok(Named::Foreign(name.value.clone()));
     }
     let title = format!("{} has no {} `{}`", subject.reader(), subject.word(), name.value.escape_debug());
-    let finding = Finding::new(Code::UnknownDirective, name.span, title);
+    let finding = Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title);
     let finding = match (near, others) {
         ([near], _) => finding.meant(At::new(name, name.span), near).note(refusal(subject)),
         ([first, ..], Some(others)) => finding.help(others).guess(name.span, *first).note(refusal(subject)),
@@ -207,10 +210,10 @@ pub(super) fn unknown(
 }
 
 /// Says that a name is written as it is given, because the version may know it.
-pub(in crate::model) fn perhaps_new(what: &str, name: &At<String>, target: &Target) -> Finding {
+pub(in crate::model) fn perhaps_new(what: &str, name: &At<String>, target: &Target) -> Diagnostic {
     let server = format!("{} {}", target.engine.title(), target.versions);
     let title =
         format!("cachewright does not know whether {server} has a {what} `{}`", name.value.escape_debug());
-    Finding::new(Code::UnverifiedVersion, name.span, title)
+    Diagnostic::new(builtin::UNVERIFIED_VERSION, name.span, title)
         .help("check its spelling: it is rendered as is, and a server may refuse to start with it")
 }

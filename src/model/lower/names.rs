@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Lowering;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
-use crate::spec::{Spec, listed, literal_secret, literal_secrets, nearest};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Rule, Span, builtin, listed, nearest};
+use crate::spec::{Spec, literal_secret, literal_secrets};
 
 /// What a name refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,19 +34,19 @@ impl Kind {
         }
     }
 
-    fn undefined(self) -> Code {
+    fn undefined(self) -> &'static Rule {
         match self {
-            Kind::Host => Code::UndefinedHost,
-            Kind::Profile => Code::UndefinedProfile,
-            Kind::Sentinels => Code::UndefinedSentinels,
+            Kind::Host => builtin::UNDEFINED_HOST,
+            Kind::Profile => builtin::UNDEFINED_PROFILE,
+            Kind::Sentinels => builtin::UNDEFINED_SENTINELS,
         }
     }
 
-    fn unused(self) -> Code {
+    fn unused(self) -> &'static Rule {
         match self {
-            Kind::Host => Code::UnusedHost,
-            Kind::Profile => Code::UnusedProfile,
-            Kind::Sentinels => Code::UnusedSentinels,
+            Kind::Host => builtin::UNUSED_HOST,
+            Kind::Profile => builtin::UNUSED_PROFILE,
+            Kind::Sentinels => builtin::UNUSED_SENTINELS,
         }
     }
 
@@ -77,7 +76,7 @@ impl Uses {
 
     /// Reports undefined names and, if `all_seen`, unused declarations. A typo makes one name undefined and another
     /// one unused. It is reported once, at its first use.
-    pub(super) fn report(&self, spec: &Spec, all_seen: bool, findings: &mut Findings) {
+    pub(super) fn report(&self, spec: &Spec, all_seen: bool, findings: &mut Diagnostics) {
         for kind in Kind::ALL {
             let declared = kind.declared(spec);
             let mut unused: BTreeMap<&str, Span> = declared
@@ -95,7 +94,7 @@ impl Uses {
             }
             for (name, span) in unused.into_iter().filter(|_| all_seen) {
                 let title = format!("nothing uses the {} `{name}`", kind.what());
-                findings.push(Finding::new(kind.unused(), span, title).help("use it or remove it"));
+                findings.push(Diagnostic::new(kind.unused(), span, title).help("use it or remove it"));
             }
         }
     }
@@ -120,14 +119,14 @@ impl Lowering<'_> {
                 None if known.is_empty() => "the spec has no deployment".to_owned(),
                 None => format!("the deployments are {}", listed(&known)),
             };
-            self.findings.push(Finding::new(Code::UndefinedDeployment, name.span, title).help(help));
+            self.findings.push(Diagnostic::new(builtin::UNDEFINED_DEPLOYMENT, name.span, title).help(help));
         }
         is_known
     }
 }
 
 /// Literal secrets in unused profiles, whose settings are never typed.
-fn secrets_of(spec: &Spec, profile: &str) -> Vec<Finding> {
+fn secrets_of(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
     let config = spec.profiles.get(profile).and_then(|profile| profile.config.as_ref());
     let entries = config.map_or(&[][..], |config| &config.value.entries);
     let secrets = entries.iter().flat_map(|entry| literal_secrets(&entry.name.value, &entry.value));
@@ -140,10 +139,10 @@ fn undefined(
     spans: &BTreeSet<Span>,
     declared: &BTreeMap<&str, Span>,
     unused: &mut BTreeMap<&str, Span>,
-) -> Option<Finding> {
+) -> Option<Diagnostic> {
     let (first, others) = (spans.first()?, spans.iter().skip(1));
     let title = format!("`{name}` is not a declared {}", kind.what());
-    let mut finding = Finding::new(kind.undefined(), *first, title);
+    let mut finding = Diagnostic::new(kind.undefined(), *first, title);
     for other in others.take(3) {
         finding = finding.related(*other, "also used here");
     }

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::Lowering;
+use crate::diagnostic::{At, Diagnostic, Span, builtin};
 use crate::model::topology::{Host, HostId, NodeId};
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::{At, Span};
 use crate::spec::{DataDir, Named, NodeSpec, Port};
 
 /// A node before its settings are known.
@@ -56,7 +55,9 @@ pub(super) fn bare_nodes(
         let step = u16::try_from(nth).ok();
         let Some((step, counted)) = step.and_then(|step| Some((step, base.checked_add(step)?))) else {
             let title = format!("there is no port left for node {} on `{}`", nth + 1, host.value);
-            lowering.findings.push(Finding::new(Code::InvalidField, host.span, title).help("lower `port`"));
+            lowering
+                .findings
+                .push(Diagnostic::new(builtin::INVALID_FIELD, host.span, title).help("lower `port`"));
             continue;
         };
         let name = if alone { host.value.clone() } else { format!("{}-{counted}", host.value) };
@@ -84,7 +85,7 @@ pub(super) fn report_no_hosts(lowering: &mut Lowering<'_>, name: &At<String>, ho
         let title = format!("`{}` has no hosts", name.value);
         lowering
             .findings
-            .push(Finding::new(Code::InvalidField, hosts.span, title).help("add hosts").of(name));
+            .push(Diagnostic::new(builtin::INVALID_FIELD, hosts.span, title).help("add hosts").of(name));
     }
 }
 
@@ -99,11 +100,12 @@ pub(super) fn report_undefined(
         let name = &entry.name;
         if !names.contains(&name.value.as_str()) {
             let title = format!("`{deployment}` has no node `{}`", name.value);
-            let help = match crate::spec::nearest(name, names.iter().copied()) {
+            let help = match crate::diagnostic::nearest(name, names.iter().copied()) {
                 Some(near) => format!("did you mean `{near}`?"),
-                None => format!("its nodes are {}", crate::spec::listed(names)),
+                None => format!("its nodes are {}", crate::diagnostic::listed(names)),
             };
-            let finding = Finding::new(Code::UndefinedNode, name.span, title).help(help).of(deployment);
+            let finding =
+                Diagnostic::new(builtin::UNDEFINED_NODE, name.span, title).help(help).of(deployment);
             lowering.findings.push(finding);
         }
     }

@@ -1,9 +1,9 @@
 //! Profiles, typed once for all deployments with the same target.
 
 use super::config::{Level, Subject, Typed, lay_over};
+use crate::diagnostic::Diagnostics;
 use crate::servers::catalog::Target;
 use crate::spec::Config;
-use crate::spec::diag::Findings;
 
 /// The typed settings for each list of profiles and each target.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ impl<'a> TypedProfiles<'a> {
         &mut self,
         profiles: &[&'a Config],
         subject: Subject<'_>,
-        findings: &mut Findings,
+        findings: &mut Diagnostics,
     ) -> Typed {
         let same = |known: &&Known<'_>| {
             let mut pairs = known.profiles.iter().zip(profiles);
@@ -38,7 +38,7 @@ impl<'a> TypedProfiles<'a> {
             return known.typed.clone();
         }
         let mut typed = Typed::default();
-        let mut new_findings = Findings::default();
+        let mut new_findings = Diagnostics::default();
         for profile in profiles {
             lay_over(&mut typed, None, Level::Profile, profile, subject, &mut new_findings);
         }

@@ -9,13 +9,12 @@ use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived};
+use crate::diagnostic::{At, Diagnostic, Span, builtin};
 use crate::model::settings::{Assigned, Settings};
 use crate::model::topology::{Deployment, Login, Node, Tls, Topology, Watch};
 use crate::model::users::{UserSources, users};
 use crate::servers::catalog::{Engine, Target};
 use crate::servers::value::Value;
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::{At, Span};
 use crate::spec::{Credentials, ObserverSpec, RedisSpec, Replicas, TopologyKind};
 
 /// The default port.
@@ -228,7 +227,7 @@ fn place(
                 Some(At { value: Replicas::Hosts(hosts), .. }) => hosts.clone(),
                 Some(At { value: Replicas::PerShard(_), span }) => {
                     let title = format!("`replicas` of `{}` must be a list of hosts", name.value);
-                    let finding = Finding::new(Code::WrongType, *span, title);
+                    let finding = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
                     lowering.findings.push(finding.help("a number of replicas is for clusters").of(name));
                     return None;
                 }
@@ -264,7 +263,7 @@ pub(super) fn required<'s, T>(
     if field.is_none() && !lowering.lossy && !lowering.mentions(name, key) {
         let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
         lowering.findings.push(
-            Finding::new(Code::MissingKey, name.span, title)
+            Diagnostic::new(builtin::MISSING_KEY, name.span, title)
                 .related(topology.span, "the topology is set here")
                 .help(format!("add `{key}`"))
                 .of(name),
@@ -296,9 +295,9 @@ fn misplaced(
         let words: Vec<&str> = topologies.iter().map(|topology| topology.name()).collect();
         let title = format!("`{key}` has no meaning with `topology = \"{}\"`", topology.value.name());
         lowering.findings.push(
-            Finding::new(Code::MisplacedKey, span, title)
+            Diagnostic::new(builtin::MISPLACED_KEY, span, title)
                 .related(topology.span, "the topology is set here")
-                .help(format!("remove it: it is only for {}", crate::spec::listed(&words)))
+                .help(format!("remove it: it is only for {}", crate::diagnostic::listed(&words)))
                 .of(name),
         );
     }
@@ -384,7 +383,7 @@ mod tests {
     }
 
     fn codes(hosts: &str, more: &str) -> Vec<&'static str> {
-        compiled(hosts, more).findings.iter().map(|finding| finding.code.name()).collect()
+        compiled(hosts, more).findings.iter().map(|finding| finding.rule.name).collect()
     }
 
     #[test]

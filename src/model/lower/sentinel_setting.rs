@@ -4,6 +4,7 @@
 use super::config::Subject;
 use super::named::{Named, available, old_name, unknown};
 use super::setting::Reading;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 use crate::servers::catalog::sentinel::{
     self, Scope, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat,
 };
@@ -11,8 +12,6 @@ use crate::servers::catalog::{self, Owner, Unit, closest};
 use crate::servers::value::{
     HostNames, Misread, Value, Written, judge_sentinel, sentinel_rewrite, written_sentinel_lines,
 };
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Span};
 
 /// Whether a name under `config` of a set of sentinels is Sentinel's own and not a plain directive. An unknown name
 /// counts as Sentinel's own if Sentinel has a similar one, or, in an unknown version, if there is no similar directive.
@@ -33,7 +32,7 @@ pub(super) fn resolve(
     set: &str,
     scope: Scope,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Result<Named, String> {
     let target = subject.target;
     let is_plain = scope == Scope::Primary && catalog::directive(target, name).is_some();
@@ -72,7 +71,7 @@ fn similar(name: &str, scope: Scope, subject: Subject<'_>) -> Vec<&'static str> 
 }
 
 /// A setting of this other scope.
-fn elsewhere(scope: Scope, name: &At<String>, set: &str) -> Finding {
+fn elsewhere(scope: Scope, name: &At<String>, set: &str) -> Diagnostic {
     let (title, help) = match scope {
         Scope::Global => (
             format!("`{}` is a setting of a whole sentinel, not of one deployment", name.value),
@@ -83,14 +82,14 @@ fn elsewhere(scope: Scope, name: &At<String>, set: &str) -> Finding {
             format!("set it in the deployment: `sentinel = {{ set = \"{set}\", {} = … }}`", name.value),
         ),
     };
-    Finding::new(Code::MisplacedKey, name.span, title).help(help)
+    Diagnostic::new(builtin::MISPLACED_KEY, name.span, title).help(help)
 }
 
 /// Reports settings that Sentinel writes itself or that follow from the topology.
-fn not_by_hand(directive: &SentinelDirective, name: &At<String>) -> Option<Finding> {
+fn not_by_hand(directive: &SentinelDirective, name: &At<String>) -> Option<Diagnostic> {
     let finding = |help, note| {
         let title = format!("`{}` cannot be set by hand", name.value);
-        Finding::new(Code::DerivedByHand, name.span, title).help(help).note(note)
+        Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, title).help(help).note(note)
     };
     match directive.owner {
         Owner::Server => Some(finding(
@@ -111,7 +110,7 @@ pub(super) fn lines(
     directive: &'static SentinelDirective,
     facts: &'static SentinelFacts,
     written: &Written<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Option<Vec<Vec<String>>> {
     let lines = reading.shaped(written_sentinel_lines(facts, written), findings)?;
     let unit = facts.args.first().and_then(|arg| match arg.kind {
@@ -142,7 +141,7 @@ pub(super) fn lines(
             let name = &reading.name.value;
             let title = format!("sentinel.conf cannot hold this {what} of `{name}`: it {}", lost.reason);
             findings.push(
-                Finding::new(Code::Unrepresentable, span, title)
+                Diagnostic::new(builtin::UNREPRESENTABLE, span, title)
                     .help("use a text without spaces, quotes and line breaks")
                     .note("Sentinel rewrites its file without quotes, and would then refuse to start")
                     .of(reading.subject.deployment),
@@ -163,9 +162,9 @@ pub(super) fn lines(
 }
 
 /// Sentinel refuses to rename one command twice; it compares without regard to case.
-fn renamed_twice(reading: &Reading<'_>, command: &str, [span, first]: [Span; 2]) -> Finding {
+fn renamed_twice(reading: &Reading<'_>, command: &str, [span, first]: [Span; 2]) -> Diagnostic {
     let title = format!("`{}` renames `{command}` twice", reading.name.value);
-    Finding::new(Code::ContradictorySettings, span, title)
+    Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title)
         .related(first, "also renamed here")
         .help("keep one of them")
         .note("Sentinel refuses to start with both")

@@ -9,14 +9,13 @@ use super::redis::{login, observer};
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, sentinel_setting};
+use crate::diagnostic::{At, Diagnostic, Owner, Span, builtin};
 use crate::model::origin::Derivation;
 use crate::model::settings::{Assigned, Settings};
 use crate::model::topology::{Deployment, Host, Login, Sentinel, SentinelSet, Tls, Topology, User};
 use crate::model::users::sentinel_users;
 use crate::servers::catalog::sentinel::{Scope, behaviour, directive};
 use crate::servers::catalog::{Engine, Target};
-use crate::spec::diag::{Code, Finding, Owner};
-use crate::spec::source::{At, Span};
 use crate::spec::{Config, SentinelsSpec};
 
 /// The default port.
@@ -196,7 +195,7 @@ fn host_names(
             subject.deployment, address.value
         );
         lowering.findings.push(
-            Finding::new(Code::ReinterpretedValue, address.span, title)
+            Diagnostic::new(builtin::REINTERPRETED_VALUE, address.span, title)
                 .related(subject.version_span, "the version of the sentinels is set here")
                 .help("write an IP address, or raise `version` of the sentinels to 6.2 or later")
                 .note("Sentinel 6.0 keeps using the first address, and refuses to start if the name cannot be resolved")
@@ -240,7 +239,7 @@ fn users(
     };
     let target = subject.target;
     let mut refuse = |span, title: &str, help: &str| {
-        let finding = Finding::new(Code::ContradictorySettings, span, title.to_owned());
+        let finding = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title.to_owned());
         lowering
             .findings
             .push(finding.related(name.span, "the observer is named here").help(help).of(subject.deployment));
@@ -358,7 +357,7 @@ fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &m
         if let (Some(written), Some(auth), false) = (typed.settings.get(name), &set.spec.auth, insisted) {
             let title = format!("`{name}` follows from `auth` of the sentinels `{}`", set.name.value);
             lowering.findings.push(
-                Finding::new(Code::DerivedByHand, written.origin.span().unwrap_or(auth.span), title)
+                Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(auth.span), title)
                     .related(auth.span, "it follows from this setting")
                     .help("remove the line, or force the value with `{ override = … }`")
                     .of(subject.deployment),

@@ -1,8 +1,8 @@
 //! How servers are run: the defaults, overridden by the spec.
 
+use crate::diagnostic::At;
 use crate::model::service::Service;
 use crate::servers::catalog::Engine;
-use crate::spec::source::At;
 use crate::spec::{HostPath, ServiceSpec};
 
 /// The service of a deployment or a set of sentinels whose files are in `folder` of the output.
@@ -71,7 +71,7 @@ mod tests {
             "service = { program = \"redis-server\" }",
             "install-dir = \"/etc/../srv\"",
         ] {
-            let codes: Vec<_> = compiled(more).findings.iter().map(|finding| finding.code.name()).collect();
+            let codes: Vec<_> = compiled(more).findings.iter().map(|finding| finding.rule.name).collect();
             assert_eq!(codes, ["invalid-field"], "{more}");
         }
     }

@@ -4,15 +4,14 @@
 use super::config::{Kind as Whose, Subject};
 use super::named::{Named, perhaps_new};
 use super::{memcached_option, sentinel_setting, user_line};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Level, Span, builtin};
 use crate::model::settings::Assigned;
 use crate::servers::catalog::{Directive, Facts, Kind, Repeat, Special, Unit, Version};
 use crate::servers::value::{
     BadShape, IntegerFault, Judgement, Misread, Reason, Renames, Written, fold_lines, in_unit,
     used_by_file_rules, written_lines,
 };
-use crate::spec::diag::{Code, Finding, Findings, Level};
 use crate::spec::raw::{Node, Raw};
-use crate::spec::source::{At, Span};
 use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret};
 
 /// The value of an entry, and whether it is forced in place of a derived one: `{ override = … }`.
@@ -43,7 +42,7 @@ pub(super) fn value(
     entry: &ConfigEntry,
     named: &Named,
     subject: Subject<'_>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Option<Assignment> {
     let (node, insisted) = override_of(entry);
     let reading = Reading { name: &entry.name, node, subject };
@@ -109,7 +108,7 @@ pub(super) struct Reading<'a> {
 
 impl<'a> Reading<'a> {
     /// The value with its TOML type. Values that no server accepts are reported.
-    fn as_written(&self, node: &'a Node, findings: &mut Findings) -> Option<Written<'a>> {
+    fn as_written(&self, node: &'a Node, findings: &mut Diagnostics) -> Option<Written<'a>> {
         Some(match &node.value {
             Raw::Bool(flag) => Written::Bool(*flag),
             Raw::Integer(number) => Written::Integer(*number),
@@ -123,7 +122,7 @@ impl<'a> Reading<'a> {
             other @ (Raw::Null | Raw::Datetime(_) | Raw::Table(_)) => {
                 let title = format!("{} is not a value for `{}`", other.what(), self.name.value);
                 findings.push(
-                    Finding::new(Code::WrongType, node.span, title)
+                    Diagnostic::new(builtin::WRONG_TYPE, node.span, title)
                         .help("write a string, a number, `true` or `false`, or a list of these")
                         .of(self.subject.deployment),
                 );
@@ -132,14 +131,14 @@ impl<'a> Reading<'a> {
         })
     }
 
-    fn secret(&self, named: &Named, findings: &mut Findings) -> Option<SecretRef> {
+    fn secret(&self, named: &Named, findings: &mut Diagnostics) -> Option<SecretRef> {
         if named.is_secret() {
             let mut decoder = Decoder { findings, lossy: false };
             return SecretRef::decode(self.node, &mut decoder);
         }
         let title = format!("`{}` is not a secret", self.name.value);
         findings.push(
-            Finding::new(Code::WrongType, self.node.span, title)
+            Diagnostic::new(builtin::WRONG_TYPE, self.node.span, title)
                 .help("write the value itself")
                 .of(self.subject.deployment),
         );
@@ -147,13 +146,13 @@ impl<'a> Reading<'a> {
     }
 
     /// A value that has the right shape; another one is reported.
-    pub(super) fn shaped<T>(&self, shape: Result<T, BadShape>, findings: &mut Findings) -> Option<T> {
+    pub(super) fn shaped<T>(&self, shape: Result<T, BadShape>, findings: &mut Diagnostics) -> Option<T> {
         shape.map_err(|shape| findings.push(self.misshapen(&shape.to_string()))).ok()
     }
 
-    pub(super) fn misshapen(&self, problem: &str) -> Finding {
+    pub(super) fn misshapen(&self, problem: &str) -> Diagnostic {
         let title = format!("wrong value for `{}`: {problem}", self.name.value);
-        Finding::new(Code::InvalidValue, self.node.span, title).of(self.subject.deployment)
+        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).of(self.subject.deployment)
     }
 
     /// The item of a list that a line came from.
@@ -177,11 +176,11 @@ impl<'a> Reading<'a> {
     }
 
     /// Reports a placeholder, and returns whether there is one.
-    pub(super) fn report_placeholder(&self, findings: &mut Findings) -> bool {
+    pub(super) fn report_placeholder(&self, findings: &mut Diagnostics) -> bool {
         let Some(text) = placeholder(&self.node.value) else { return false };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
         findings.push(
-            Finding::new(Code::UnexpandedPlaceholder, self.node.span, title)
+            Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.node.span, title)
                 .help(
                     "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets",
                 )
@@ -198,7 +197,7 @@ impl<'a> Reading<'a> {
         judgement: &Judgement,
         span: Span,
         since: Option<Version>,
-        findings: &mut Findings,
+        findings: &mut Diagnostics,
     ) -> bool {
         let Some((versions, reason)) = judgement.refusal() else { return false };
         let target = self.subject.target;
@@ -211,22 +210,24 @@ impl<'a> Reading<'a> {
         let mut finding = match reason {
             Reason::NeedsBuild(feature) => {
                 let title = format!("`{}` needs a build with {}", self.name.value, feature.title());
-                Finding::new(Code::UnavailableDirective, self.name.span, title)
+                Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, self.name.span, title)
                     .help(format!("set `build = {{ {} = true }}` if the build has it", feature.key()))
             }
-            Reason::NeedsFeature { feature, .. } => Finding::new(Code::UnavailableDirective, span, title)
-                .help(format!("set `build = {{ {} }}` if the build has it", feature.declaration())),
-            _ => Finding::new(Code::InvalidValue, span, title),
+            Reason::NeedsFeature { feature, .. } => {
+                Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, span, title)
+                    .help(format!("set `build = {{ {} }}` if the build has it", feature.declaration()))
+            }
+            _ => Diagnostic::new(builtin::INVALID_VALUE, span, title),
         };
         if let Some(text) = placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
             finding = finding.help(format!("fill in the placeholder `{text}`"));
         }
-        let meant = |finding: Finding, near: &str| {
+        let meant = |finding: Diagnostic, near: &str| {
             finding.help(format!("did you mean `{near}`?")).guess(span, format!("\"{near}\""))
         };
         match reason {
             Reason::NotInEnum { words } => {
-                finding = match (since, crate::spec::nearest(&self.shown(), words.iter().copied())) {
+                finding = match (since, crate::diagnostic::nearest(&self.shown(), words.iter().copied())) {
                     (Some(since), _) => finding
                         .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
                         .help(reason.to_string()),
@@ -264,14 +265,14 @@ impl<'a> Reading<'a> {
         span: Span,
         unit: Option<Unit>,
         note: Option<String>,
-        findings: &mut Findings,
+        findings: &mut Diagnostics,
     ) -> Option<Span> {
         // A placeholder is reported as such.
         let misread = judgement.misread().filter(|_| placeholder(&self.node.value).is_none())?;
         let who = self.subject.reader();
         let title =
             format!("{who} does not read `{} = {}` as written: {misread}", self.name.value, self.shown());
-        let mut finding = Finding::new(Code::ReinterpretedValue, span, title);
+        let mut finding = Diagnostic::new(builtin::REINTERPRETED_VALUE, span, title);
         let harmless = match self.subject.kind {
             Whose::Server => {
                 matches!(misread, Misread::Clamped { .. } | Misread::EmptyIsZero | Misread::NoEffect(_))
@@ -303,7 +304,7 @@ struct Typing<'a> {
 
 impl Typing<'_> {
     /// The value, and whether a server reads it differently than written.
-    fn assigned(&self, written: &Written<'_>, findings: &mut Findings) -> Option<(Assigned, bool)> {
+    fn assigned(&self, written: &Written<'_>, findings: &mut Diagnostics) -> Option<(Assigned, bool)> {
         let Reading { name, node, subject } = self.reading;
         let version = subject.target.versions.last;
         let lines = self.reading.shaped(written_lines(self.directive, written, version), findings)?;
@@ -360,7 +361,7 @@ impl Typing<'_> {
     }
 
     /// Checks `rename-command` lines in order, as a server reads them.
-    fn renames(&self, lines: &[Vec<Vec<u8>>]) -> Vec<Finding> {
+    fn renames(&self, lines: &[Vec<Vec<u8>>]) -> Vec<Diagnostic> {
         let mut renames = Renames::default();
         let mut findings = Vec::new();
         for (at, args) in lines.iter().enumerate() {
@@ -369,7 +370,7 @@ impl Typing<'_> {
             if let Err(problem) = renames.rename(&from, &to, self.reading.subject.target) {
                 let title = format!("`{}` cannot be `{from} {to}`: {problem}", self.reading.name.value);
                 let finding =
-                    Finding::new(Code::InvalidValue, self.reading.line_span(at, lines.len()), title);
+                    Diagnostic::new(builtin::INVALID_VALUE, self.reading.line_span(at, lines.len()), title);
                 findings.push(finding.of(self.reading.subject.deployment));
             }
         }

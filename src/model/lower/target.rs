@@ -1,10 +1,9 @@
 //! The engine, versions and build of a deployment.
 
 use super::facts::Facts;
+use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin, listed};
 use crate::servers::catalog::{Build, Engine, Minor, Modules, Target, VersionRange, supported};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::At;
-use crate::spec::{BuildSpec, LoadedModules, listed};
+use crate::spec::{BuildSpec, LoadedModules};
 
 /// The default build: that of the official container images.
 const USUAL: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
@@ -15,7 +14,7 @@ pub(super) fn target(
     version: At<VersionRange>,
     build: Option<&BuildSpec>,
     facts: &Facts,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Option<Target> {
     let catalog = facts.of(engine, version.value);
     let target = Target { catalog, ..Target::new(engine, version.value, build_of(build)) };
@@ -29,11 +28,11 @@ pub(super) fn target(
     Some(target)
 }
 
-fn unverified(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Finding {
+fn unverified(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Diagnostic {
     let newest = minors.last().map(|minor| minor.range.to_string()).unwrap_or_default();
     let (product, file) = (engine.title(), format!("{engine}-{}.toml", version.value));
     let title = format!("{product} {} is newer than all versions that this cachewright knows", version.value);
-    let finding = Finding::new(Code::UnverifiedVersion, version.span, title)
+    let finding = Diagnostic::new(builtin::UNVERIFIED_VERSION, version.span, title)
         .help(format!("it is treated as {product} {newest}; look for a newer cachewright"));
     if engine == Engine::Memcached {
         return finding;
@@ -61,11 +60,11 @@ pub(super) fn build_of(spec: Option<&BuildSpec>) -> Build {
     }
 }
 
-fn unsupported(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Finding {
+fn unsupported(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Diagnostic {
     let known: Vec<String> = minors.iter().map(|minor| minor.range.to_string()).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let title = format!("{} {} is not supported", engine.title(), version.value);
-    let finding = Finding::new(Code::UnsupportedVersion, version.span, title);
+    let finding = Diagnostic::new(builtin::UNSUPPORTED_VERSION, version.span, title);
     // Both have versions up to 8, and people confuse them.
     let other = [Engine::Redis, Engine::Valkey].into_iter().find(|other| {
         *other != engine && supported(*other).iter().any(|minor| minor.range.contains(version.first))

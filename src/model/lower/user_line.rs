@@ -2,16 +2,15 @@
 //! literal secret.
 
 use super::config::Subject;
+use crate::diagnostic::{At, Diagnostic, Span, builtin};
 use crate::model::users::judge;
 use crate::servers::catalog::acl;
 use crate::servers::text::Word;
 use crate::servers::text::acl::{AclRule, read_words};
-use crate::spec::diag::{Code, Finding};
 use crate::spec::literal_secret;
-use crate::spec::source::{At, Span};
 
 /// What is wrong with the arguments of a `user` line at `span`.
-pub(super) fn problem(args: &[Vec<u8>], span: Span, subject: Subject<'_>) -> Option<Finding> {
+pub(super) fn problem(args: &[Vec<u8>], span: Span, subject: Subject<'_>) -> Option<Diagnostic> {
     let (_, rules) = args.split_first()?;
     let word =
         |rule: &Vec<u8>| Word { value: rule.clone(), span: crate::servers::text::Span::new(0, rule.len()) };
@@ -21,7 +20,7 @@ pub(super) fn problem(args: &[Vec<u8>], span: Span, subject: Subject<'_>) -> Opt
     if read.rules.iter().any(|rule| literal(&rule.rule)) {
         let mut finding = literal_secret(At::new("a password of a `user` line", span)).of(subject.deployment);
         // References to secrets only work for declared users, not in lines.
-        finding.help = vec!["declare the user under `users`, with its `passwords`".to_owned()];
+        finding.help = vec!["declare the user under `users`, with its `passwords`".into()];
         return Some(finding);
     }
     let target = subject.target;
@@ -34,7 +33,7 @@ pub(super) fn problem(args: &[Vec<u8>], span: Span, subject: Subject<'_>) -> Opt
         }),
     };
     let title = format!("a rule of a `user` line is refused: {}", why?);
-    let finding = Finding::new(Code::InvalidAcl, span, title)
+    let finding = Diagnostic::new(builtin::INVALID_ACL, span, title)
         .help("declare the user under `users`: findings then show the exact rule");
     Some(finding.of(subject.deployment))
 }

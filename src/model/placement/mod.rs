@@ -27,7 +27,7 @@ mod slots;
 #[cfg(test)]
 mod tests;
 
-use crate::spec::source::At;
+use crate::diagnostic::At;
 use crate::spec::{Named, PinRole, PinSpec};
 
 use super::topology::{HostId, Slots};

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::hosts::Sites;
 use super::problem::Problem;
 use super::{MAX_PORT, Request, SitedNode};
+use crate::diagnostic::{At, Sources, Span};
 use crate::model::Slots;
-use crate::spec::source::{At, Sources, Span};
 use crate::spec::{PinRole, PinSpec};
 
 /// A valid pin.

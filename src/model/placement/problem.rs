@@ -2,10 +2,8 @@
 
 use super::SitedNode;
 use super::hosts::Sites;
+use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
 use crate::model::Slots;
-use crate::spec::diag::{Code, Finding};
-use crate::spec::nearest;
-use crate::spec::source::{At, Span};
 
 /// A problem with a placement. Pins have the place of their name or of the wrong value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -128,13 +126,13 @@ pub enum Problem {
 impl Problem {
     /// The finding, at `span` (the deployment's hosts) if the problem has no place. `None` for a cluster on a single
     /// machine, which is clearly intended.
-    pub fn finding(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Finding> {
+    pub fn finding(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
         let finding = self.of_pins(hosts).or_else(|| self.of_slots(span)).or_else(|| self.of_hosts(span))?;
         Some(finding.of(deployment))
     }
 
     /// Problems with the place of a pin.
-    fn of_pins(&self, hosts: &[&str]) -> Option<Finding> {
+    fn of_pins(&self, hosts: &[&str]) -> Option<Diagnostic> {
         Some(match self {
             Problem::UnknownHost { pin, host } => {
                 let title = format!(
@@ -143,7 +141,7 @@ impl Problem {
                 );
                 let near = nearest(&host.value, hosts.iter().copied());
                 let help = near.map(|near| format!("did you mean `{near}`?"));
-                Finding::new(Code::ReplicaPlacement, host.span, title)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, host.span, title)
                     .help(help.unwrap_or_else(|| "add the host to `hosts`, or remove the pin".to_owned()))
             }
             Problem::NoSuchShard { pin, shard, shards } => {
@@ -151,7 +149,7 @@ impl Problem {
                     "`{}` is pinned to shard {}, but there are only {shards}",
                     pin.value, shard.value
                 );
-                Finding::new(Code::ReplicaPlacement, shard.span, title).help(
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, shard.span, title).help(
                     "raise `shards`, or run `cachewright place SPEC --write PINS`, which removes the pin",
                 )
             }
@@ -160,7 +158,7 @@ impl Problem {
                     "`{}` and `{}` are pinned to the same port of the same machine, {}",
                     other.value, pin.value, port.value
                 );
-                Finding::new(Code::PortClash, port.span, title)
+                Diagnostic::new(builtin::PORT_CLASH, port.span, title)
                     .related(other.span, "the other pin")
                     .help("use another port for one of them")
             }
@@ -169,13 +167,13 @@ impl Problem {
                     "`{}` and `{}` are both pinned as primary of shard {shard}",
                     other.value, pin.value
                 );
-                Finding::new(Code::ReplicaPlacement, *role, title)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, *role, title)
                     .related(other.span, "the other primary")
                     .help("make one of them a replica: this is only the initial role")
             }
             Problem::TooManyReplicas { pin, others, shard, replicas, role } => {
                 let title = format!("`{}` is one replica too many: shard {shard} has {replicas}", pin.value);
-                let finding = Finding::new(Code::ReplicaPlacement, *role, title);
+                let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, *role, title);
                 others
                     .iter()
                     .fold(finding, |finding, other| {
@@ -188,26 +186,26 @@ impl Problem {
     }
 
     /// Problems with slots.
-    fn of_slots(&self, span: Span) -> Option<Finding> {
+    fn of_slots(&self, span: Span) -> Option<Diagnostic> {
         Some(match self {
             Problem::SlotsOnReplica { pin, slots } => {
                 let title = format!("`{}` is a replica and cannot have slots", pin.value);
-                Finding::new(Code::ReplicaPlacement, *slots, title)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, *slots, title)
                     .help("write `slots` on the pin of the shard's primary")
             }
             Problem::BadSlots { pin, place, reason } => {
                 let title = format!("the slots of `{}` are invalid", pin.value);
-                Finding::new(Code::InvalidField, *place, title).help(*reason)
+                Diagnostic::new(builtin::INVALID_FIELD, *place, title).help(*reason)
             }
             Problem::SharedSlots { pin, other, slots } => {
                 let title = format!("`{}` and `{}` both have the slots {slots}", other.value, pin.value);
-                Finding::new(Code::ReplicaPlacement, pin.span, title)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, pin.span, title)
                     .related(other.span, "the other pin's slots")
                     .help("assign each slot to one shard")
             }
             Problem::Uncovered { slots, pin } => {
                 let title = format!("the slots {slots} are not assigned to any shard");
-                Finding::new(Code::ReplicaPlacement, pin.span, title)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, pin.span, title)
                     .help("add them to the pin of a primary")
                     .note("a cluster with unassigned slots refuses all queries (`cluster-require-full-coverage`)")
             }
@@ -216,14 +214,14 @@ impl Problem {
                 let place = pin.as_ref().map_or(span, |pin| pin.span);
                 let help =
                     "run `cachewright place SPEC --write PINS`, which moves slots from other shards to it";
-                Finding::new(Code::ReplicaPlacement, place, title).help(help)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, place, title).help(help)
             }
             _ => return None,
         })
     }
 
     /// Problems with the hosts.
-    fn of_hosts(&self, span: Span) -> Option<Finding> {
+    fn of_hosts(&self, span: Span) -> Option<Diagnostic> {
         Some(match self {
             Problem::SharedMachine { shard, primary, replica, pins, only_machine: false } => {
                 let title = match pins {
@@ -239,7 +237,7 @@ impl Problem {
                     ),
                 };
                 let place = pins.as_ref().map_or(span, |(_, follower)| follower.span);
-                let finding = Finding::new(Code::ReplicaPlacement, place, title)
+                let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, place, title)
                     .note("when the machine fails, the shard loses both");
                 match pins {
                     Some((leader, _)) => {
@@ -250,11 +248,11 @@ impl Problem {
             }
             Problem::SharedZone { shard, primary } => {
                 let title = format!("all nodes of shard {shard} are in the zone of `{primary}`");
-                Finding::new(Code::DoesNotSurvive, span, title).help("add hosts in other zones")
+                Diagnostic::new(builtin::DOES_NOT_SURVIVE, span, title).help("add hosts in other zones")
             }
             Problem::NoPortsLeft { host } => {
                 let title = format!("the ports of the nodes on `{host}` would exceed 55535");
-                Finding::new(Code::InvalidField, span, title)
+                Diagnostic::new(builtin::INVALID_FIELD, span, title)
                     .help("choose a lower `port`")
                     .note("the bus port of a cluster node is 10000 higher")
             }

@@ -1,8 +1,8 @@
 //! Adapts pins to a spec whose hosts or shards have changed.
 
 use super::slots::ALL;
+use crate::diagnostic::At;
 use crate::model::{SlotRange, Slots};
-use crate::spec::source::At;
 use crate::spec::{PinRole, PinSpec, RedisSpec};
 
 /// Adapts the pins of a cluster to its hosts and shards, and moves as little as possible: nodes stay where they are,

@@ -188,7 +188,7 @@ pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<Problem>) -> 
     slots
 }
 
-fn first_pin(groups: &[Vec<SitedNode>]) -> Option<crate::spec::source::At<String>> {
+fn first_pin(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::At<String>> {
     let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
     pins.filter(|pin| pin.slots.is_some())
         .max_by_key(|pin| pin.slots.as_ref().map(|s| s.value.count()))

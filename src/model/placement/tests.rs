@@ -6,9 +6,9 @@ use std::path::Path;
 use proptest::prelude::*;
 
 use super::*;
+use crate::diagnostic::Diagnostics;
 use crate::model::{Deployment, Host, Node, NodeId, Settings, Shard, ShardId, Topology};
 use crate::servers::catalog::{Build, Engine, Modules, Target, VersionRange};
-use crate::spec::diag::Findings;
 use crate::spec::{HostSpec, ReadText, Spec, decode, load};
 
 /// A machine and a zone for each host; hosts may be listed again.
@@ -312,7 +312,7 @@ impl ReadText for One {
 
 fn spec(text: &str) -> Spec {
     let head = "format = 1\nname = \"x\"\n[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\n";
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let layers = load(Path::new("a.toml"), &One(format!("{head}{text}")), &mut findings);
     let spec = decode(&layers, &mut findings).unwrap();
     assert!(findings.is_empty(), "{findings:?}\n{text}");
@@ -360,7 +360,7 @@ fn a_cluster_on_one_machine_is_not_reported() {
     let lab = Lab::new(&[(0, 0)], vec![0]);
     let placement = lab.fresh(3, 1);
     assert_eq!(placement.problems.len(), 3);
-    let span = crate::spec::source::Sources::span(crate::spec::source::Sources::default().add("a", ""), 0..0);
+    let span = crate::diagnostic::Sources::span(crate::diagnostic::Sources::default().add("a", ""), 0..0);
     assert!(placement.problems.iter().all(|problem| problem.finding("c", span, &[]).is_none()));
     let ports: Vec<_> = placement.nodes.iter().map(|node| node.port).collect();
     assert_eq!(ports, [7000, 7003, 7001, 7004, 7002, 7005]);
@@ -415,8 +415,7 @@ fn each_bad_pin_is_one_problem() {
         let spec = spec(&format!("[redis.c.pins]\n{good}{bad}\n"));
         let mut problems = lab.place(3, 1, pins(&spec)).problems;
         assert_eq!(problems.len(), 1, "{bad}: {problems:?}");
-        let span =
-            crate::spec::source::Sources::span(crate::spec::source::Sources::default().add("a", ""), 0..0);
+        let span = crate::diagnostic::Sources::span(crate::diagnostic::Sources::default().add("a", ""), 0..0);
         problems.remove(0).finding("c", span, &["h0", "h1", "h2"]).unwrap().title
     };
     let cases = [

@@ -6,10 +6,10 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 
 use super::derived::{allow, has_channels};
+use crate::diagnostic::At;
 use crate::model::Grant;
 use crate::servers::catalog::{Target, Version, acl};
 use crate::servers::text::acl::AclRule;
-use crate::spec::source::At;
 use crate::spec::{DataType, KeyTemplate};
 
 #[derive(Deserialize)]

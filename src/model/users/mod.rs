@@ -11,10 +11,9 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin};
 use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::{AclRule, write_acl_line};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Sources, Span};
 use crate::spec::{Named, SecretRef, UserPassword, UserSpec};
 
 use super::keyspace::{Grant, Keyspace};
@@ -64,8 +63,8 @@ pub struct UserSources<'a> {
 /// If users are declared but `default` is not, it is `off`. If the only users are those that servers log in as,
 /// `default` stays as it is without an ACL file: it has all rights, with the password from `requirepass` if there is
 /// one. Rules that a server refuses are reported and left out.
-pub fn users(from: &UserSources<'_>, findings: &mut Findings) -> Vec<User> {
-    let mut found = Findings::default();
+pub fn users(from: &UserSources<'_>, findings: &mut Diagnostics) -> Vec<User> {
+    let mut found = Diagnostics::default();
     let derived = derived_users(from, &mut found);
     let mut users = Vec::new();
     for (name, spec) in from.declared.iter() {
@@ -128,7 +127,7 @@ pub fn sentinel_users(
     observer: &Login,
     target: &Target,
     requirepass: Option<&At<SecretRef>>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Vec<User> {
     let Some(user) = derived_user(observer, Derivation::Observer, sentinel_observer_rules(), findings) else {
         return Vec::new();
@@ -157,7 +156,7 @@ fn open_default(target: &Target, requirepass: Option<&At<SecretRef>>, span: Span
 }
 
 /// Reports servers that would log in as the default user although it is off.
-fn logins_as_default(from: &UserSources<'_>, users: Span) -> Vec<Finding> {
+fn logins_as_default(from: &UserSources<'_>, users: Span) -> Vec<Diagnostic> {
     let logins =
         [(from.replication, "replicas log", "replication"), (from.sentinel, "the sentinels log", "auth")];
     let named = |login: &Login| login.user.as_ref().is_some_and(|user| user.value != DEFAULT);
@@ -166,7 +165,7 @@ fn logins_as_default(from: &UserSources<'_>, users: Span) -> Vec<Finding> {
         .filter(|(login, ..)| !named(login))
         .map(|(login, who, key)| {
             let title = format!("{who} in as the default user, which is off");
-            Finding::new(Code::ContradictorySettings, login.password.span, title)
+            Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, login.password.span, title)
                 .related(users, "declaring users turns the default user off")
                 .help(format!(
                     "set a user in `{key}` (its rights are derived), or declare the user `default`"
@@ -183,7 +182,7 @@ fn state(spec: &UserSpec, name: Span) -> At<AclRule> {
 
 /// The users that replicas and sentinels log in as; a single one if both use the same name. No rights are derived for
 /// the default user.
-fn derived_users(from: &UserSources<'_>, findings: &mut Findings) -> Vec<User> {
+fn derived_users(from: &UserSources<'_>, findings: &mut Diagnostics) -> Vec<User> {
     let target = from.target;
     let (engine, version) = (target.engine, target.versions.first);
     let wanted = [
@@ -209,20 +208,20 @@ fn derived_user(
     login: &Login,
     derivation: Derivation,
     rules: Vec<AclRule>,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Option<User> {
     let name = login.user.as_ref()?;
     if name.value == DEFAULT {
         if derivation == Derivation::Observer {
             let title = "the observer cannot be the default user";
-            let finding = Finding::new(Code::ContradictorySettings, name.span, title);
+            let finding = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, name.span, title);
             findings.push(finding.help("use another user: it gets exactly the rights that it needs"));
         }
         return None;
     }
     if let Err(error) = write_acl_line(&name.value, &[]) {
         let title = "this is not a valid user name";
-        findings.push(Finding::new(Code::Unrepresentable, name.span, title).note(error.to_string()));
+        findings.push(Diagnostic::new(builtin::UNREPRESENTABLE, name.span, title).note(error.to_string()));
         return None;
     }
     let rules = std::iter::once(AclRule::On).chain(rules).map(|rule| At::new(rule, name.span)).collect();
@@ -245,16 +244,20 @@ fn merge(user: &mut User, more: &User) {
     user.derived = user.derived.or(more.derived);
 }
 
-fn by_hand(derived: &User, rules: Span) -> Finding {
+fn by_hand(derived: &User, rules: Span) -> Diagnostic {
     let (who, key) = match derived.derived {
         Some(Derivation::SentinelAuth) => ("the sentinels log", "auth"),
         Some(Derivation::Observer) => ("drift logs", "observer"),
         _ => ("replicas log", "replication"),
     };
     let name = &derived.name.value;
-    Finding::new(Code::DerivedByHand, rules, format!("the rules of `{name}` are derived: {who} in as it"))
-        .related(derived.name.span, format!("`{key}` names it here"))
-        .help("remove `rules`, or move them to another user")
+    Diagnostic::new(
+        builtin::DERIVED_BY_HAND,
+        rules,
+        format!("the rules of `{name}` are derived: {who} in as it"),
+    )
+    .related(derived.name.span, format!("`{key}` names it here"))
+    .help("remove `rules`, or move them to another user")
 }
 
 /// Whether new users can use all channels on the first of a deployment's versions.

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use crate::diagnostic::Diagnostic;
 use crate::servers::catalog::{Engine, Target, Version, VersionRange, acl, closest};
 use crate::servers::text::Problem;
-use crate::spec::diag::Finding;
 
 /// Why a server refuses a rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -139,7 +139,7 @@ impl AclProblem {
 }
 
 /// Adds help for an invalid rule.
-pub(super) fn advise(finding: Finding, problem: Problem, word: &str, target: &Target) -> Finding {
+pub(super) fn advise(finding: Diagnostic, problem: Problem, word: &str, target: &Target) -> Diagnostic {
     let lower = word.to_ascii_lowercase();
     match problem {
         Problem::AclUnknownRule if acl::category(target, lower.trim_start_matches('@')).is_some() => {

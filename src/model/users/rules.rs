@@ -2,12 +2,11 @@
 
 use super::problem::{advise, shown};
 use super::{UserSources, channels_open, judge};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin};
 use crate::model::lower::perhaps_new;
 use crate::servers::catalog::Modules;
 use crate::servers::text;
 use crate::servers::text::acl::{AclRule, SpannedRule, read_rules};
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::{At, Sources, Span};
 use crate::spec::{UserSpec, literal_secret};
 
 /// The valid rules, in order. Each invalid one is a finding.
@@ -15,7 +14,7 @@ pub(super) fn read(
     from: &UserSources<'_>,
     user: &At<String>,
     spec: &UserSpec,
-    findings: &mut Findings,
+    findings: &mut Diagnostics,
 ) -> Vec<At<AclRule>> {
     let mut all: Vec<SpannedRule> = Vec::new();
     let mut places = Places::default();
@@ -27,7 +26,8 @@ pub(super) fn read(
             broken = true;
             let word = text.value.get(error.span.range()).unwrap_or_default();
             let title = format!("a rule of `{}` cannot be read: {}", user.value, error.problem);
-            let finding = Finding::new(Code::InvalidAcl, places.place(error.span.shifted(offset)), title);
+            let finding =
+                Diagnostic::new(builtin::INVALID_ACL, places.place(error.span.shifted(offset)), title);
             findings.push(advise(finding, error.problem, word, from.target));
         }
         all.extend(read.rules.into_iter().map(|rule| shifted(rule, offset)));
@@ -62,8 +62,8 @@ pub(super) fn read(
             user.value,
             one.problem
         );
-        let mut finding = Finding::new(Code::InvalidAcl, places.place(one.span), title);
-        finding.help.extend(one.problem.help(from.target));
+        let mut finding = Diagnostic::new(builtin::INVALID_ACL, places.place(one.span), title);
+        finding.help.extend(one.problem.help(from.target).into_iter().map(Into::into));
         finding.notes.extend(one.problem.note().map(str::to_owned));
         findings.push(finding);
     }

@@ -1,6 +1,7 @@
 use std::path::Path;
 
 use super::*;
+use crate::diagnostic::builtin;
 use crate::servers::catalog::{Build, Engine, Modules};
 use crate::servers::text::acl::read_rules;
 use crate::spec::{ReadText, decode, load};
@@ -16,11 +17,15 @@ impl ReadText for One {
 const BUILD: Build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
 
 /// The users of a deployment as lines without passwords, and the findings with the text that they point at.
-fn lower(engine: &str, version: &str, rest: &str) -> (Vec<String>, Vec<(Code, String, Finding)>) {
+fn lower(
+    engine: &str,
+    version: &str,
+    rest: &str,
+) -> (Vec<String>, Vec<(&'static crate::diagnostic::Rule, String, Diagnostic)>) {
     let text = format!(
         "format = 1\nname = \"x\"\n[{engine}.d]\nversion = \"{version}\"\ntopology = \"standalone\"\n{rest}\n"
     );
-    let mut findings = Findings::default();
+    let mut findings = Diagnostics::default();
     let layers = load(Path::new("a.toml"), &One(text), &mut findings);
     let spec = decode(&layers, &mut findings).unwrap();
     assert!(findings.is_empty(), "{findings:?}");
@@ -58,8 +63,8 @@ fn lower(engine: &str, version: &str, rest: &str) -> (Vec<String>, Vec<(Code, St
         format!("{line} ({} passwords)", user.passwords.len())
     });
     findings.sort();
-    let at = |finding: &Finding| layers.sources.slice(finding.span().unwrap()).to_owned();
-    (lines.collect(), findings.into_iter().map(|f| (f.code, at(&f), f)).collect())
+    let at = |finding: &Diagnostic| layers.sources.slice(finding.span().unwrap()).to_owned();
+    (lines.collect(), findings.into_iter().map(|f| (f.rule, at(&f), f)).collect())
 }
 
 fn findings(engine: &str, version: &str, rules: &str) -> Vec<(String, String)> {
@@ -121,7 +126,7 @@ fn help_suggests_the_intended_rule() {
     let help = |rules: &str| {
         let (_, found) = lower("redis", "7.2", &format!("users.app.rules = \"{rules}\""));
         assert_eq!(found.len(), 1, "{rules}: {found:?}");
-        found[0].2.help.join("; ")
+        found[0].2.help.iter().map(|help| help.text.as_str()).collect::<Vec<_>>().join("; ")
     };
     assert!(help("+gett").contains("`get`"));
     assert!(help("+config|gett").contains("`config|get`"));
@@ -170,7 +175,7 @@ fn versions_differ() {
 #[test]
 fn passwords_in_rules_are_refused() {
     let (users, found) = lower("redis", "7.2", "users.app.rules = \"on >hunter2 ~a <hunter3\"");
-    assert_eq!(found.iter().map(|(code, ..)| *code).collect::<Vec<_>>(), [Code::LiteralSecret; 2]);
+    assert_eq!(found.iter().map(|(code, ..)| *code).collect::<Vec<_>>(), [builtin::LITERAL_SECRET; 2]);
     assert_eq!(found[0].1, ">hunter2");
     assert!(found.iter().all(|(.., finding)| !format!("{finding:?}").contains("hunter")));
     assert!(!format!("{users:?}").contains("hunter"));
@@ -198,7 +203,7 @@ fn rights_are_derived() {
     assert_eq!(found, []);
     assert!(users[1].ends_with("+role +info|keyspace (2 passwords)"), "{users:?}");
     let (_, found) = lower("redis", "7.2", &format!("{login}\nusers.sync.rules = \"+@all\""));
-    assert_eq!((found[0].0, found[0].1.as_str(), found.len()), (Code::DerivedByHand, "\"+@all\"", 1));
+    assert_eq!((found[0].0, found[0].1.as_str(), found.len()), (builtin::DERIVED_BY_HAND, "\"+@all\"", 1));
     // The same user for both: its rules must keep the channel that sentinels need.
     let (users, _) = lower("redis", "7.2", &format!("{login} # sentinel too"));
     let rules = read_rules(users[1].split(" (").next().unwrap().trim_start_matches("user sync ")).plain();
@@ -230,7 +235,7 @@ fn an_observer_does_not_change_the_default_user() {
 #[test]
 fn user_names_with_spaces_are_refused() {
     let (_, found) = lower("redis", "7.2", "replication = { user = \"a b\", password = { env = \"R\" } }");
-    assert_eq!((found[0].0, found[0].1.as_str()), (Code::Unrepresentable, "\"a b\""));
+    assert_eq!((found[0].0, found[0].1.as_str()), (builtin::UNREPRESENTABLE, "\"a b\""));
 }
 
 #[test]

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::diagnostic::{Rule, SourceId, Span, builtin};
 use crate::import::{Files, Kind, PLACES};
 use crate::servers::text::Span as TextSpan;
 use crate::servers::text::conf::Directive;
-use crate::spec::diag::Code;
-use crate::spec::source::{SourceId, Span};
 
 /// What became of a line of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +63,7 @@ pub(super) struct Places<'a> {
     pub(super) used: BTreeSet<Span>,
     pub(super) secrets: &'a [Span],
     /// The errors in the files.
-    pub(super) errors: Vec<(Code, Span)>,
+    pub(super) errors: Vec<(&'static Rule, Span)>,
     /// What was removed from the spec because of an error.
     pub(super) removed: Vec<Span>,
 }
@@ -110,7 +109,11 @@ impl Places<'_> {
         let error = self.errors.iter().find(|(_, span)| within(span)).map(|(code, _)| *code);
         let is_removed = self.removed.iter().any(within);
         match (error.filter(|_| is_removed || !is_used), name.strip_prefix("sentinel ")) {
-            (Some(Code::UnknownDirective | Code::UnavailableDirective), _) => Outcome::Unknown,
+            (Some(rule), _)
+                if [builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE].contains(&rule) =>
+            {
+                Outcome::Unknown
+            }
             (error, _) if error.is_some() || is_removed => Outcome::Refused,
             _ if self.secrets.iter().any(within) => Outcome::Secret,
             _ if is_used => Outcome::Used,

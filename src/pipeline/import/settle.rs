@@ -3,25 +3,27 @@
 use std::fmt::Write as _;
 
 use super::compile_table;
+use crate::diagnostic::{Diagnostic, Sources, Span};
 use crate::import::{Fleet, put};
 use crate::spec::Date;
-use crate::spec::diag::{Code, Finding};
 use crate::spec::raw::{Raw, Table};
-use crate::spec::source::{Sources, Span};
 
 /// Removes what servers refuse and returns its places, and allows what rules warn about: the servers run with it. A server
 /// that is only open because the line with its password is broken stays a finding.
 pub(super) fn settle(fleet: &mut Fleet, sources: &Sources, lost_password: bool, today: Date) -> Vec<Span> {
-    let stays = |code| lost_password && matches!(code, Code::OpenServer | Code::OpenUser);
+    let stays = |code| {
+        lost_password
+            && [crate::check::rules::open_server::RULE, crate::check::rules::open_user::RULE].contains(&code)
+    };
     let mut refused = Vec::new();
     // Errors hide each other, and a finding that several deployments share is reported for one at a time.
     for _ in 0..8 + fleet.nodes.len() {
         let (before, compiled) = (fleet.root.clone(), compile_table(&fleet.root, sources, today));
         let (lints, errors): (Vec<_>, Vec<_>) =
-            compiled.findings.iter().partition(|finding| finding.code.kind().is_lint());
+            compiled.findings.iter().partition(|finding| finding.rule.is_lint());
         refused.extend(errors.iter().filter_map(|finding| refuse(fleet, finding)));
         if fleet.root == before {
-            lints.iter().filter(|finding| !stays(finding.code)).for_each(|finding| allow(fleet, finding));
+            lints.iter().filter(|finding| !stays(finding.rule)).for_each(|finding| allow(fleet, finding));
         }
         if fleet.root == before {
             break;
@@ -30,8 +32,8 @@ pub(super) fn settle(fleet: &mut Fleet, sources: &Sources, lost_password: bool, 
     refused
 }
 
-fn allow(fleet: &mut Fleet, finding: &Finding) {
-    let mut path = vec!["lints", finding.code.name()];
+fn allow(fleet: &mut Fleet, finding: &Diagnostic) {
+    let mut path = vec!["lints", finding.rule.name];
     let owner = finding.owner.as_ref().map(|owner| owner.name().clone()).unwrap_or_default();
     let family = ["redis", "valkey", "memcached", "sentinels"].into_iter().find(|family| {
         matches!(fleet.root.get(family).map(|node| &node.value), Some(Raw::Table(table)) if table.get(&owner).is_some())
@@ -46,7 +48,7 @@ fn allow(fleet: &mut Fleet, finding: &Finding) {
 }
 
 /// Turns the entry at the place of an error into a comment, and returns its place.
-fn refuse(fleet: &mut Fleet, finding: &Finding) -> Option<Span> {
+fn refuse(fleet: &mut Fleet, finding: &Diagnostic) -> Option<Span> {
     let span = finding.span().filter(|span| span.start < span.end)?;
     let mut path = Vec::new();
     if !take(&mut fleet.root, span, &mut path) {

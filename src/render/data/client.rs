@@ -1,8 +1,8 @@
 //! What the template of a client sees.
 
 use super::{FORMAT, record};
+use crate::diagnostic::At;
 use crate::model::{self, AnyNode, Application, Grant, Model, Setting, Topology, identifier};
-use crate::spec::source::At;
 use crate::spec::{KeyPart, KeyTemplate, SecretRef};
 
 record! {

@@ -5,15 +5,14 @@ use std::ops::Range;
 
 use minijinja::{Error, ErrorKind, Value};
 
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::{Sources, Span};
-use crate::spec::{TemplateFile, TemplateFolder, nearest, secrets};
+use crate::diagnostic::{Diagnostic, Sources, Span, builtin, nearest};
+use crate::spec::{TemplateFile, TemplateFolder, secrets};
 
 use super::refused::{explained, is_none, is_refusal};
 
 /// A finding for an error in own templates; `None` if the error is not in them. `data` is what the
 /// template was filled with.
-pub(super) fn finding(own: &TemplateFolder, error: &Error, data: Option<&Value>) -> Option<Finding> {
+pub(super) fn finding(own: &TemplateFolder, error: &Error, data: Option<&Value>) -> Option<Diagnostic> {
     let chain = chain(error);
     let places: Vec<(&Error, &TemplateFile)> =
         chain.iter().filter_map(|error| Some((*error, own.get(error.name()?)?))).collect();
@@ -70,10 +69,10 @@ pub(super) fn line_of(text: &str, number: usize) -> Range<usize> {
     text.len()..text.len()
 }
 
-fn described(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>) -> Finding {
+fn described(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>) -> Diagnostic {
     let name = &file.name;
     let detail = cause.detail().unwrap_or_default();
-    let new = |title: String| Finding::new(Code::InvalidTemplate, span, title);
+    let new = |title: String| Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
     // The engine quotes what it does not understand.
     if !is_refusal(detail) && !is_none(detail) && secrets::is_near_secret(&file.text, &span.range()) {
         return new(format!("`{name}` cannot be used, because of a line that names a secret"))
@@ -112,11 +111,11 @@ fn or_kind(error: &Error) -> String {
 }
 
 /// A variable or field that is not there.
-fn undefined(file: &TemplateFile, span: Span, detail: &str, data: Option<&Value>) -> Finding {
+fn undefined(file: &TemplateFile, span: Span, detail: &str, data: Option<&Value>) -> Diagnostic {
     let written = file.text.get(span.range()).unwrap_or_default();
     let what = if written.is_empty() { "something".to_owned() } else { format!("`{written}`") };
     let title = format!("{what} is not there for `{}`", file.name);
-    let finding = Finding::new(Code::InvalidTemplate, span, title);
+    let finding = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
     let Some((word, known)) = data.and_then(|data| first_unknown(written, data)) else {
         return finding
             .help("docs/templates.md lists what there is; `is defined` asks whether something is there");
@@ -124,7 +123,7 @@ fn undefined(file: &TemplateFile, span: Span, detail: &str, data: Option<&Value>
     let names: Vec<&str> = known.iter().map(String::as_str).collect();
     let finding = match nearest(word, names.iter().copied()) {
         Some(near) => finding.help(format!("did you mean `{near}`?")),
-        None => finding.help(format!("there are {}", crate::spec::listed(&names))),
+        None => finding.help(format!("there are {}", crate::diagnostic::listed(&names))),
     };
     if detail.is_empty() || detail.contains(written) { finding } else { finding.note(detail.to_owned()) }
 }

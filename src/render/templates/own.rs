@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minijinja::{Environment, ErrorKind, Value, context};
 
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, builtin, nearest};
 use crate::model::{Model, OwnTemplates};
 use crate::servers::text::template::TemplateUses;
-use crate::spec::diag::{Code, Finding, Findings};
-use crate::spec::source::Sources;
-use crate::spec::{TemplateFile, TemplateFolder, nearest};
+use crate::spec::{TemplateFile, TemplateFolder};
 
 use super::{BUILT_IN, Problem, failure, filters, refused};
 
@@ -70,8 +69,8 @@ impl<'m> Own<'m> {
 }
 
 /// What is wrong with the own templates and artifacts of a spec, as far as that shows without running them.
-pub(in crate::render) fn check(model: &Model) -> Findings {
-    let mut findings = Findings::default();
+pub(in crate::render) fn check(model: &Model) -> Diagnostics {
+    let mut findings = Diagnostics::default();
     let uses = check_files(&model.own.folder, &mut findings);
     findings.extend(unused_templates(&model.own, &uses));
     findings.extend(unused_artifacts(model));
@@ -79,7 +78,10 @@ pub(in crate::render) fn check(model: &Model) -> Findings {
 }
 
 /// What is wrong with each file, and what it uses.
-fn check_files<'m>(folder: &'m TemplateFolder, findings: &mut Findings) -> BTreeMap<&'m str, TemplateUses> {
+fn check_files<'m>(
+    folder: &'m TemplateFolder,
+    findings: &mut Diagnostics,
+) -> BTreeMap<&'m str, TemplateUses> {
     let mut uses = BTreeMap::new();
     // Otherwise it is our own mistake, and rendering reports it.
     let Ok(mut environment) = environment() else { return uses };
@@ -89,7 +91,7 @@ fn check_files<'m>(folder: &'m TemplateFolder, findings: &mut Findings) -> BTree
         if let Some(place) = read.too_long {
             let title = "this goes on for too long: an expression has at most 2,000 words and signs, a template 200 `elif`";
             let finding =
-                Finding::new(Code::InvalidTemplate, Sources::span(file.source, place.range()), title);
+                Diagnostic::new(builtin::INVALID_TEMPLATE, Sources::span(file.source, place.range()), title);
             findings.push(finding.help("divide it, or go through a list with `{% for %}`"));
         } else {
             match environment.add_template(&file.name, &file.text) {
@@ -106,7 +108,7 @@ fn unknown_filters<'f>(
     environment: &'f Environment<'_>,
     file: &'f TemplateFile,
     uses: &'f TemplateUses,
-) -> impl Iterator<Item = Finding> + 'f {
+) -> impl Iterator<Item = Diagnostic> + 'f {
     let question = environment.compile_expression("name is filter").ok();
     uses.filters.iter().filter_map(move |used| {
         let answer = question.as_ref()?.eval(context! { name => used.name.as_str() }).ok()?;
@@ -115,7 +117,7 @@ fn unknown_filters<'f>(
         }
         let title = format!("there is no filter `{}`", used.name);
         let finding =
-            Finding::new(Code::InvalidTemplate, Sources::span(file.source, used.span.range()), title);
+            Diagnostic::new(builtin::INVALID_TEMPLATE, Sources::span(file.source, used.span.range()), title);
         let ours = super::filters::FILTERS.iter().map(|filter| filter.name);
         Some(match nearest(&used.name, ours) {
             Some(near) => finding.help(format!("did you mean `{near}`?")),
@@ -125,7 +127,7 @@ fn unknown_filters<'f>(
 }
 
 /// Templates that neither belong to an artifact nor are brought in by one that does.
-fn unused_templates(own: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses>) -> Vec<Finding> {
+fn unused_templates(own: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses>) -> Vec<Diagnostic> {
     let mut open: Vec<&str> = own.artifacts.iter().map(|artifact| artifact.template.value.as_str()).collect();
     let mut used: BTreeSet<&str> = BTreeSet::new();
     let mut computed = false;
@@ -143,12 +145,12 @@ fn unused_templates(own: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses>) -> 
         }
         if BUILT_IN.iter().any(|(ours, _)| *ours == file.name) {
             let title = format!("`{name}` does not replace our own template of that name");
-            findings.push(Finding::new(Code::InvalidTemplate, span, title).help(
+            findings.push(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title).help(
                 "write settings under `config`, change units with `systemctl edit`, and render further files with `[artifacts]`; then remove the file",
             ));
         } else if !computed {
             let title = format!("nothing uses the template `{name}`");
-            findings.push(Finding::new(Code::UnusedTemplate, span, title).help(
+            findings.push(Diagnostic::new(builtin::UNUSED_TEMPLATE, span, title).help(
                 "declare what is made of it under `[artifacts]`, include it, or take it out of the folder",
             ));
         }
@@ -157,7 +159,7 @@ fn unused_templates(own: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses>) -> 
 }
 
 /// Artifacts that are made for nothing.
-fn unused_artifacts(model: &Model) -> Vec<Finding> {
+fn unused_artifacts(model: &Model) -> Vec<Diagnostic> {
     use crate::render::artifacts::servers;
 
     let all = servers(model);
@@ -167,7 +169,7 @@ fn unused_artifacts(model: &Model) -> Vec<Finding> {
     });
     let finding = |artifact: &crate::model::OwnArtifact| {
         let title = format!("`{}` is rendered for nothing: no deployment fits", artifact.name.value);
-        Finding::new(Code::UnusedArtifact, artifact.name.span, title)
+        Diagnostic::new(builtin::UNUSED_ARTIFACT, artifact.name.span, title)
             .help("correct its `engines` or `deployments`, or remove the artifact")
     };
     if all.is_empty() { Vec::new() } else { unused.map(finding).collect() }

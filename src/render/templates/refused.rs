@@ -6,10 +6,9 @@
 use minijinja::value::{Value, ValueKind};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, escape_formatter};
 
+use crate::diagnostic::{Diagnostic, Sources, builtin};
 use crate::servers::text::template::{TemplateUses, Used};
 use crate::spec::TemplateFile;
-use crate::spec::diag::{Code, Finding};
-use crate::spec::source::Sources;
 
 use super::filters::truth;
 
@@ -19,21 +18,21 @@ const FILTERS: [&str; 3] = ["safe", "escape", "e"];
 const TAG: &str = "autoescape";
 
 /// Everything in a template that is refused.
-pub(super) fn findings(file: &TemplateFile, uses: &TemplateUses) -> Vec<Finding> {
+pub(super) fn findings(file: &TemplateFile, uses: &TemplateUses) -> Vec<Diagnostic> {
     let filters = uses.filters.iter().filter(|used| FILTERS.contains(&used.name.as_str()));
     let tags = uses.tags.iter().filter(|used| used.name == TAG);
     let filters = filters.map(|used| refused(file, used, &format!("the filter `{}`", used.name)));
     filters.chain(tags.map(|used| refused(file, used, "`{% autoescape %}`"))).collect()
 }
 
-fn refused(file: &TemplateFile, used: &Used, what: &str) -> Finding {
+fn refused(file: &TemplateFile, used: &Used, what: &str) -> Diagnostic {
     let span = Sources::span(file.source, used.span.range());
     let title = format!("templates cannot use {what}");
-    explained(Finding::new(Code::InvalidTemplate, span, title))
+    explained(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title))
 }
 
 /// Adds why escaping is refused and what to use.
-pub(super) fn explained(finding: Finding) -> Finding {
+pub(super) fn explained(finding: Diagnostic) -> Diagnostic {
     finding
         .help("leave it out; to quote a value for where it goes, use `|shell`, `|json`, `|systemd` or `|redis_conf`")
         .note("it is about escaping for HTML, which no file here is: quoting belongs to the format that the file has")

@@ -4,7 +4,7 @@ use anstyle::{AnsiColor, Style};
 
 use super::{Report, failure, full_name, not_measured};
 use crate::analyze::{Analysis, Estimate, Level, Metrics, NodeAnalysis, RULES, size};
-use crate::report::counted;
+use crate::diagnostic::counted;
 use crate::report::drift::HumanOptions;
 use crate::report::drift::github::named;
 use crate::report::drift::rows::{ALARM, BOLD, GREEN, Page};

@@ -3,8 +3,8 @@
 use serde::Serialize;
 
 use crate::change::{Action, Change, Side, Subject};
+use crate::diagnostic::Sources;
 use crate::report::json;
-use crate::spec::source::Sources;
 
 use super::{Report, risk};
 

@@ -5,8 +5,8 @@ use super::advice::advice;
 use super::same::{blocks, groups};
 use super::{HumanOptions, Report, human, line_and_fix};
 use crate::change::{Class, NodeReport};
+use crate::diagnostic::{Sources, Span};
 use crate::report::github::Annotation;
-use crate::spec::source::{Sources, Span};
 
 /// How many nodes an annotation names.
 const NAMED: usize = 5;

@@ -2,8 +2,8 @@
 //! changes, what could not be checked, and the totals.
 
 use crate::change::{Action, Change, Class, NodeReport, Side, Subject};
+use crate::diagnostic::counted;
 use crate::model::{AnyNode, Model};
-use crate::report::counted;
 
 use super::advice::advice;
 use super::fix::Fix;

@@ -7,8 +7,8 @@ use super::Report;
 use super::advice::advice;
 use super::fix::Fix;
 use crate::change::{Accepted, Change, NodeReport, Side, Standing};
+use crate::diagnostic::{Sources, Span};
 use crate::report::json;
-use crate::spec::source::{Sources, Span};
 
 /// The name of the format, in the field `format`.
 const FORMAT: &str = "cachewright.drift";

@@ -7,7 +7,7 @@ use super::advice::advice;
 use super::same::groups;
 use super::{Report, line, line_and_fix};
 use crate::change::{Class, NodeReport};
-use crate::report::counted;
+use crate::diagnostic::counted;
 
 pub(super) fn render(report: &Report<'_>) -> String {
     let mut xml = Xml::new(format!("cachewright drift: {}", report.model.name));

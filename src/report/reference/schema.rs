@@ -12,7 +12,7 @@ use super::layout::laid_out;
 use super::modules;
 use super::settings::Dialect;
 use super::value_forms::{self, reference};
-use crate::check::{RULES, RuleGroup};
+use crate::diagnostic::{Rule, RuleGroup};
 use crate::servers::catalog::{Catalog, Engine};
 use crate::spec::shape::{Field, Form as ScalarForm, Presence, Record, Shape, prose};
 use crate::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET, WatchSpec};
@@ -196,13 +196,13 @@ impl Writer {
         if !self.definitions.contains_key(LINTS) {
             let level = self.shape(item, context);
             let mut properties = Map::new();
-            for group in RuleGroup::ALL {
+            for group in RuleGroup::iter() {
                 let about = format!("Every lint of the group `{}`.", group.name());
                 properties.insert(group.name().to_owned(), described(&about, level.clone()));
             }
-            for rule in RULES.iter().filter(|rule| rule.code.kind().is_lint()) {
+            for rule in Rule::all().filter(|rule| rule.is_lint()) {
                 let lint = described(&format!("{}.", rule.summary()), level.clone());
-                properties.insert(rule.code.name().to_owned(), lint);
+                properties.insert(rule.name.to_owned(), lint);
             }
             properties.insert(UNSET.key.to_owned(), self.unset());
             let table = json!({ "type": "object", "properties": properties, "additionalProperties": reference(NO_SUCH_KEY) });

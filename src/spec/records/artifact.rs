@@ -1,8 +1,8 @@
 //! Files that teams render from their own templates.
 
+use crate::diagnostic::At;
 use crate::spec::decode::{choice, record};
 use crate::spec::scalars::{ArtifactPath, FileMode};
-use crate::spec::source::At;
 
 record! {
     /// A file rendered from your own template, once or for each node or deployment.

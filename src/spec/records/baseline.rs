@@ -1,10 +1,10 @@
 //! A baseline: differences between servers and a spec that are known and accepted.
 
+use crate::diagnostic::At;
 use crate::spec::decode::{Decode, Decoder, invalid, record, wrong_type};
 use crate::spec::raw::{Node, Raw};
 use crate::spec::scalars::{Date, Format};
 use crate::spec::shape::{Describe, Shape};
-use crate::spec::source::At;
 
 record! {
     /// A whole baseline.

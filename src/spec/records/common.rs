@@ -1,12 +1,12 @@
 //! Records that several kinds of deployments share: hosts, profiles, `config` tables, TLS, builds, lints.
 
+use crate::diagnostic::{At, Span};
 use crate::servers::catalog::Feature;
 use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
 use crate::spec::on_hosts::DataDir;
 use crate::spec::raw::{Node, Raw, Unset};
 use crate::spec::scalars::{Date, SecretRef, Size};
 use crate::spec::shape::{Describe, Shape};
-use crate::spec::source::{At, Span};
 
 record! {
     /// A machine that servers run on.

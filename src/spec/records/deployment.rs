@@ -4,13 +4,13 @@ use super::common::{
     BuildSpec, Config, Credentials, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
 };
 use super::service::ServiceSpec;
+use crate::diagnostic::At;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
 use crate::spec::on_hosts::{DataDir, HostPath};
 use crate::spec::raw::{Node, Raw};
 use crate::spec::scalars::{OneOrMany, Port, Size, UserPassword};
 use crate::spec::shape::{Describe, Form, Scalar, Shape};
-use crate::spec::source::At;
 
 record! {
     /// Servers of one engine and version that belong together.
@@ -174,7 +174,7 @@ impl Decode for SentinelUse {
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
         // missing one.
         let is_own = |name: &str| {
-            let near = crate::spec::nearest(name, own());
+            let near = crate::diagnostic::nearest(name, own());
             is_key(name) || near.is_some_and(|near| table.get(near).is_none())
         };
         let split = |own: bool| {

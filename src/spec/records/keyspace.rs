@@ -1,12 +1,12 @@
 //! What is stored in a deployment.
 
+use crate::diagnostic::At;
 use crate::servers::value::parse_duration;
 use crate::spec::KeyTemplate;
 use crate::spec::decode::{Decode, Decoder, choice, invalid, record, wrong_type};
 use crate::spec::raw::{Node, Raw};
 use crate::spec::scalars::Size;
 use crate::spec::shape::{Describe, Form, Scalar, Shape};
-use crate::spec::source::At;
 
 record! {
     /// Keys of one form and purpose.

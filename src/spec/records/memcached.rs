@@ -2,11 +2,11 @@
 
 use super::common::{BuildSpec, Config, Lint, NodeSpec, Purpose};
 use super::service::ServiceSpec;
+use crate::diagnostic::At;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::record;
 use crate::spec::on_hosts::HostPath;
 use crate::spec::scalars::Port;
-use crate::spec::source::At;
 
 record! {
     /// Memcached servers with the same settings.

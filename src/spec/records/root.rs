@@ -7,9 +7,9 @@ use super::integrations::IntegrationsSpec;
 use super::keyspace::KeyspaceSpec;
 use super::memcached::MemcachedSpec;
 use super::sentinels::SentinelsSpec;
+use crate::diagnostic::At;
 use crate::spec::decode::record;
 use crate::spec::scalars::Format;
-use crate::spec::source::At;
 
 record! {
     /// A whole spec.

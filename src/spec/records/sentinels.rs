@@ -2,11 +2,11 @@
 
 use super::common::{BuildSpec, Config, Credentials, Lint, NodeSpec, ObserverSpec, TlsSpec};
 use super::service::ServiceSpec;
+use crate::diagnostic::At;
 use crate::servers::catalog::{Engine, VersionRange};
 use crate::spec::decode::{choice, record};
 use crate::spec::on_hosts::{DataDir, HostPath};
 use crate::spec::scalars::Port;
-use crate::spec::source::At;
 
 record! {
     /// Sentinels that watch deployments together.

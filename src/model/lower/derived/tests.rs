@@ -3,7 +3,6 @@ use std::path::Path;
 use crate::model::Assigned;
 use crate::pipeline::{Compiled, compile};
 use crate::servers::value::Value;
-use crate::spec::diag::Code;
 use crate::spec::{Date, ReadText};
 
 struct One(String);
@@ -24,7 +23,7 @@ fn compiled(version: &str, topology: &str, rest: &str) -> Compiled {
 
 fn codes(topology: &str, rest: &str) -> Vec<&'static str> {
     let compiled = compiled("7.2", topology, rest);
-    compiled.findings.iter().map(|finding| finding.code.name()).collect()
+    compiled.findings.iter().map(|finding| finding.rule.name).collect()
 }
 
 /// The value of a directive on every node.
@@ -97,7 +96,10 @@ fn key_passwords_need_a_server_that_supports_them() {
     let table = TABLE.replace(" }", ", key-file-password = { env = \"KEY\" } }");
     for (version, expected) in [("6.0", 1), ("6.2", 1), ("6.2.2", 0), ("7.2", 0)] {
         let compiled = compiled(version, REPLICATED, &table);
-        let own = compiled.findings.iter().filter(|finding| finding.code != Code::ExposedVersion);
+        let own = compiled
+            .findings
+            .iter()
+            .filter(|finding| finding.rule != crate::check::rules::exposed_version::RULE);
         let titles: Vec<_> = own.map(|finding| finding.title.as_str()).collect();
         let title = format!("`tls.key-file-password` needs Redis 6.2.2, and `s` runs {version}");
         assert_eq!(titles, vec![title.as_str(); expected], "{version}");

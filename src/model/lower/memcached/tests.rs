@@ -24,7 +24,7 @@ fn compiled(version: &str, config: &str) -> Compiled {
 }
 
 fn codes(version: &str, config: &str) -> Vec<&'static str> {
-    compiled(version, config).findings.iter().map(|finding| finding.code.name()).collect()
+    compiled(version, config).findings.iter().map(|finding| finding.rule.name).collect()
 }
 
 #[test]

@@ -1,6 +1,7 @@
 use std::path::Path;
 
 use super::*;
+use crate::diagnostic::builtin;
 use crate::model::{Model, Setting};
 use crate::pipeline::{Compiled, compile};
 use crate::spec::{Date, ReadText};
@@ -32,7 +33,7 @@ fn model(version: &str, set: &str, watch: &str) -> Model {
 }
 
 fn codes(version: &str, set: &str, watch: &str) -> Vec<&'static str> {
-    compiled(version, set, watch, "10.0.0.1").findings.iter().map(|finding| finding.code.name()).collect()
+    compiled(version, set, watch, "10.0.0.1").findings.iter().map(|finding| finding.rule.name).collect()
 }
 
 #[test]
@@ -111,9 +112,9 @@ fn host_names_need_resolve_hostnames() {
     let set = named("7.0", "").model.unwrap().sentinels.remove(0);
     assert_eq!(lines(set.global.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
     let by_hand = named("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
-    assert_eq!(by_hand.findings.iter().map(|f| f.code).collect::<Vec<_>>(), [Code::DerivedByHand]);
+    assert_eq!(by_hand.findings.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
     let old = named("6.0", "");
-    assert!(old.findings.iter().any(|f| f.code == Code::ReinterpretedValue));
+    assert!(old.findings.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
     assert!(old.model.unwrap().sentinels[0].global.is_empty());
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::spec::source::At;
+use crate::diagnostic::At;
 
 /// A deployment or a set of sentinels. Both may have the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

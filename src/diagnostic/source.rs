@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use super::Syntax;
+
 /// One text (a layer of a spec), by its place in [`Sources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SourceId(u16);
@@ -107,6 +109,8 @@ pub struct Source {
     pub name: String,
     /// The whole text.
     pub text: String,
+    /// The syntax for suggestions about this file.
+    pub syntax: Syntax,
     line_starts: Vec<u32>,
 }
 
@@ -122,7 +126,7 @@ impl Source {
         let line_starts = std::iter::once(0)
             .chain(text.bytes().enumerate().filter(|(_, b)| *b == b'\n').map(|(i, _)| offset(i + 1)))
             .collect();
-        Source { name, text, line_starts }
+        Source { name, text, syntax: Syntax::Spec, line_starts }
     }
 
     /// Line and column of a byte.
@@ -166,6 +170,13 @@ impl Sources {
     /// The text behind an id that [`Sources::add`] gave.
     pub fn get(&self, id: SourceId) -> &Source {
         &self.sources[id.0 as usize]
+    }
+
+    /// The syntax of the file that contains `span`, or else of the first file.
+    pub fn syntax(&self, span: Option<Span>) -> Syntax {
+        self.sources
+            .get(usize::from(span.unwrap_or_default().source.0))
+            .map_or(Syntax::Spec, |source| source.syntax)
     }
 
     /// The span of a byte range of one text.

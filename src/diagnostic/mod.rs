@@ -1,30 +1,39 @@
-//! Findings: what is wrong, where, and what to do. They are data; only `report` turns them into text. The code of a
-//! finding is the name of its rule, which has a page in `docs/rules/`.
+//! What is wrong, where, and what to do: diagnostics, their rules, and the source files that they point into.
+//! Everything here is data; `report` prints it.
 
-mod code;
+pub mod builtin;
+mod help;
 mod owner;
+mod redact;
+mod rule;
+mod source;
+mod wording;
 
-pub use code::{Code, CodeKind};
+pub use help::{Help, Literal, Suggestion, Syntax};
 pub use owner::Owner;
+pub(crate) use redact::{MASK, Redaction, clamp};
+pub(crate) use rule::declare_rule;
+pub use rule::{Enabled, Needs, Rule, RuleGroup};
+pub use source::{At, LineColumn, Location, Source, SourceId, Sources, Span};
+pub(crate) use wording::{counted, listed, nearest};
 
-use crate::spec::source::{At, Span};
-
-/// The severity of a finding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// The severity of a diagnostic, most severe first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Level {
-    /// The program exits with 1.
+    /// Something is broken.
     Error,
-    /// Printed; the exit code stays 0 unless warnings are denied.
+    /// It works, but is probably a mistake or will break.
     Warning,
+    /// A recommendation for speed or cost.
+    Info,
+    /// A recommendation that can wait.
+    Hint,
 }
 
 impl Level {
-    /// The word at the start of messages.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Level::Error => "error",
-            Level::Warning => "warning",
-        }
+    pub fn name(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -108,9 +117,9 @@ pub struct Fix {
 
 /// A problem in a spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
+pub struct Diagnostic {
     /// The rule.
-    pub code: Code,
+    pub rule: &'static Rule,
     /// Its severity.
     pub level: Level,
     /// What is wrong, in one line, naming the thing as the user wrote it.
@@ -122,7 +131,7 @@ pub struct Finding {
     /// Other places that help to explain it.
     pub related: Vec<Related>,
     /// What to do.
-    pub help: Vec<String>,
+    pub help: Vec<Help>,
     /// More information, such as what the server would do.
     pub notes: Vec<String>,
     /// A change that fixes it.
@@ -130,24 +139,20 @@ pub struct Finding {
     /// The deployment or set that it belongs to, or `None` if it concerns the whole spec.
     pub owner: Option<Owner<String>>,
     /// The rule and place of an error that causes it. As long as that error exists, this finding is not reported.
-    pub cause: Option<(Code, Span)>,
+    pub cause: Option<(&'static Rule, Span)>,
 }
 
-impl Finding {
+impl Diagnostic {
     /// A finding at a place in a text, with the default level of its code.
-    pub fn new(code: Code, span: Span, title: impl Into<String>) -> Self {
-        Finding::at(code, Place::Span(span), title)
+    pub fn new(rule: &'static Rule, span: Span, title: impl Into<String>) -> Self {
+        Diagnostic::at(rule, Place::Span(span), title)
     }
 
     /// A finding at any place.
-    pub fn at(code: Code, place: Place, title: impl Into<String>) -> Self {
-        let level = match code.kind() {
-            CodeKind::Hard | CodeKind::Error => Level::Error,
-            CodeKind::Warn | CodeKind::Allow => Level::Warning,
-        };
-        Finding {
-            code,
-            level,
+    pub fn at(rule: &'static Rule, place: Place, title: impl Into<String>) -> Self {
+        Diagnostic {
+            rule,
+            level: rule.level,
             title: title.into(),
             place,
             label: None,
@@ -176,9 +181,15 @@ impl Finding {
 
     /// Adds what to do.
     #[must_use]
-    pub fn help(mut self, text: impl Into<String>) -> Self {
+    pub fn help(mut self, text: impl Into<Help>) -> Self {
         self.help.push(text.into());
         self
+    }
+
+    /// Adds help that ends with a setting, which is printed in the syntax of the input.
+    #[must_use]
+    pub fn suggest(self, text: impl Into<String>, name: &str, value: impl Into<Literal>) -> Self {
+        self.help(Help { text: text.into(), suggestions: vec![Suggestion::set(name, value)] })
     }
 
     /// Adds more information.
@@ -235,8 +246,8 @@ impl Finding {
 
     /// Sets the error that causes it.
     #[must_use]
-    pub fn follows_from(mut self, code: Code, span: Span) -> Self {
-        self.cause = Some((code, span));
+    pub fn follows_from(mut self, rule: &'static Rule, span: Span) -> Self {
+        self.cause = Some((rule, span));
         self
     }
 
@@ -256,18 +267,18 @@ impl Finding {
 
 /// A list of findings.
 #[derive(Debug, Clone, Default)]
-pub struct Findings {
-    list: Vec<Finding>,
+pub struct Diagnostics {
+    list: Vec<Diagnostic>,
 }
 
-impl Findings {
+impl Diagnostics {
     /// Adds a finding.
-    pub fn push(&mut self, finding: Finding) {
+    pub fn push(&mut self, finding: Diagnostic) {
         self.list.push(finding);
     }
 
     /// Adds all of another list.
-    pub fn append(&mut self, mut other: Findings) {
+    pub fn append(&mut self, mut other: Diagnostics) {
         self.list.append(&mut other.list);
     }
 
@@ -287,41 +298,41 @@ impl Findings {
     }
 
     /// All findings, in the order in which they were added or sorted.
-    pub fn iter(&self) -> impl Iterator<Item = &Finding> {
+    pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
         self.list.iter()
     }
 
     /// Keeps the findings for which `keep` returns true. It can also change them.
-    pub fn retain_mut(&mut self, keep: impl FnMut(&mut Finding) -> bool) {
+    pub fn retain_mut(&mut self, keep: impl FnMut(&mut Diagnostic) -> bool) {
         self.list.retain_mut(keep);
     }
 
     /// Sorts by place, and removes duplicates.
     pub fn sort(&mut self) {
         self.list.sort_by(|a, b| {
-            (&a.place, a.level, a.code, &a.title).cmp(&(&b.place, b.level, b.code, &b.title))
+            (&a.place, a.level, a.rule, &a.title).cmp(&(&b.place, b.level, b.rule, &b.title))
         });
         self.list.dedup();
     }
 }
 
-impl Extend<Finding> for Findings {
-    fn extend<I: IntoIterator<Item = Finding>>(&mut self, iter: I) {
+impl Extend<Diagnostic> for Diagnostics {
+    fn extend<I: IntoIterator<Item = Diagnostic>>(&mut self, iter: I) {
         self.list.extend(iter);
     }
 }
 
-impl IntoIterator for Findings {
-    type Item = Finding;
-    type IntoIter = std::vec::IntoIter<Finding>;
+impl IntoIterator for Diagnostics {
+    type Item = Diagnostic;
+    type IntoIter = std::vec::IntoIter<Diagnostic>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.list.into_iter()
     }
 }
 
-impl FromIterator<Finding> for Findings {
-    fn from_iter<I: IntoIterator<Item = Finding>>(iter: I) -> Self {
-        Findings { list: iter.into_iter().collect() }
+impl FromIterator<Diagnostic> for Diagnostics {
+    fn from_iter<I: IntoIterator<Item = Diagnostic>>(iter: I) -> Self {
+        Diagnostics { list: iter.into_iter().collect() }
     }
 }

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::spec::source::{Source, SourceId, Sources, Span};
+use crate::diagnostic::{Source, SourceId, Sources, Span};
 
 /// Replaces every secret, whatever its length.
-pub(super) const MASK: &str = "•••";
+pub(crate) const MASK: &str = "•••";
 
 /// The shortest secret, in bytes, that is also hidden in messages. Shorter ones would match ordinary words, and rules
 /// should not quote secrets anyway.
@@ -43,7 +43,7 @@ impl Redaction {
     }
 
     /// The places in one text, sorted, without empty or overlapping ones.
-    pub(super) fn places(&self, id: SourceId) -> &[Range<usize>] {
+    pub(crate) fn places(&self, id: SourceId) -> &[Range<usize>] {
         self.places.get(&id).map_or(&[], Vec::as_slice)
     }
 
@@ -88,7 +88,7 @@ impl Redaction {
 }
 
 /// A span as a range, limited to its text and moved to character boundaries.
-pub(super) fn clamp(source: &Source, span: Span) -> Range<usize> {
+pub(crate) fn clamp(source: &Source, span: Span) -> Range<usize> {
     let start = source.text.floor_char_boundary(span.start as usize);
     let end = source.text.ceil_char_boundary(span.end as usize).max(start);
     start..end

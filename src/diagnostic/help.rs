@@ -1,0 +1,73 @@
+//! What to do about a diagnostic. Suggested settings stay typed, so that `report` can print them in the syntax of the
+//! input.
+
+/// One line of advice, printed as "TEXT: `SUGGESTION` and `SUGGESTION`".
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Help {
+    pub text: String,
+    /// Changes that belong together. Often empty.
+    pub suggestions: Vec<Suggestion>,
+}
+
+impl<T: Into<String>> From<T> for Help {
+    fn from(text: T) -> Self {
+        Help { text: text.into(), suggestions: Vec::new() }
+    }
+}
+
+/// A change to a server's configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Suggestion {
+    Set { name: String, value: Literal },
+}
+
+impl Suggestion {
+    pub fn set(name: &str, value: impl Into<Literal>) -> Self {
+        Suggestion::Set { name: name.to_owned(), value: value.into() }
+    }
+}
+
+/// The value of a suggested setting.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Literal {
+    Bool(bool),
+    Integer(i128),
+    /// One argument, such as `allkeys-lru` or `64mb`.
+    Text(String),
+}
+
+impl From<bool> for Literal {
+    fn from(value: bool) -> Self {
+        Literal::Bool(value)
+    }
+}
+
+impl From<i128> for Literal {
+    fn from(value: i128) -> Self {
+        Literal::Integer(value)
+    }
+}
+
+impl From<&str> for Literal {
+    fn from(value: &str) -> Self {
+        Literal::Text(value.to_owned())
+    }
+}
+
+impl From<String> for Literal {
+    fn from(value: String) -> Self {
+        Literal::Text(value)
+    }
+}
+
+/// How an input writes settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Syntax {
+    /// `hz = 10`
+    #[default]
+    Spec,
+    /// `hz 10`
+    RedisConf,
+    /// `--threads=4`
+    MemcachedFlags,
+}
