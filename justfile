@@ -11,11 +11,9 @@ ready:
 test *args:
     scripts/test {{args}}
 
-# Tests that start no server; add new ones from tests/ to this list
+# Tests that start no server
 quick:
-    cargo test --quiet --no-fail-fast --lib --test catalog_cli --test check_formats --test cli --test examples --test fix \
-        --test generated_cli --test json_docs --test messages --test observed_values --test output --test picture \
-        --test rendered_examples --test report --test rules --test schema --test templates --test templates_docs
+    cargo test --quiet --no-fail-fast --lib --test offline
 
 # Update generated documentation, and review snapshots
 regenerate:

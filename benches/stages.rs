@@ -13,11 +13,9 @@ use cachewright::check::{self, Checked};
 use cachewright::diagnostic::Diagnostics;
 use cachewright::model;
 use cachewright::render::{RenderOptions, emit_to};
-use cachewright::spec::{self, Date, ReadText};
+use cachewright::spec::{self, ReadText};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
-
-const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
 
 struct One(String);
 

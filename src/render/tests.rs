@@ -294,7 +294,7 @@ impl SecretSource for Nothing {
     }
 }
 
-/// Values that need quotes, odd options and secrets. Usual files are in `tests/rendered_examples.rs`.
+/// Values that need quotes, odd options and secrets. Usual files are in `tests/offline/rendered_examples.rs`.
 #[test]
 fn unusual_values_in_whole_files() {
     let options = RenderOptions { secrets: Some(&Known), ..RenderOptions::default() };

@@ -1,25 +1,32 @@
 //! Shared code of the integration tests: finds, starts, queries and stops real servers.
 //!
-//! This module has everything for running servers, but no expectations of tests. It does not use cachewright itself,
-//! so that mistakes in the product cannot hide in the harness.
-//!
 //! Every wait is for a condition and has a limit. Every server listens on loopback, on a port that no other test
 //! process uses, and is killed when its test ends in any way.
 
-// Each file in tests/ compiles its own copy and uses only a part of it.
+// Each test binary compiles its own copy and uses only a part of it.
 #![allow(dead_code)]
 // The harness panics on errors, with a description of what it waited for, and prints to stderr.
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
+pub(crate) mod canary;
+pub(crate) mod compare;
+pub(crate) mod failover;
+pub(crate) mod files;
 pub(crate) mod fleet;
 pub(crate) mod interrupt;
 pub(crate) mod launch;
 pub(crate) mod long;
+pub(crate) mod passwords;
 pub(crate) mod port;
 pub(crate) mod probe;
+pub(crate) mod random;
+pub(crate) mod random_spec;
 pub(crate) mod refusal;
 pub(crate) mod running;
 pub(crate) mod servers;
+pub(crate) mod site;
+pub(crate) mod target;
+pub(crate) mod texts;
 pub(crate) mod tls;
 pub(crate) mod tools;
 pub(crate) mod wait;

@@ -1,0 +1,160 @@
+//! Checks the output and files of every command while the secrets of a spec are available.
+
+use std::path::Path;
+
+use super::specs::Planted;
+use super::{program, tree};
+use crate::support::canary::shown;
+
+/// Runs a command in the folder of a spec, and searches its output.
+#[track_caller]
+pub(crate) fn run(planted: &Planted, args: &[&str]) -> Option<i32> {
+    let mut command = program();
+    planted.give(&mut command);
+    let output = command.current_dir(planted.folder.path()).args(args).output().unwrap();
+    for (stream, bytes) in [("output", &output.stdout), ("errors", &output.stderr)] {
+        if let Some(how) = shown(bytes, &planted.canaries) {
+            panic!("{args:?} shows {how} in its {stream}:\n{}", String::from_utf8_lossy(bytes));
+        }
+    }
+    output.status.code()
+}
+
+/// Searches all written files.
+fn look_through(planted: &Planted) {
+    let files = tree(planted.folder.path());
+    let written = files.iter().filter(|(path, _)| !path.starts_with("secrets"));
+    for (path, bytes) in written {
+        assert_eq!(shown(bytes, &planted.canaries), None, "{}", path.display());
+    }
+}
+
+#[test]
+fn checking_and_rendering_show_no_secret_of_any_version() {
+    for planted in Planted::all() {
+        assert_eq!(run(&planted, &["check", "spec.toml", "--format", "json"]), Some(0));
+        assert_eq!(run(&planted, &["render", "spec.toml", "-o", "out"]), Some(0));
+        assert!(planted.folder.path().join("out/whole/h1/users.acl").exists());
+        look_through(&planted);
+    }
+}
+
+#[test]
+fn no_command_shows_a_secret() {
+    const ENDS: &[(&[&str], i32)] = &[
+        (&["check", "spec.toml"], 0),
+        (&["diff", "spec.toml", "spec.toml"], 0),
+        (&["check", "spec.toml", "--color", "always", "--deny", "warnings"], 0),
+        (&["render", "spec.toml", "-o", "out"], 0),
+        (&["render", "spec.toml", "-o", "out", "--check", "--color", "always"], 0),
+        (&["render", "spec.toml", "-o", "hosts", "--layout", "host"], 0),
+        (&["render", "spec.toml", "-o", "out", "--layout", "host", "--check"], 1),
+        (&["render", "spec.toml", "-o", "secret", "--with-secrets"], 0),
+        (&["import", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl", "--report"], 0),
+        (&["check", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl"], 0),
+        (&["render", "spec.toml", "whole/h1/users.acl"], 0),
+        (&["render", "spec.toml", "sentinels-whole/h1/sentinel.conf"], 0),
+        (&["render", "spec.toml", "sentinels-whole/h1/start.sh"], 0),
+        (&["render", "spec.toml", "manifest.json"], 0),
+        (&["render", "spec.toml", "no-such-file", "--with-secrets"], 2),
+        // There are no servers to ask here; tests/servers/drift looks for secrets with real servers.
+        (&["drift", "spec.toml", "--connect-timeout", "50ms"], 3),
+        (&["drift", "spec.toml", "@h1", "--connect-timeout", "50ms", "--format", "json"], 3),
+        (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
+        (&["design", "session"], 0),
+        (&["graph", "spec.toml"], 0),
+        (&["mcp", "--live", "spec.toml"], 2),
+        (&["why", "spec.toml", "no-such-node"], 2),
+        (&["explain"], 0),
+        (&["explain", "literal-secret"], 0),
+        (&["catalog"], 0),
+        (&["catalog", "requirepass"], 0),
+        (&["catalog", "auth-pass", "--color", "always"], 0),
+        (&["learn", "127.0.0.1:1"], 3),
+        (&["place", "spec.toml"], 2),
+        (&["place", "spec.toml", "--write", "pins.toml"], 2),
+        (&["init", "cluster"], 0),
+        (&["init", "sentinel", "-o", "new.toml"], 0),
+        (&["schema", "-o", "schema.json"], 0),
+        (&["man"], 0),
+        (&["man", "-o", "man"], 0),
+        (&["completions", "bash"], 0),
+        (&["--help"], 0),
+        (&["dev", "verify-catalog", "./no-such-program"], 3),
+    ];
+    for planted in Planted::newest() {
+        for &(args, code) in ENDS {
+            assert_eq!(run(&planted, args), Some(code), "{args:?}");
+        }
+        assert!(run(&planted, &["upgrade", "spec.toml", "--to", "8.0"]).is_some());
+        // `with_secrets` checks the files that may contain secrets.
+        std::fs::remove_dir_all(planted.folder.path().join("secret")).unwrap();
+        look_through(&planted);
+        for node in [
+            "plain/h1",
+            "profiled/h1",
+            "noded/h1",
+            "whole/h2",
+            "named/h2",
+            "sentinels-whole/h1",
+            "sentinels-named/h1",
+        ] {
+            assert_eq!(run(&planted, &["why", "spec.toml", node]), Some(0), "{node}");
+            for directive in ["requirepass", "tls-key-file-pass", "auth-pass"] {
+                run(&planted, &["why", "spec.toml", node, directive]);
+            }
+        }
+    }
+}
+
+/// Every command is in the list above.
+#[test]
+fn no_command_is_forgotten() {
+    let output = program().arg("--help").output().unwrap();
+    let help = String::from_utf8(output.stdout).unwrap();
+    let commands = help.split("Commands:\n").nth(1).unwrap().split("\n\n").next().unwrap();
+    let mut names: Vec<&str> = commands
+        .lines()
+        .filter(|line| line.starts_with("  ") && !line.starts_with("   "))
+        .filter_map(|line| line.split_whitespace().next())
+        .collect();
+    names.retain(|name| *name != "help");
+    let known = [
+        "check",
+        "import",
+        "render",
+        "drift",
+        "analyze",
+        "graph",
+        "diff",
+        "upgrade",
+        "why",
+        "explain",
+        "catalog",
+        "learn",
+        "place",
+        "init",
+        "design",
+        "mcp",
+        "schema",
+        "completions",
+        "man",
+    ];
+    assert_eq!(names, known);
+}
+
+/// Errors about a secret that is missing or invalid show its reference.
+#[test]
+fn errors_show_references() {
+    for planted in Planted::newest() {
+        let mut command = program();
+        planted.give(&mut command);
+        command.env_remove("S1").env("S2", "c4n4ry\nb1rd").current_dir(planted.folder.path());
+        let output = command.args(["render", "spec.toml", "-o", "out", "--with-secrets"]).output().unwrap();
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{printed}");
+        assert!(printed.contains("the secret env:S1 for"), "{printed}");
+        assert_eq!(shown(printed.as_bytes(), &planted.canaries), None, "{printed}");
+        assert!(!Path::new(&planted.folder.path().join("out")).exists());
+    }
+}

@@ -1,0 +1,143 @@
+//! `render --with-secrets`: secrets are only in the places listed in the manifest, in files with mode 0600.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::commands::run;
+use super::specs::Planted;
+use super::tree;
+use crate::support::canary::{Canary, shown};
+
+const RENDER: [&str; 5] = ["render", "spec.toml", "-o", "out", "--with-secrets"];
+
+/// The secrets of a file according to the manifest, in plain text and as checksums.
+#[derive(Default)]
+struct Listed {
+    plain: BTreeSet<Canary>,
+    hashed: BTreeSet<Canary>,
+    mode: String,
+}
+
+fn manifest(planted: &Planted) -> BTreeMap<String, Listed> {
+    let text = std::fs::read(planted.folder.path().join("out/manifest.json")).unwrap();
+    let manifest: Value = serde_json::from_slice(&text).unwrap();
+    let mut files = BTreeMap::new();
+    for file in manifest["files"].as_array().unwrap() {
+        let mut listed = Listed { mode: file["mode"].as_str().unwrap().to_owned(), ..Listed::default() };
+        for slot in file["secrets"].as_array().into_iter().flatten() {
+            if slot["filled"] == Value::Bool(true) {
+                let canary = planted.behind(slot["secret"].as_str().unwrap());
+                let user = slot["place"].as_str().unwrap().starts_with("user ");
+                if user {
+                    listed.hashed.insert(canary)
+                } else {
+                    listed.plain.insert(canary)
+                };
+            }
+        }
+        files.insert(file["path"].as_str().unwrap().to_owned(), listed);
+    }
+    files
+}
+
+fn mode(path: &Path) -> u32 {
+    std::fs::metadata(path).unwrap().permissions().mode() & 0o777
+}
+
+#[test]
+fn secrets_are_only_where_the_manifest_says() {
+    for planted in Planted::all() {
+        assert_eq!(run(&planted, &RENDER), Some(0));
+        let (listed, mut seen) = (manifest(&planted), BTreeSet::new());
+        let out = planted.folder.path().join("out");
+        for (path, bytes) in tree(&out) {
+            let (name, mut rest) = (path.to_str().unwrap(), String::from_utf8(bytes.clone()).unwrap());
+            let none = Listed::default();
+            let listed = listed.get(name).unwrap_or(&none);
+            for canary in &listed.plain {
+                assert!(canary.is_in(&bytes), "{name} holds {canary:?}");
+                rest = rest.replace(&canary.value(), "");
+            }
+            for canary in &listed.hashed {
+                assert!(!canary.is_in(&bytes), "{name} holds {canary:?} as it is");
+                assert!(rest.contains(&format!("#{}", canary.hash())), "{name} holds {canary:?}");
+                rest = rest.replace(&canary.hash(), "");
+            }
+            seen.extend(listed.plain.union(&listed.hashed).copied());
+            assert_eq!(shown(rest.as_bytes(), &planted.canaries), None, "{name}");
+            if !listed.plain.is_empty() || !listed.hashed.is_empty() {
+                assert_eq!((mode(&out.join(&path)), listed.mode.as_str()), (0o600, "0600"), "{name}");
+            }
+        }
+        assert_eq!(seen, planted.canaries.iter().copied().collect(), "every secret is rendered");
+    }
+}
+
+#[test]
+fn differences_are_shown_without_secrets() {
+    for mut planted in Planted::newest() {
+        let check = [&RENDER[..], &["--check", "--color", "always"]].concat();
+        let without = ["render", "spec.toml", "-o", "out", "--check"];
+        assert_eq!(run(&planted, &RENDER), Some(0));
+        assert_eq!(run(&planted, &check), Some(0));
+        assert_eq!(run(&planted, &without), Some(1), "against references");
+        planted.rotate();
+        assert_eq!(run(&planted, &check), Some(1), "with other secrets");
+        assert_eq!(run(&planted, &RENDER), Some(0));
+        let text = planted.text.replace(".plain.config]\n", ".plain.config]\nmaxmemory = \"1gb\"\n");
+        let text = text.replace("+@read", "+@write").replace("quorum = 2", "quorum = 1");
+        std::fs::write(planted.spec(), text).unwrap();
+        assert_eq!(run(&planted, &check), Some(1), "with other settings");
+        assert_eq!(run(&planted, &without), Some(1));
+        // Remove the signs that they contain secrets: with a public mode, or without the manifest.
+        let out = planted.folder.path().join("out");
+        for path in tree(&out).keys() {
+            std::fs::set_permissions(out.join(path), PermissionsExt::from_mode(0o644)).unwrap();
+        }
+        assert_eq!(run(&planted, &check), Some(1));
+        std::fs::remove_file(out.join("manifest.json")).unwrap();
+        assert_eq!(run(&planted, &check), Some(1));
+        assert_eq!(run(&planted, &without), Some(1));
+    }
+}
+
+/// Even with an open umask, a killed run leaves no secrets that others can read.
+#[test]
+fn a_killed_run_leaves_no_readable_secrets() {
+    let planted = Planted::newest().next().unwrap();
+    let out = planted.folder.path().join("out");
+    let mut left = 0;
+    let mut round = 0;
+    // The time when a file with a secret exists depends on the machine, so repeat until a run is killed then.
+    while round < 40 || left == 0 {
+        round += 1;
+        assert!(round < 500, "no run left a file with a secret");
+        let _ = std::fs::remove_dir_all(&out);
+        let mut command = Command::new("sh");
+        planted.give(&mut command);
+        command.args(["-c", "umask 000; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_cachewright")]);
+        command.args(RENDER).current_dir(planted.folder.path());
+        let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        // As soon as there are files, then a little later each time.
+        while !out.exists() && child.try_wait().unwrap().is_none() {
+            std::thread::yield_now();
+        }
+        std::thread::sleep(Duration::from_millis(round));
+        child.kill().unwrap();
+        child.wait().unwrap();
+        for (path, bytes) in tree(&out) {
+            let holds = shown(&bytes, &planted.canaries);
+            if let Some(how) = holds {
+                left += 1;
+                assert_eq!(mode(&out.join(&path)), 0o600, "{} holds {how}", path.display());
+            }
+        }
+    }
+    assert_eq!(run(&planted, &RENDER), Some(0));
+    assert!(!out.join(".cachewright").exists(), "leftovers are removed");
+}

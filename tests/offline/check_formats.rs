@@ -1,0 +1,139 @@
+//! `check` for other programs: several specs at once, formats for CI, and the pre-commit hook.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+
+/// A layer with an error, a password, and a name that would clear a terminal. Two specs extend it.
+const LAYER: &str = "format = 1\nname = \"shop\"\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\n\
+                     [redis.s.config]\n\"max\\u001b[2Jmemory\" = 1\nrequirepass = \"c4n4ry-b1rd\"\n";
+const SPEC: &str =
+    "extends = [\"base.toml\"]\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nhosts = [\"a\"]\n";
+
+fn check(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    let output = command.arg("check").args(arguments).current_dir(folder).output().unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[test]
+fn folders_can_contain_layers() {
+    let specs = ["examples/shop/base.toml", "examples/shop/production.toml", "examples/shop/staging.toml"];
+    let (code, printed) = check(Path::new(ROOT), &specs);
+    assert_eq!(code, Some(0), "{printed}");
+    let layer = "base.toml: only a layer, checked as part of examples/shop/production.toml, examples/shop/staging.toml\n";
+    assert!(printed.contains(layer) && printed.ends_with("\n2 specs checked: no findings\n"), "{printed}");
+    // On its own, it is checked like a spec.
+    assert_eq!(check(Path::new(ROOT), &specs[..1]).0, Some(1));
+}
+
+#[test]
+fn a_mistake_in_a_shared_layer_is_reported_in_every_format() {
+    let folder = TempDir::new().unwrap();
+    for (name, text) in [("base.toml", LAYER), ("one.toml", SPEC), ("two.toml", SPEC)] {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
+    let run = |format: &str| {
+        let (code, printed) =
+            check(folder.path(), &["base.toml", "one.toml", "two.toml", "--format", format]);
+        assert_eq!(code, Some(1), "{printed}");
+        assert!(!printed.contains("c4n4ry") && !printed.contains('\u{1b}'), "{format}: {printed}");
+        printed
+    };
+    assert!(run("human").ends_with("2 specs checked: 2 errors in 2 of them\n"), "{}", run("human"));
+
+    let github = run("github");
+    assert_eq!(github.lines().count(), 2, "each finding of the layer comes once: {github}");
+    assert!(github.contains("::error file=base.toml,line=8,col=15,title=literal-secret::"), "{github}");
+
+    let junit = run("junit");
+    assert_eq!(junit.matches("<testsuite name=").count(), 2, "{junit}");
+    assert_eq!(junit.matches("<failure ").count(), 4, "{junit}");
+
+    let sarif: Value = serde_json::from_str(&run("sarif")).unwrap();
+    let errors: Vec<String> = jsonschema::validator_for(&sarif_shape())
+        .unwrap()
+        .iter_errors(&sarif)
+        .map(|e| e.to_string())
+        .collect();
+    assert!(errors.is_empty(), "{errors:?}\n{sarif:#}");
+    let results = sarif["runs"][0]["results"].as_array().unwrap();
+    let secret = results.iter().find(|result| result["ruleId"] == "literal-secret").unwrap();
+    let place = &secret["locations"][0]["physicalLocation"];
+    assert_eq!(
+        (&place["artifactLocation"]["uri"], &place["region"]["startLine"]),
+        (&json!("base.toml"), &json!(8))
+    );
+    assert_eq!(results.len(), 2);
+}
+
+/// The fields that SARIF 2.1.0 requires, and those that GitHub also needs (`level`, `locations`).
+fn sarif_shape() -> Value {
+    let text =
+        json!({ "type": "object", "required": ["text"], "properties": { "text": { "type": "string" } } });
+    let number = json!({ "type": "integer", "minimum": 1 });
+    let region = json!({ "type": "object", "required": ["startLine"], "properties": {
+        "startLine": number, "startColumn": number, "endLine": number, "endColumn": number,
+    }});
+    let artifact = json!({ "type": "object", "required": ["uri"], "properties": {
+        "uri": { "type": "string", "format": "uri-reference" },
+    }});
+    let location = json!({ "type": "object", "required": ["physicalLocation"], "properties": {
+        "message": text,
+        "physicalLocation": { "type": "object", "required": ["artifactLocation"], "properties": {
+            "artifactLocation": artifact, "region": region,
+        }},
+    }});
+    let replacement = json!({ "type": "object", "required": ["deletedRegion"], "properties": {
+        "deletedRegion": region, "insertedContent": text,
+    }});
+    let change = json!({ "type": "object", "required": ["artifactLocation", "replacements"], "properties": {
+        "artifactLocation": artifact,
+        "replacements": { "type": "array", "minItems": 1, "items": replacement },
+    }});
+    let result = json!({ "type": "object", "required": ["ruleId", "level", "message", "locations"], "properties": {
+        "level": { "enum": ["none", "note", "warning", "error"] },
+        "message": text,
+        "locations": { "type": "array", "minItems": 1, "items": location },
+        "relatedLocations": { "type": "array", "items": location },
+        "fixes": { "type": "array", "items": { "type": "object", "required": ["artifactChanges"], "properties": {
+            "artifactChanges": { "type": "array", "minItems": 1, "items": change },
+        }}},
+    }});
+    let rule = json!({ "type": "object", "required": ["id"], "properties": {
+        "shortDescription": text, "help": text,
+    }});
+    let driver = json!({ "type": "object", "required": ["name"], "properties": {
+        "rules": { "type": "array", "uniqueItems": true, "items": rule },
+    }});
+    let run = json!({ "type": "object", "required": ["tool", "results"], "properties": {
+        "tool": { "type": "object", "required": ["driver"], "properties": { "driver": driver } },
+        "columnKind": { "enum": ["utf16CodeUnits", "unicodeCodePoints"] },
+        "results": { "type": "array", "items": result },
+    }});
+    json!({ "type": "object", "required": ["version", "runs"], "properties": {
+        "version": { "const": "2.1.0" },
+        "runs": { "type": "array", "items": run },
+    }})
+}
+
+/// Like pre-commit, installs the program and runs `entry` with the configured `args`.
+#[test]
+fn the_hook_for_pre_commit_works() {
+    let text = std::fs::read_to_string(Path::new(ROOT).join(".pre-commit-hooks.yaml")).unwrap();
+    let hooks: Value = serde_yaml_ng::from_str(&text).unwrap();
+    let hook = &hooks[0];
+    assert_eq!((&hook["language"], &hook["pass_filenames"]), (&json!("rust"), &json!(false)));
+    let mut words = hook["entry"].as_str().unwrap().split(' ');
+    assert_eq!(words.next(), Path::new(env!("CARGO_BIN_EXE_cachewright")).file_name().unwrap().to_str());
+    let status = Command::new(env!("CARGO_BIN_EXE_cachewright"))
+        .args(words)
+        .arg("examples/shop/production.toml")
+        .current_dir(ROOT)
+        .status();
+    assert!(status.unwrap().success());
+}

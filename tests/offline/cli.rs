@@ -1,0 +1,720 @@
+//! The program on the command line: exit codes, streams, files, and text that must never appear.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+const SOUND: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+                     topology = \"standalone\"\nhosts = [\"a\"]\n";
+const CANARY: &str = "c4n4ry-b1rd";
+
+struct Run {
+    code: Option<i32>,
+    out: String,
+    err: String,
+}
+
+impl Run {
+    fn all(&self) -> String {
+        format!("{}{}", self.out, self.err)
+    }
+}
+
+fn program() -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    command.env_remove("NO_COLOR").stdin(Stdio::null());
+    command
+}
+
+fn run<A: AsRef<OsStr>>(args: &[A]) -> Run {
+    finish(program().args(args))
+}
+
+fn finish(command: &mut Command) -> Run {
+    let output = command.output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+}
+
+/// A folder with one spec.
+fn folder(spec: &str) -> (TempDir, PathBuf) {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("spec.toml");
+    std::fs::write(&path, spec).unwrap();
+    (folder, path)
+}
+
+fn root(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+/// Every file below a folder with its bytes.
+fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    let mut folders = vec![folder.to_path_buf()];
+    while let Some(next) = folders.pop() {
+        for entry in std::fs::read_dir(next).unwrap() {
+            let path = entry.unwrap().path();
+            if path.is_dir() {
+                folders.push(path);
+            } else {
+                files.insert(path.strip_prefix(folder).unwrap().to_owned(), std::fs::read(&path).unwrap());
+            }
+        }
+    }
+    files
+}
+
+#[test]
+fn exit_codes_say_what_happened() {
+    let (_keep, sound) = folder(SOUND);
+    let (_keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
+    let (_keep, doubtful) = folder(&format!("{SOUND}config = {{ slave-serve-stale-data = true }}\n"));
+    let check = |specs: &[&Path]| finish(program().arg("check").args(specs)).code;
+    assert_eq!(check(&[&sound]), Some(0));
+    assert_eq!(check(&[&wrong]), Some(1));
+    assert_eq!(check(&[&doubtful]), Some(0));
+    assert_eq!(finish(program().args(["check", "--deny", "warnings"]).arg(&doubtful)).code, Some(1));
+    assert_eq!(finish(program().args(["check", "--deny", "warnings"]).arg(&sound)).code, Some(0));
+    assert_eq!(check(&[Path::new("/nowhere/at-all.toml")]), Some(2));
+    assert_eq!(check(&[&sound, &wrong, Path::new("/nowhere/at-all.toml")]), Some(2));
+    assert_eq!(check(&[&sound, &wrong]), Some(1));
+    for args in
+        [&["check"][..], &["chekc"], &["check", "--format", "xml", "x"], &[], &["explain", "no-such-rule"]]
+    {
+        assert_eq!(run(args).code, Some(2), "{args:?}");
+    }
+    assert_eq!(run(&["--version"]).code, Some(0));
+}
+
+#[test]
+fn files_that_are_not_specs_are_recognized() {
+    let (keep, path) = folder("");
+    let folder = run(&["check", keep.path().to_str().unwrap()]);
+    assert_eq!(folder.code, Some(2));
+    assert!(folder.out.contains("directory"), "{}", folder.out);
+    std::fs::write(&path, b"name = \"\xff\"\n").unwrap();
+    let bytes = finish(program().arg("check").arg(&path));
+    assert_eq!(bytes.code, Some(2));
+    assert!(bytes.out.contains("not UTF-8") && bytes.out.contains("byte 8"), "{}", bytes.out);
+    std::fs::write(&path, b"").unwrap();
+    assert_eq!(finish(program().arg("check").arg(&path)).code, Some(1), "nothing read is never clean");
+}
+
+#[test]
+fn a_hyphen_is_standard_input() {
+    let checked = |text: &str| {
+        let mut child = program()
+            .args(["check", "-"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        child.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
+        let output = child.wait_with_output().unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    assert_eq!(checked(SOUND).0, Some(0));
+    let (code, out) = checked(&SOUND.replace("hosts = [\"a\"]", "hosts = [\"b\"]"));
+    assert_eq!(code, Some(1));
+    assert!(out.contains("<stdin>:8"), "{out}");
+}
+
+#[test]
+fn json_is_one_document_for_all_specs() {
+    let (_keep, sound) = folder(SOUND);
+    let (_keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
+    let document = |specs: &[&Path]| -> serde_json::Value {
+        let run = finish(program().args(["check", "--format", "json"]).args(specs));
+        assert!(run.err.is_empty(), "{}", run.err);
+        serde_json::from_str(&run.out).unwrap()
+    };
+    assert_eq!(document(&[&sound])["findings"].as_array().unwrap().len(), 0);
+    let both = document(&[&wrong, &sound, Path::new("/nowhere.toml")]);
+    assert_eq!(both["format"], "cachewright.findings");
+    let findings = both["findings"].as_array().unwrap();
+    assert_eq!(findings[0]["rule"], "unsupported-version");
+    assert_eq!(findings[0]["file"], wrong.to_str().unwrap());
+    assert_eq!(findings.last().unwrap()["rule"], "unreadable-layer");
+    assert_eq!(both["summary"]["errors"].as_u64(), u64::try_from(findings.len()).ok());
+}
+
+#[test]
+fn rendering_twice_gives_the_same_bytes() {
+    let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    for (out, example) in [("shop", "examples/shop/production.toml"), ("local", "examples/local/local.toml")]
+    {
+        let trees = folders.each_ref().map(|folder| {
+            let run =
+                finish(program().arg("render").arg(root(example)).arg("-o").arg(folder.path().join(out)));
+            assert_eq!(run.code, Some(0), "{}", run.err);
+            tree(&folder.path().join(out))
+        });
+        assert!(trees[0].len() > 3 && trees[0] == trees[1]);
+        assert!(trees[0].keys().all(|path| path.extension().is_none_or(|extension| extension != "tmp")));
+        for (path, bytes) in &trees[0] {
+            let one = finish(program().arg("render").arg(root(example)).arg(path));
+            assert!(one.code == Some(0) && one.out.as_bytes() == bytes, "{}: {}", path.display(), one.err);
+        }
+    }
+    let near =
+        finish(program().arg("render").arg(root("examples/minimal.toml")).arg("sessions/cache-1/redis.cnf"));
+    assert_eq!(near.code, Some(2));
+    assert!(near.err.contains("did you mean `sessions/cache-1/redis.conf`?"), "{}", near.err);
+}
+
+#[test]
+fn output_is_complete_or_not_written() {
+    let (keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
+    let out = keep.path().join("out");
+    let refused = finish(program().arg("render").arg(&wrong).arg("-o").arg(&out));
+    assert_eq!(refused.code, Some(1));
+    assert!(!out.exists() && refused.out.is_empty());
+
+    // A folder that cannot be created because there is a file with its name; root can write anywhere else.
+    let (keep, sound) = folder(SOUND);
+    let out = keep.path().join("out");
+    std::fs::write(&out, "in the way").unwrap();
+    let refused = finish(program().arg("render").arg(&sound).arg("-o").arg(&out));
+    assert_eq!(refused.code, Some(2));
+    assert!(refused.err.contains("is not a folder"), "{}", refused.err);
+    assert_eq!(tree(keep.path()).len(), 2);
+
+    // A folder in the place of a file: staged files are removed again.
+    let out = keep.path().join("other");
+    std::fs::create_dir_all(out.join("s/a/redis.conf/in-the-way")).unwrap();
+    let refused = finish(program().arg("render").arg(&sound).arg("-o").arg(&out));
+    assert_eq!(refused.code, Some(2));
+    assert!(refused.err.contains("redis.conf"), "{}", refused.err);
+    let left: Vec<PathBuf> = tree(&out).into_keys().collect();
+    assert!(left.iter().all(|path| !path.starts_with(".cachewright")), "{left:?}");
+}
+
+#[test]
+fn why_shows_every_kind_of_origin() {
+    let shop = root("examples/shop/production.toml");
+    let why = |node: &str, name: &str| {
+        let run = finish(program().arg("why").arg(&shop).args([node, name]));
+        assert_eq!(run.code, Some(0), "{node} {name}: {}", run.err);
+        run.out
+    };
+    let profile = why("sessions/cache-a1", "appendfsync");
+    assert!(profile.contains("(a profile)") && profile.contains("base.toml:"), "{profile}");
+    let deployment = why("sessions/cache-a1", "maxmemory");
+    assert!(
+        deployment.contains("production.toml") && deployment.contains("(the deployment)"),
+        "{deployment}"
+    );
+    assert!(deployment.contains("overrides") && deployment.contains("base.toml"), "{deployment}");
+    let node = why("sessions/cache-c1", "replica-priority");
+    assert!(node.contains("(the node)") && node.contains("default    100"), "{node}");
+    assert!(why("sessions/cache-a1", "bind").contains("derived from"));
+    let line_of = |name: &str| {
+        let text = why("sessions/cache-a1", name);
+        let place = text.split("set by     ").nth(1).unwrap().split_whitespace().next().unwrap();
+        let (file, line) = place.rsplit_once(':').unwrap().0.rsplit_once(':').unwrap();
+        let text = std::fs::read_to_string(file).unwrap();
+        text.lines().nth(line.parse::<usize>().unwrap() - 1).unwrap().to_owned()
+    };
+    assert_eq!(line_of("dir"), "[redis.sessions]");
+    assert!(line_of("aclfile").starts_with("[redis.sessions.users."), "{}", line_of("aclfile"));
+    assert!(why("sessions/cache-a1", "hz").contains("not set: this is the default"));
+    let secret = why("sessions/cache-a1", "masterauth");
+    assert!(secret.contains("env:REPLICA_PASSWORD"), "{secret}");
+    assert!(why("fragments/cache-a1", "threads").contains("= 4"));
+    for (node, name) in [("sessions/cache-a9", "hz"), ("sessions/cache-a1", "hzz"), ("cache-a1", "hz")] {
+        assert_eq!(finish(program().arg("why").arg(&shop).args([node, name])).code, Some(2), "{node} {name}");
+    }
+}
+
+#[test]
+fn pins_keep_the_placement() {
+    let keep = tempfile::tempdir().unwrap();
+    let starter = std::fs::read_to_string(root("templates/init/cluster.toml")).unwrap();
+    let spec = keep.path().join("spec.toml");
+    std::fs::write(&spec, &starter).unwrap();
+    let pins = keep.path().join("pins.toml");
+    let table = |run: Run| -> Vec<Vec<String>> {
+        assert_eq!(run.code, Some(0), "{}", run.err);
+        let without_pin = |line: &str| {
+            line.split_whitespace().filter(|word| !matches!(*word, "yes" | "no")).map(str::to_owned).collect()
+        };
+        run.out.lines().map(without_pin).collect()
+    };
+    let before = table(finish(program().arg("place").arg(&spec)));
+    let written = finish(program().arg("place").arg(&spec).arg("--write").arg(&pins));
+    assert_eq!(written.code, Some(0), "{}", written.err);
+    std::fs::write(&spec, starter.replace("format = 1\n", "format = 1\nextends = [\"pins.toml\"]\n"))
+        .unwrap();
+    assert_eq!(table(finish(program().arg("place").arg(&spec))), before);
+    let checked = finish(program().args(["check", "--deny", "warnings"]).arg(&spec));
+    assert_eq!(checked.code, Some(0), "{}", checked.out);
+    // Again with its own file, but never over the file of others.
+    assert_eq!(finish(program().arg("place").arg(&spec).arg("--write").arg(&pins)).code, Some(0));
+    assert_eq!(finish(program().arg("place").arg(&spec).arg("--write").arg(&spec)).code, Some(2));
+    assert!(std::fs::read_to_string(&spec).unwrap().contains("pins.toml"));
+}
+
+#[test]
+fn starter_specs_pass() {
+    for topology in ["standalone", "replicated", "sentinel", "cluster", "memcached"] {
+        let keep = tempfile::tempdir().unwrap();
+        let path = keep.path().join("new.toml");
+        let made = finish(program().args(["init", topology, "-o"]).arg(&path));
+        assert_eq!(made.code, Some(0), "{}", made.err);
+        let checked = finish(program().args(["check", "--deny", "warnings"]).arg(&path));
+        assert_eq!(checked.code, Some(0), "{topology}: {}", checked.out);
+        assert_eq!(run(&["init", topology]).out, std::fs::read_to_string(&path).unwrap());
+        assert_eq!(finish(program().args(["init", topology, "-o"]).arg(&path)).code, Some(2), "written over");
+    }
+}
+
+#[test]
+fn a_closed_pipe_does_not_panic() {
+    for args in [&["catalog"][..], &["explain"], &["init", "cluster"], &["--help"]] {
+        let mut child = program().args(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        drop(child.stdout.take());
+        let mut err = String::new();
+        child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
+        let status = child.wait().unwrap();
+        assert!(!err.contains("panicked"), "{args:?}: {err}");
+        assert!(status.code().is_some(), "{args:?}");
+    }
+}
+
+#[test]
+fn colour_can_be_chosen() {
+    let (_keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
+    let colored = |args: &[&str], no_color: Option<&str>| {
+        let mut command = program();
+        command.args(args).arg("check").arg(&wrong);
+        if let Some(value) = no_color {
+            command.env("NO_COLOR", value);
+        }
+        finish(&mut command).out.contains('\u{1b}')
+    };
+    assert!(!colored(&[], None), "the output is not a terminal");
+    assert!(colored(&["--color", "always"], None));
+    assert!(colored(&["--color", "always"], Some("1")), "arguments take precedence");
+    assert!(!colored(&["--color", "never"], None));
+    assert!(!colored(&["--color", "auto"], Some("1")));
+}
+
+/// No text contains commands for a terminal or GitHub's runner, except those that `--format github` writes.
+#[track_caller]
+fn contains_no_commands(run: &Run, what: &str) {
+    for line in run.all().lines() {
+        let hidden = |c: char| c.is_control() || ('\u{202a}'..='\u{202e}').contains(&c);
+        assert!(!line.contains(hidden), "{what}: {line:?}");
+        let ours = what.contains("github") && line.starts_with("::error file=");
+        assert!(ours || !line.trim_start().starts_with("::error"), "{what}: {line}");
+        assert!(ours || !line.contains("##["), "{what}: {line}");
+    }
+}
+
+#[test]
+fn texts_of_specs_and_servers_contain_no_commands() {
+    let (keep, path) = folder(&format!(
+        "{SOUND}[redis.s.config]\nproc-title-template = \"@\"\nloglevel = \"@\"\n# ##[error]\n[\"@\"]\n"
+    ));
+    let odd = "\\u001b[2J\\u009b\\r\\n::error::x ##[add-mask]x\\u202e\\u001b[31m";
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace('@', odd)).unwrap();
+    for args in [
+        &["check", "spec.toml"][..],
+        &["check", "spec.toml", "--format", "json"],
+        &["why", "spec.toml", "a"],
+        &["why", "spec.toml", "a", "proc-title-template"],
+        &["why", "spec.toml", "a", "loglevel"],
+        &["why", "spec.toml", "\u{1b}[2J\n::error::x"],
+    ] {
+        let run = finish(program().current_dir(&keep).args(args));
+        assert_ne!(run.code, Some(0), "{}", run.all());
+        contains_no_commands(&run, &args.join(" "));
+        let colored = finish(program().current_dir(&keep).args(["--color", "always"]).args(args));
+        assert!(!colored.all().contains("\u{1b}[2J"), "{}", colored.all());
+    }
+
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = server.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for client in server.incoming() {
+            let mut client = client.unwrap();
+            let _ = client.read(&mut [0; 4096]);
+            let _ = client.write_all("-ERR \u{1b}[2J\u{9b}\u{202e} ::error::x ##[error]x\r\n".as_bytes());
+        }
+    });
+    std::fs::write(&path, format!("{SOUND}port = {port}\n")).unwrap();
+    for form in ["human", "json", "junit", "github", "prometheus"] {
+        let run = finish(program().arg("drift").arg(&path).args(["--format", form]));
+        assert_eq!(run.code, Some(3), "{}", run.all());
+        contains_no_commands(&run, form);
+    }
+}
+
+/// A spec only reads its own repository and folders from arguments, even through links and `..`.
+#[test]
+fn specs_only_read_allowed_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = |path: &str| folder.path().join(path);
+    let write = |path: &str, text: &str| {
+        std::fs::create_dir_all(at(path).parent().unwrap()).unwrap();
+        std::fs::write(at(path), text).unwrap();
+    };
+    let extends = |layer: &str| format!("extends = [\"{layer}\"]\n");
+    write("private/base.toml", SOUND);
+    write("private/a.j2", "a");
+    // As in a work tree or a submodule.
+    write("repo/.git", "gitdir: elsewhere\n");
+    write("repo/base.toml", SOUND);
+    write("repo/prod/inside.toml", &extends("../base.toml"));
+    write("repo/prod/outside.toml", &extends("../../private/base.toml"));
+    write("repo/prod/absolute.toml", &extends(at("private/base.toml").to_str().unwrap()));
+    write("repo/prod/linked.toml", &extends("link.toml"));
+    write("repo/prod/templates.toml", &format!("templates = \"../../private\"\n{SOUND}"));
+    write("repo/prod/template.toml", &format!("templates = \"own\"\n{SOUND}"));
+    write("repo/prod/own/x", "");
+    let link = |to: &str, from: &str| std::os::unix::fs::symlink(to, at(from)).unwrap();
+    link("../../private/base.toml", "repo/prod/link.toml");
+    link("../../../private/a.j2", "repo/prod/own/a.j2");
+    write("alone/base.toml", SOUND);
+    write("alone/inside.toml", &extends("base.toml"));
+    write("alone/prod/outside.toml", &extends("../base.toml"));
+
+    let allow = at("private");
+    for (spec, refused) in [
+        ("repo/prod/inside.toml", false),
+        ("repo/prod/outside.toml", true),
+        ("repo/prod/absolute.toml", true),
+        ("repo/prod/linked.toml", true),
+        ("repo/prod/link.toml", true),
+        ("repo/prod/templates.toml", true),
+        ("repo/prod/template.toml", true),
+        ("alone/inside.toml", false),
+    ] {
+        let run = finish(program().arg("check").arg(at(spec)));
+        assert_eq!(run.all().contains("specs may only read files in"), refused, "{spec}: {}", run.all());
+        let help = format!("add `--allow-path {}`", allow.canonicalize().unwrap().display());
+        assert_eq!(run.out.contains(&help), refused, "{spec}: {}", run.out);
+        let allowed = finish(program().arg("check").arg(at(spec)).arg("--allow-path").arg(&allow));
+        assert_eq!(allowed.code, Some(0), "{spec}: {}", allowed.all());
+    }
+    let run = finish(program().arg("check").arg("prod/outside.toml").current_dir(at("alone")));
+    assert!(run.out.contains("--allow-path"), "{}", run.out);
+}
+
+/// Endless or huge files are refused immediately.
+#[test]
+fn endless_files_are_refused() {
+    let (keep, path) = folder("");
+    let pipe = keep.path().join("pipe.toml");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    std::fs::write(keep.path().join("large.toml"), "\"".repeat(5_000_000)).unwrap();
+    for (layer, why) in [
+        ("pipe.toml", "it is not a regular file"),
+        ("/dev/zero", "it is not a regular file"),
+        ("large.toml", "it is larger than 4 MiB"),
+    ] {
+        std::fs::write(&path, format!("extends = [\"{layer}\"]\n")).unwrap();
+        let run = finish(program().arg("check").arg(&path).args(["--allow-path", "/dev"]));
+        assert_eq!(run.code, Some(1), "{}", run.all());
+        assert!(run.out.contains(why), "{}", run.out);
+    }
+}
+
+#[test]
+fn help_reads_well() {
+    let mut all = String::new();
+    for command in
+        ["", "check", "render", "why", "explain", "catalog", "place", "init", "schema", "completions", "man"]
+    {
+        let args: Vec<&str> = [command, "--help"].into_iter().filter(|arg| !arg.is_empty()).collect();
+        let help = finish(program().args(&args).env("COLUMNS", "100"));
+        assert_eq!(help.code, Some(0));
+        all.extend(["$ cachewright ", &args.join(" "), "\n", &help.out, "\n"]);
+    }
+    insta::assert_snapshot!("cli_help", all);
+}
+
+#[test]
+fn secrets_from_the_environment_are_not_rendered() {
+    let starter = std::fs::read_to_string(root("templates/init/sentinel.toml")).unwrap();
+    let (keep, spec) = folder(&starter);
+    let secrets = [
+        "OBSERVER_PASSWORD",
+        "SENTINEL_PASSWORD",
+        "SENTINEL_CLIENT_PASSWORD",
+        "REPLICA_PASSWORD",
+        "SESSIONS_APP_PASSWORD",
+        "SESSIONS_ADMIN_PASSWORD",
+    ];
+    let with_secrets = |command: &mut Command| {
+        for name in secrets {
+            command.env(name, CANARY);
+        }
+        finish(command)
+    };
+    let out = keep.path().join("out");
+    for args in [
+        vec!["check".as_ref(), spec.as_os_str()],
+        vec!["check".as_ref(), "--format".as_ref(), "json".as_ref(), spec.as_os_str()],
+        vec!["render".as_ref(), spec.as_os_str(), "-o".as_ref(), out.as_os_str()],
+        vec!["render".as_ref(), spec.as_os_str(), "sessions/cache-a1/users.acl".as_ref()],
+        vec!["why".as_ref(), spec.as_os_str(), "sessions/cache-a1".as_ref()],
+        vec!["why".as_ref(), spec.as_os_str(), "sentinels-main/cache-a1".as_ref()],
+    ] {
+        let run = with_secrets(program().args(&args));
+        assert_eq!(run.code, Some(0), "{args:?}: {}", run.err);
+        assert!(!run.all().contains(CANARY), "{args:?}");
+    }
+    let holds = |bytes: &[u8]| bytes.windows(CANARY.len()).any(|window| window == CANARY.as_bytes());
+    assert!(!tree(&out).values().any(|bytes| holds(bytes)));
+
+    let whole = keep.path().join("whole");
+    let asked = with_secrets(program().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&whole));
+    assert_eq!(asked.code, Some(0), "{}", asked.err);
+    assert!(!asked.all().contains(CANARY));
+    let mut holding = 0;
+    for (path, _) in tree(&whole).iter().filter(|(_, bytes)| holds(bytes)) {
+        use std::os::unix::fs::PermissionsExt;
+        holding += 1;
+        let mode = std::fs::metadata(whole.join(path)).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600, "{}", path.display());
+    }
+    assert!(holding > 0, "asked for, and not there");
+    // A missing secret stops everything.
+    let (keep, spec) = folder(&starter.replace("REPLICA_PASSWORD", "CACHEWRIGHT_TEST_NOT_SET"));
+    let out = keep.path().join("out");
+    let missing = with_secrets(program().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&out));
+    assert_eq!(missing.code, Some(1));
+    assert!(
+        missing.err.contains("CACHEWRIGHT_TEST_NOT_SET") && !missing.all().contains(CANARY) && !out.exists()
+    );
+}
+
+/// Sentinel's own settings: set, derived and default.
+#[test]
+fn why_knows_sentinels_own_settings() {
+    let starter = Path::new(env!("CARGO_MANIFEST_DIR")).join("templates/init/sentinel.toml");
+    for (setting, reported) in [
+        ("down-after-milliseconds", "sessions = 5000"),
+        ("monitor", "sessions = 10.0.1.11 6379 2"),
+        ("auth-pass", "the secret env:SENTINEL_PASSWORD"),
+        ("failover-timeout", "not set: this is the default"),
+        ("port", "port = 26379"),
+    ] {
+        let run = finish(program().arg("why").arg(&starter).args(["sentinels-main/cache-a1", setting]));
+        assert_eq!(run.code, Some(0), "{setting}: {}", run.err);
+        assert!(run.out.contains(reported), "{setting}: {}", run.out);
+    }
+}
+
+#[test]
+fn a_long_list_of_files_says_how_many_more_there_are() {
+    let (_keep, path) = folder(&SOUND.replace("[\"a\"]", &format!("[{}]", ["\"a\""; 30].join(", "))));
+    let run = finish(program().arg("render").arg(&path).arg("motd"));
+    assert_eq!(run.code, Some(2));
+    let last = run.err.lines().last().unwrap().trim().to_owned();
+    let more: usize = last.strip_prefix("and ").unwrap().split(' ').next().unwrap().parse().unwrap();
+    let out = tempfile::tempdir().unwrap();
+    assert_eq!(finish(program().arg("render").arg(&path).arg("-o").arg(out.path())).code, Some(0));
+    assert_eq!(more + 20, tree(out.path()).len(), "{}", run.err);
+}
+
+const REPLICATED: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
+                          [redis.u]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
+                          replication = { password = { env = \"P\" } }\n";
+
+#[test]
+fn why_does_not_call_a_wrong_value_a_default() {
+    let (_keep, path) = folder(&format!("{REPLICATED}config = {{ maxmemory-policy = \"lru\" }}\n"));
+    let why = |node: &str, name: &str| finish(program().arg("why").arg(&path).args([node, name]));
+    let wrong = why("u/a", "maxmemory-policy");
+    assert_eq!(wrong.code, Some(1));
+    assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
+    assert!(wrong.out.contains("spec.toml:12:") && wrong.out.contains("\"lru\""), "{}", wrong.out);
+    let sentinels = "[sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\", \"a\"]\n\
+                     config = { loglevel = \"loud\", resolve-hostnames = \"perhaps\" }\n\
+                     [memcached.m]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nconfig = { threads = true }\n";
+    let (_keep, other) = folder(&format!("{REPLICATED}{sentinels}"));
+    for (node, name) in [("m/a", "threads"), ("a-26379", "loglevel"), ("a-26379", "resolve-hostnames")] {
+        let wrong = finish(program().arg("why").arg(&other).args([node, name]));
+        assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
+        assert!(wrong.out.contains("spec.toml:"), "{}", wrong.out);
+    }
+    let role = why("u/b", "replicaof").out;
+    assert!(role.contains("managed by the servers") && role.contains("`replicaof 10.0.0.1 6379`"), "{role}");
+    assert!(why("u/a", "replicaof").out.contains("is not a replica"));
+    assert_eq!(why("u/a", "user").out, "user  (u/a)\n  not set, and without a default\n");
+    assert!(why("u/a", "timeout").out.contains("not set: this is the default"));
+}
+
+#[test]
+fn why_suggests_nodes_of_the_deployment_that_was_named() {
+    let two = SOUND.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
+    let other = "[redis.cart]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
+    let (_keep, path) = folder(&format!("{two}{other}"));
+    let run = finish(program().arg("why").arg(&path).arg("carts/a"));
+    assert_eq!(run.code, Some(2));
+    assert!(run.err.contains("carts/a-6379") && run.err.contains("carts/a-6380"), "{}", run.err);
+    assert!(!run.err.contains("cart/"), "{}", run.err);
+}
+
+#[test]
+fn typical_mistakes_of_beginners_get_help() {
+    let reported = |spec: &str| {
+        let (_keep, path) = folder(spec);
+        let run = finish(program().arg("check").arg(&path));
+        assert_eq!(run.code, Some(1), "{}", run.out);
+        run.out
+    };
+    let config = |line: &str| reported(&format!("{SOUND}config = {{ {line} }}\n"));
+    for (line, help) in [
+        ("maxmemory = \"4 GB\"", "did you mean `4gb`?"),
+        ("maxmemory = \"4GiB\"", "did you mean `4gb`?"),
+        ("cluster-node-timeout = \"5s\"", "write `5000`"),
+        ("timeout = True", "help: write `true`"),
+        ("logfile = hello", "write text in quotes"),
+        ("timeout = 1, timeout = 2", "a key can appear only once in a table"),
+    ] {
+        let out = config(line);
+        assert!(out.contains(help), "no {help}: {out}");
+        assert!(!out.contains("literal string"), "{out}");
+    }
+    let valkey = reported(&SOUND.replace("7.2", "8.1"));
+    assert!(valkey.contains("`[valkey.NAME]`") && valkey.contains("`engine = \"valkey\"`"), "{valkey}");
+    assert!(!reported(&SOUND.replace("7.2", "5.0")).contains("valkey"));
+    let memcached = "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\n[memcached.m]\nversion = \"1.6.38\"\n\
+                     hosts = [\"a\"]\nconfig = { memory-limit = \"1gb\" }\n";
+    assert!(reported(memcached).contains("write `1024` (megabytes)"));
+    let sentinels = format!(
+        "{}[sentinels.z]\nversion = \"7.2\"\nhosts = [\"a\"]\n",
+        REPLICATED.replace("replicated", "sentinel")
+    ) + "[redis.u.sentinel]\nset = \"z\"\nquorum = 1\ndown-after-milliseconds = \"5s\"\n";
+    let out = reported(&sentinels);
+    assert!(out.contains("write `5000`"), "{out}");
+}
+
+#[test]
+fn secret_files_need_an_absolute_path() {
+    let with = |file: &str| {
+        let (_keep, path) = folder(&format!("{SOUND}config = {{ requirepass = {{ file = \"{file}\" }} }}\n"));
+        finish(program().arg("check").arg(&path))
+    };
+    for file in ["pw.txt", "~/pw.txt", "../pw"] {
+        let run = with(file);
+        assert_eq!(run.code, Some(1), "{file}");
+        assert!(run.out.contains("[invalid-field]") && run.out.contains("must be absolute"), "{}", run.out);
+    }
+    let run = with(CANARY);
+    assert!(run.out.contains("[literal-secret]") && !run.out.contains(CANARY), "{}", run.out);
+    assert_eq!(with("/run/secrets/pw").code, Some(0));
+}
+
+/// The shard of each slot, from pins written by `place --write`, and the nodes.
+fn pinned(pins: &Path) -> (Vec<String>, Vec<String>) {
+    let mut owners = vec![String::new(); 16_384];
+    let mut nodes = Vec::new();
+    for line in std::fs::read_to_string(pins).unwrap().lines().filter(|line| line.contains(" = { ")) {
+        let (node, slots) = line.split_once(", slots = ").unwrap_or((line, ""));
+        nodes.push(node.trim_end_matches(" }").to_owned());
+        for range in slots.trim_matches([' ', '"', '}']).split(',').filter(|range| !range.is_empty()) {
+            let (first, last) = range.split_once('-').unwrap_or((range, range));
+            owners[first.parse().unwrap()..=last.parse().unwrap()].fill(node.to_owned());
+        }
+    }
+    (owners, nodes)
+}
+
+#[test]
+fn place_moves_as_few_slots_as_possible() {
+    let spec = "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\nhosts.b.address = \"10.0.0.2\"\n\
+                hosts.c.address = \"10.0.0.3\"\nhosts.d.address = \"10.0.0.4\"\n[redis.u]\nversion = \"7.2\"\n\
+                topology = \"cluster\"\nhosts = [HOSTS]\nshards = SHARDS\nreplicas = 1\n\
+                replication = { password = { env = \"P\" } }\n";
+    let (keep, path) = folder("");
+    let pins = keep.path().join("pins.toml");
+    let place = |hosts: &str, shards: &str| {
+        let text = spec.replace("HOSTS", hosts).replace("SHARDS", shards);
+        std::fs::write(&path, text.replace("name =", "extends = [\"pins.toml\"]\nname =")).unwrap();
+        let run = finish(program().arg("place").arg(&path).arg("--write").arg(&pins));
+        assert_eq!(run.code, Some(0), "{}", run.err);
+        assert_eq!(finish(program().arg("check").arg(&path)).code, Some(0));
+        pinned(&pins)
+    };
+    std::fs::write(&path, spec.replace("HOSTS", "\"a\", \"b\", \"c\"").replace("SHARDS", "3")).unwrap();
+    assert_eq!(finish(program().arg("place").arg(&path).arg("--write").arg(&pins)).code, Some(0));
+    let three = pinned(&pins);
+    let four = place("\"a\", \"b\", \"c\", \"d\"", "4");
+    let again = place("\"a\", \"b\", \"c\"", "3");
+    let moved = |from: &[String], to: &[String]| from.iter().zip(to).filter(|(from, to)| from != to).count();
+    assert_eq!((moved(&three.0, &four.0), moved(&four.0, &again.0)), (4096, 4096));
+    assert!(three.1.iter().all(|node| four.1.contains(node)), "{three:?} {four:?}");
+    assert_eq!(again.1.len(), 6);
+
+    std::fs::write(&path, "shards = 1").unwrap();
+    let run = finish(program().arg("place").arg(&path).arg("--write").arg(&pins));
+    assert!(run.code == Some(1) && run.err.contains("no pins were written"), "{}", run.err);
+}
+
+#[test]
+fn render_says_when_servers_need_another_version() {
+    let (keep, path) = folder(SOUND);
+    let out = keep.path().join("out");
+    let render = |more: &[&str]| finish(program().arg("render").arg(&path).arg("-o").arg(&out).args(more));
+    assert!(!render(&[]).err.contains("becomes"));
+    std::fs::write(&path, SOUND.replace("7.2", "7.4")).unwrap();
+    assert!(render(&["--check"]).out.contains("redis 7.2 becomes redis 7.4"));
+    assert!(render(&[]).err.contains("redis 7.2 becomes redis 7.4"));
+    assert!(!render(&[]).err.contains("becomes"));
+}
+
+#[test]
+fn a_diff_reads_other_revisions_with_their_layers() {
+    let folder = tempfile::tempdir().unwrap();
+    let git = |args: &[&str]| {
+        let mut git = Command::new("git");
+        git.args(["-c", "user.name=a", "-c", "user.email=a@example.org"])
+            .args(args)
+            .current_dir(folder.path());
+        assert!(git.output().unwrap().status.success(), "{args:?}");
+    };
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    let base = "[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+                topology = \"standalone\"\nhosts = [\"a\"]\nconfig = { hz = 20 }\n";
+    std::fs::create_dir(folder.path().join("prod")).unwrap();
+    write("base.toml", base);
+    write("prod/shop.toml", "format = 1\nname = \"shop\"\nextends = [\"../base.toml\"]\n");
+    git(&["init", "--quiet"]);
+    git(&["add", "."]);
+    git(&["commit", "--quiet", "-m", "first"]);
+    let diff = |args: &[&str]| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let output = program.arg("diff").args(args).current_dir(folder.path().join("prod")).output().unwrap();
+        let text = [output.stdout, output.stderr].concat();
+        (output.status.code(), String::from_utf8(text).unwrap())
+    };
+    let same = (Some(0), "no server changes\n".to_owned());
+    assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml"]), same);
+    write("base.toml", &base.replace("hz = 20", "hz = 30"));
+    for old in ["HEAD:prod/shop.toml", "HEAD:./shop.toml"] {
+        let (code, text) = diff(&[old, "shop.toml"]);
+        assert!(code == Some(1) && text.contains("20 → 30"), "{old}: {text}");
+    }
+    assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml", "--exit-zero"]).0, Some(0));
+    write("base.toml", &base.replace("hz = 20", "hz = false"));
+    assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml"]).0, Some(3));
+    for (wrong, says) in [
+        ("HEAD:shop.toml", "cannot read `shop.toml`"),
+        ("HEAD:../../shop.toml", "outside"),
+        ("v9:prod/shop.toml", "there is no revision `v9`"),
+        ("--output=x:prod/shop.toml", "unexpected argument"),
+    ] {
+        let (code, text) = diff(&[wrong, "shop.toml"]);
+        assert!(code == Some(2) && text.contains(says), "{wrong}: {text}");
+    }
+}

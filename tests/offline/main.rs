@@ -1,0 +1,32 @@
+//! Integration tests that need no server and no downloaded tool.
+
+// Clippy's exceptions for tests do not cover their helpers.
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
+#![allow(clippy::format_push_string, clippy::format_collect)]
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod canary;
+mod catalog_cli;
+mod check_formats;
+mod cli;
+mod corpus;
+mod corpus_rules;
+mod corpus_text;
+mod examples;
+mod fix;
+mod generated_cli;
+mod json_docs;
+mod messages;
+mod observed_values;
+mod one_token;
+mod output;
+mod picture;
+mod rendered_examples;
+mod report;
+mod rules;
+mod schema;
+mod templates;
+mod templates_docs;
+mod upgrade_cli;

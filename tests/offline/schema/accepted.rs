@@ -1,0 +1,40 @@
+//! Random specs, like those for tests on real servers: if `check` accepts a spec, the schema does too.
+
+use cachewright::pipeline::example::compile_example;
+use cachewright::servers::catalog::{Build, Engine, Modules, Target, supported};
+
+use super::validator::{Schema, layer};
+use crate::support::random_spec;
+use crate::support::tls::Certificates;
+
+/// Specs for each minor version.
+const CASES: u64 = 25;
+
+#[test]
+fn random_valid_specs_satisfy_the_schema() {
+    let schema = Schema::new();
+    let build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
+    let certificates = Certificates::make();
+    let (mut accepted, mut wrong) = (0, Vec::new());
+    for engine in [Engine::Redis, Engine::Valkey] {
+        for minor in supported(engine) {
+            for seed in 1..=CASES {
+                let spec = random_spec::spec(seed, &Target::new(engine, minor.range, build), &certificates);
+                if compile_example(&spec.text, &[]).checked().is_none() {
+                    continue;
+                }
+                accepted += 1;
+                let errors = schema.errors(&layer("a.toml", &spec.text).unwrap());
+                if !errors.is_empty() {
+                    wrong.push(format!(
+                        "{engine} {}, seed {seed}, {}: {errors:#?}",
+                        minor.range, spec.topology
+                    ));
+                }
+            }
+        }
+    }
+    eprintln!("{accepted} specs");
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(accepted > 200, "only {accepted} specs were sound");
+}

@@ -1,0 +1,373 @@
+//! Own templates, by the program: what they make, and every way in which one is refused.
+
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+/// A fleet of every kind of server.
+const FLEET: &str = r#"format = 1
+name = "shop"
+templates = "templates"
+
+[hosts]
+cache-a = { address = "10.0.1.11", zone = "z1" }
+cache-b = { address = "10.0.2.11" }
+
+[sentinels.main]
+version = "6.0"
+hosts = ["cache-a"]
+auth = { password = { env = "SENTINEL_PASSWORD" } }
+
+[redis.sessions]
+version = "7.2"
+topology = "sentinel"
+initial-primary = "cache-a"
+replicas = ["cache-b"]
+sentinel = { set = "main", quorum = 1, down-after-milliseconds = 5000 }
+config = { maxmemory = "1gb", save = ["900 1", "300 10"], requirepass = { env = "SESSIONS_PASSWORD" } }
+
+[valkey.carts]
+version = "8.0"
+topology = "standalone"
+hosts = ["cache-b"]
+port = 6400
+
+[memcached.fragments]
+version = "1.6.18"
+hosts = ["cache-a"]
+config = { memory-limit = 1024, slab_chunk_max = 524288 }
+
+[lints]
+peers-locked-out = "allow"
+few-sentinels = "allow"
+clients-locked-out = "allow"
+"#;
+
+const CANARY: &str = "c4n4ry-b1rd";
+
+/// A folder with `shop.toml` and other files.
+fn folder(spec: &str, files: &[(&str, &str)]) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for (path, text) in files.iter().chain(&[("shop.toml", spec)]) {
+        let path = folder.path().join(path);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    folder
+}
+
+struct Run {
+    code: Option<i32>,
+    out: String,
+    err: String,
+}
+
+fn run(folder: &Path, args: &[&str]) -> Run {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    command.args(args).current_dir(folder).stdin(Stdio::null()).env("SESSIONS_PASSWORD", CANARY);
+    let output = command.env("SENTINEL_PASSWORD", CANARY).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+}
+
+/// Templates and what `check` says about them.
+fn page(spec: &str, files: &[(&str, &str)]) -> String {
+    let folder = folder(spec, files);
+    let run = run(folder.path(), &["check", "shop.toml"]);
+    let mut page = String::new();
+    for (path, text) in files {
+        writeln!(page, "==== {path}\n{text}").unwrap();
+    }
+    format!("{page}==== check\n{}{}", run.out, run.err)
+}
+
+/// What a rendered file holds.
+fn rendered(folder: &Path, file: &str) -> String {
+    let run = run(folder, &["render", "shop.toml", file]);
+    assert_eq!((run.code, run.err.as_str()), (Some(0), ""), "{}", run.out);
+    run.out
+}
+
+fn with_artifact(per: &str, path: &str) -> String {
+    format!("{FLEET}\n[artifacts.a]\ntemplate = \"a.j2\"\nper = \"{per}\"\npath = \"{path}\"\n")
+}
+
+#[test]
+fn templates_build_on_each_other() {
+    let own = "{% extends \"base.j2\" %}{% from \"parts/macros.j2\" import line %}{% block head %}{{ line(spec) }}{% endblock %}";
+    let files = [
+        ("templates/a.j2", own),
+        ("templates/base.j2", "{% block head %}{% endblock %}\n{{ hosts|length > 1 }}\n"),
+        ("templates/parts/macros.j2", "{% macro line(text) %}# {{ text|one_line }}{% endmacro %}"),
+    ];
+    let folder = folder(&with_artifact("architecture", "a"), &files);
+    assert_eq!(rendered(folder.path(), "a"), "# shoptrue\n");
+}
+
+/// Files from built-in templates cannot be replaced: trying it is an error.
+#[test]
+fn templates_with_the_names_of_ours_are_refused() {
+    for name in ["redis.conf.j2", "sentinel.conf.j2", "memcached.conf.j2", "server.service.j2"] {
+        let own = format!("templates/{name}");
+        let files = [(own.as_str(), "{{ directives }}\n"), ("templates/a.j2", "x\n")];
+        let page = page(&with_artifact("node", "a"), &files);
+        let title =
+            format!("error[invalid-template]: `{name}` does not replace our own template of that name");
+        assert!(page.contains(&title), "{page}");
+        let used = with_artifact("node", "a").replace("a.j2", name);
+        assert_eq!(rendered(folder(&used, &[(&own, "x\n")]).path(), "carts/cache-b/a"), "x\n");
+    }
+}
+
+/// The engine would run out of stack, and the program with it.
+#[test]
+fn expressions_without_end_are_refused() {
+    for text in [
+        "{{ ".to_owned() + &"not ".repeat(100_000) + "true }}",
+        "{% if a %}".to_owned() + &"{% elif a %}".repeat(100_000),
+    ] {
+        let folder = folder(&with_artifact("node", "a"), &[("templates/a.j2", &text)]);
+        let check = run(folder.path(), &["check", "shop.toml"]);
+        assert_eq!(check.code, Some(1), "{}", check.err);
+        assert!(check.out.contains("goes on for too long"), "{}", check.out);
+    }
+}
+
+#[test]
+fn mistakes_in_templates_are_all_reported_with_their_lines() {
+    let spec = format!(
+        "{FLEET}\n[artifacts.one]\ntemplate = \"one.j2\"\nper = \"node\"\npath = \"one\"\n\
+         [artifacts.two]\ntemplate = \"two.j2\"\nper = \"architecture\"\npath = \"two\"\n"
+    );
+    insta::assert_snapshot!(page(
+        &spec,
+        &[
+            ("templates/redis.conf.j2", "# {{ node }}\n{{ directives }}"),
+            ("templates/half.j2", "# {{ node }}\n{% if engine == \"redis\" %}\n{{ directives }}"),
+            (
+                "templates/one.j2",
+                "{% filter safe %}{{ node.name }}{% endfilter %}\n{{ node.port | jsn }} {{ node.name|e }}\n"
+            ),
+            ("templates/two.j2", "{% autoescape true %}\n{{ spec }}\n{% endautoescape %}\n"),
+            ("templates/motd.j2", "Hello\n"),
+        ],
+    ));
+}
+
+#[test]
+fn mistakes_that_show_when_templates_run() {
+    let spec = format!(
+        "{FLEET}\n[artifacts.one]\ntemplate = \"one.j2\"\nper = \"node\"\npath = \"one\"\n\
+         [artifacts.two]\ntemplate = \"two.j2\"\nper = \"architecture\"\npath = \"two\"\n\
+         [artifacts.three]\ntemplate = \"three.j2\"\nper = \"deployment\"\npath = \"three\"\n\
+         [artifacts.four]\ntemplate = \"four.j2\"\nper = \"deployment\"\npath = \"four\"\n\
+         [artifacts.five]\ntemplate = \"five.j2\"\nper = \"deployment\"\npath = \"five\"\n\
+         [artifacts.six]\ntemplate = \"six.j2\"\nper = \"node\"\npath = \"six\"\n\
+         [artifacts.seven]\ntemplate = \"seven.j2\"\nper = \"node\"\npath = \"seven\"\n"
+    );
+    insta::assert_snapshot!(page(
+        &spec,
+        &[
+            ("templates/one.j2", "{{ node.host.adress }}\n"),
+            (
+                "templates/two.j2",
+                "{% for a in range(100000) %}{% for b in range(100000) %}{{ b }}{% endfor %}{% endfor %}\n"
+            ),
+            ("templates/three.j2", "{{ [deployment.name]|map(\"safe\")|join }}\n"),
+            ("templates/four.j2", "# {% include \"part.j2\" %}\n"),
+            ("templates/seven.j2", "{% include \"for.j2\" %}\n"),
+            ("templates/part.j2", "of all\n{{ deployment.nodes|shell }}\n"),
+            (
+                "templates/six.j2",
+                "{% macro role(of) %}{{ of.role }}{% endmacro %}\n{{ node.name }} {{ role(node) }}\n"
+            ),
+            ("templates/five.j2", "{% include \"five.j2\" %}\n"),
+        ],
+    ));
+}
+
+#[test]
+fn artifacts_are_where_they_are_declared() {
+    let each =
+        "{{ node.name }} {{ node.kind }} {{ node.role or '-' }} {{ node.host.address }}:{{ node.port }}\n";
+    let with = |per, path| folder(&with_artifact(per, path), &[("templates/a.j2", each)]);
+    let nodes = with("node", "etc/a.txt");
+    assert_eq!(
+        rendered(nodes.path(), "sessions/cache-b/etc/a.txt"),
+        "cache-b redis replica 10.0.2.11:6379\n"
+    );
+    assert_eq!(
+        rendered(nodes.path(), "sentinels-main/cache-a/etc/a.txt"),
+        "cache-a sentinel - 10.0.1.11:26379\n"
+    );
+    assert_eq!(
+        rendered(nodes.path(), "fragments/cache-a/etc/a.txt"),
+        "cache-a memcached - 10.0.1.11:11211\n"
+    );
+    let all = "{% for deployment in deployments + sentinels %}{{ deployment.folder }} {% endfor %}";
+    let top = folder(&with_artifact("architecture", "monitoring/a"), &[("templates/a.j2", all)]);
+    assert_eq!(rendered(top.path(), "monitoring/a"), "carts fragments sessions sentinels-main ");
+    let per = "{{ deployment.name }} {{ deployment.watches|length }}";
+    let spec = format!(
+        "{}engines = [\"sentinel\", \"valkey\"]\nmode = \"0755\"\n",
+        with_artifact("deployment", "a")
+    );
+    let some = folder(&spec, &[("templates/a.j2", per)]);
+    assert_eq!(run(some.path(), &["render", "shop.toml", "-o", "out"]).code, Some(0));
+    assert_eq!(std::fs::read_to_string(some.path().join("out/sentinels-main/a")).unwrap(), "main 1");
+    assert_eq!(std::fs::read_to_string(some.path().join("out/carts/a")).unwrap(), "carts 0");
+    assert!(!some.path().join("out/sessions/a").exists() && !some.path().join("out/fragments/a").exists());
+    let mode = std::os::unix::fs::PermissionsExt::mode(
+        &std::fs::metadata(some.path().join("out/carts/a")).unwrap().permissions(),
+    );
+    assert_eq!(mode & 0o777, 0o755);
+}
+
+#[test]
+fn artifacts_know_no_secret() {
+    let all = "{{ node.settings|json }} {{ node.secrets|json }} {{ deployment|json }}";
+    let folder = folder(&with_artifact("node", "a"), &[("templates/a.j2", all)]);
+    let render = run(folder.path(), &["render", "shop.toml", "-o", "out", "--with-secrets"]);
+    assert_eq!(render.code, Some(0), "{}", render.err);
+    let text = std::fs::read_to_string(folder.path().join("out/sessions/cache-a/a")).unwrap();
+    assert!(!text.contains(CANARY), "{text}");
+    assert!(
+        text.contains("\"requirepass\":\"env:SESSIONS_PASSWORD\"")
+            && text.contains("\"maxmemory\":\"1073741824\""),
+        "{text}"
+    );
+}
+
+#[test]
+fn declarations_of_artifacts_that_make_no_sense() {
+    let spec = format!(
+        "{FLEET}\n[artifacts.a]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"../a\"\n\
+         [artifacts.b]\ntemplate = \"a.j2\"\nper = \"nodes\"\npath = \"/etc/b\"\nmode = \"0777\"\n\
+         [artifacts.c]\ntemplate = \"a.j3\"\nper = \"architecture\"\npath = \"c\"\nengines = [\"redis\"]\n\
+         [artifacts.d]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"d\"\ndeployments = [\"main\", \"cart\"]\nmode = 644\n"
+    );
+    insta::assert_snapshot!(page(&spec, &[("templates/a.j2", "x\n")]));
+}
+
+#[test]
+fn artifacts_in_the_way_of_other_files() {
+    let spec = format!(
+        "{FLEET}\n[artifacts.a]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"manifest.json\"\n\
+         [artifacts.b]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"carts\"\n\
+         [artifacts.c]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"redis.conf/x\"\n\
+         [artifacts.d]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"same\"\n\
+         [artifacts.e]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"same\"\n"
+    );
+    insta::assert_snapshot!(page(&spec, &[("templates/a.j2", "x\n")]));
+}
+
+/// Where hosts have folders, artifacts of nodes lie in them, and all others where they lie without.
+#[test]
+fn artifacts_lie_in_the_folders_of_hosts() {
+    let spec = format!(
+        "{}[artifacts.b]\ntemplate = \"a.j2\"\nper = \"deployment\"\npath = \"all/b\"\n\
+         [artifacts.c]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"top/c\"\n",
+        with_artifact("node", "etc/a")
+    );
+    let folder = folder(&spec, &[("templates/a.j2", "of {{ spec }}\n")]);
+    let render = |layout: &str| {
+        let render =
+            run(folder.path(), &["render", "shop.toml", "--layout", layout, "-o", &format!("out-{layout}")]);
+        assert_eq!(render.code, Some(0), "{}{}", render.out, render.err);
+    };
+    render("host");
+    render("deployment");
+    let is_there = |path: &str| folder.path().join(path).is_file();
+    for (host, path) in [
+        ("cache-a/", "sessions/cache-a/etc/a"),
+        ("cache-b/", "sessions/cache-b/etc/a"),
+        ("cache-a/", "sentinels-main/cache-a/etc/a"),
+        ("cache-a/", "fragments/cache-a/etc/a"),
+        ("", "sessions/all/b"),
+        ("", "sentinels-main/all/b"),
+        ("", "top/c"),
+    ] {
+        assert!(is_there(&format!("out-host/{host}{path}")), "{host}{path}");
+        assert!(is_there(&format!("out-deployment/{path}")), "{path}");
+        let one = run(folder.path(), &["render", "shop.toml", "--layout", "host", &format!("{host}{path}")]);
+        assert_eq!((one.code, one.out.as_str()), (Some(0), "of shop\n"), "{host}{path}: {}", one.err);
+    }
+    assert!(!is_there("out-host/sessions/cache-a/etc/a"));
+}
+
+#[test]
+fn artifacts_in_the_way_of_files_in_the_folders_of_hosts() {
+    let clash = |per: &str, path: &str, layout: &str| {
+        let folder = folder(&with_artifact(per, path), &[("templates/a.j2", "x\n")]);
+        let render = run(folder.path(), &["render", "shop.toml", "--layout", layout, "-o", "out"]);
+        let printed = format!("{}{}", render.out, render.err);
+        (render.code, printed.contains("error[artifact-clash]"), folder.path().join("out").exists())
+    };
+    let (refused, fine) = ((Some(1), true, false), (Some(0), false, true));
+    // A file of a node, and the folder of a host, are in the way in one layout only.
+    for path in ["cache-b/carts/cache-b/valkey.conf", "cache-b", "cache-b/carts/cache-b"] {
+        assert_eq!(clash("architecture", path, "host"), refused, "{path}");
+        assert_eq!(clash("architecture", path, "deployment"), fine, "{path}");
+    }
+    assert_eq!(clash("architecture", "carts/cache-b/valkey.conf", "host"), fine);
+    assert_eq!(clash("architecture", "carts/cache-b/valkey.conf", "deployment"), refused);
+    assert_eq!(clash("node", "sysctl.conf", "host"), refused);
+    assert_eq!(clash("deployment", "cache-b", "deployment"), refused);
+    assert_eq!(clash("deployment", "cache-b", "host"), fine);
+    assert_eq!(clash("deployment", "bootstrap.sh", "host"), refused);
+}
+
+#[test]
+fn the_folder_is_named_from_the_layer_that_says_it() {
+    let spec =
+        with_artifact("node", "a").replace("templates = \"templates\"\n", "extends = [\"base/base.toml\"]\n");
+    let files =
+        [("base/base.toml", "templates = \"t\"\n"), ("base/t/a.j2", "below\n"), ("mine/a.j2", "over\n")];
+    assert_eq!(rendered(folder(&spec, &files).path(), "carts/cache-b/a"), "below\n");
+    let spec = spec.replace("[hosts]", "templates = \"mine\"\n[hosts]");
+    assert_eq!(rendered(folder(&spec, &files).path(), "carts/cache-b/a"), "over\n");
+    let no_folder = folder(FLEET, &[]);
+    let run = run(no_folder.path(), &["check", "shop.toml"]);
+    assert!(
+        run.out.contains("cannot read the folder of templates `templates`: No such file or directory"),
+        "{}",
+        run.out
+    );
+}
+
+#[test]
+fn nodes_of_a_cluster_know_their_shard() {
+    let spec = "format = 1\nname = \"shop\"\ntemplates = \"templates\"\n[hosts]\na = { address = \"10.0.0.1\" }\n\
+                b = { address = \"10.0.0.2\" }\nc = { address = \"10.0.0.3\" }\n\
+                [redis.catalog]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\nshards = 3\n\
+                replicas = 1\nport = 7000\nconfig = { protected-mode = false }\n\
+                tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\", cluster-bus = true, replication = true }\n\
+                [artifacts.a]\ntemplate = \"a.j2\"\nper = \"deployment\"\npath = \"a\"\n";
+    let text = "{% for node in deployment.nodes %}\n{{ node.shard }} {{ node.slots }} {{ node.role }} \
+                {{ node.primary or \"-\" }} {{ node.tls.port }} {{ node.data_dir }} {{ node.name }}\n{% endfor %}\n";
+    let folder = folder(spec, &[("templates/a.j2", text)]);
+    insta::assert_snapshot!(rendered(folder.path(), "catalog/a"));
+}
+
+#[test]
+fn one_artifact_is_the_same_as_among_all() {
+    use cachewright::render::{RenderOptions, emit, emit_one};
+
+    let spec = format!(
+        "{}[artifacts.b]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"sessions/all\"\n\
+         [artifacts.c]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"top\"\n",
+        with_artifact("node", "etc/a")
+    );
+    let compiled =
+        cachewright::pipeline::example::compile_example(&spec, &[("templates/a.j2", "{{ spec }}\n")]);
+    let model = compiled.checked().unwrap();
+    let all = emit(&model, &RenderOptions::default()).unwrap();
+    let own: Vec<_> = all.iter().filter(|artifact| *artifact.bytes == *b"shop\n").collect();
+    assert_eq!(own.len(), 5 + 2);
+    for artifact in all.iter().filter(|artifact| artifact.path != cachewright::render::MANIFEST) {
+        let one = emit_one(&model, &RenderOptions::default(), &artifact.path).unwrap();
+        assert_eq!(one.as_ref(), Some(artifact), "{}", artifact.path);
+    }
+}

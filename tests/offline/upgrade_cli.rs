@@ -1,0 +1,192 @@
+//! `cachewright upgrade` on the command line.
+
+use std::path::Path;
+use std::process::{Command, Output};
+
+const SPEC: &str = r#"format = 1
+name = "shop"
+
+[hosts]
+a = { address = "10.0.1.11", zone = "a" }
+b = { address = "10.0.2.11", zone = "b" }
+c = { address = "10.0.3.11", zone = "c" }
+
+[sentinels.main]
+version = "7.0"
+engine = "redis"
+hosts = ["a", "b", "c"]
+
+[redis.sessions]
+version = "7.0"            # until the next maintenance window
+topology = "sentinel"
+sentinel = { set = "main", quorum = 2 }
+initial-primary = "a"
+replicas = ["b"]
+replication = { password = { env = "PASSWORD" } }
+config.hash-max-ziplist-value = 64
+config.appendonly = true
+
+[redis.catalog]
+version = "7.0"
+topology = "cluster"
+port = 7000
+hosts = ["a", "b", "c"]
+shards = 3
+replicas = 1
+replication = { password = { env = "PASSWORD" } }
+"#;
+
+fn upgrade(folder: &Path, args: &[&str]) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    command.current_dir(folder).args(["upgrade", "shop.toml"]).args(args).output().unwrap()
+}
+
+fn folder(spec: &str) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("shop.toml"), spec).unwrap();
+    folder
+}
+
+/// The exit code, standard error and output as one text.
+fn transcript(folder: &Path, args: &[&str]) -> String {
+    let output = upgrade(folder, args);
+    format!(
+        "$ cachewright upgrade shop.toml {}\nexit {}\n--- standard error\n{}--- standard output\n{}",
+        args.join(" "),
+        output.status.code().unwrap(),
+        String::from_utf8(output.stderr).unwrap(),
+        String::from_utf8(output.stdout).unwrap(),
+    )
+}
+
+/// The spec of the example in `docs/upgrade.md`.
+const DOCUMENTED: &str = r#"format = 1
+name = "shop"
+
+[hosts]
+a = { address = "10.0.1.11", zone = "a" }
+b = { address = "10.0.2.11", zone = "b" }
+c = { address = "10.0.3.11", zone = "c" }
+
+[redis.catalog]
+version = "7.2"
+topology = "cluster"
+port = 7000
+hosts = ["a", "b", "c"]
+shards = 3
+replicas = 0
+survives = "nothing"
+replication = { password = { env = "CATALOG_PASSWORD" } }
+config = { save = "" }
+
+[redis.sessions]
+version = "6.2"
+topology = "standalone"
+hosts = ["a"]
+
+[redis.sessions.config]
+maxmemory = "4gb"
+appendonly = true
+hash-max-ziplist-value = 128
+
+[redis.sessions.users.app]
+passwords = [{ env = "APP_PASSWORD" }]
+rules = "~session:* +@read +@write +@connection -@dangerous"
+"#;
+
+/// `UPDATE_DOCS=1` writes the output into the page.
+#[test]
+fn the_documented_example_is_real() {
+    let output = upgrade(folder(DOCUMENTED).path(), &["--to", "8.12"]);
+    assert_eq!(output.status.code(), Some(1));
+    let output = String::from_utf8(output.stdout).unwrap();
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/upgrade.md");
+    let page = std::fs::read_to_string(&path).unwrap();
+    let (before, rest) = page.split_once("```text\n").unwrap();
+    let (shown, after) = rest.split_once("```").unwrap();
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        std::fs::write(path, format!("{before}```text\n{output}```{after}")).unwrap();
+    } else {
+        assert_eq!(shown, output, "docs/upgrade.md is old; write it anew with UPDATE_DOCS=1");
+    }
+}
+
+#[test]
+fn to_another_product_and_back() {
+    let folder = folder(SPEC);
+    insta::assert_snapshot!(transcript(folder.path(), &["--to", "valkey-8.1", "--write"]));
+    let written = std::fs::read_to_string(folder.path().join("shop.toml")).unwrap();
+    let valkey =
+        SPEC.replace("7.0\"", "8.1\"").replace("[redis.", "[valkey.").replace("\"redis\"", "\"valkey\"");
+    assert_eq!(written, valkey);
+    upgrade(folder.path(), &["--to", "redis-7.0", "--write"]);
+    assert_eq!(std::fs::read_to_string(folder.path().join("shop.toml")).unwrap(), SPEC);
+}
+
+#[test]
+fn only_what_is_named() {
+    let folder = folder(SPEC);
+    let output = upgrade(folder.path(), &["sentinels-main", "--to", "7.2.6", "--write", "--exit-zero"]);
+    assert_eq!(output.status.code(), Some(0));
+    let written = std::fs::read_to_string(folder.path().join("shop.toml")).unwrap();
+    assert_eq!(written, SPEC.replacen("7.0", "7.2.6", 1));
+    let again = upgrade(folder.path(), &["sentinels-main", "--to", "7.2.6"]);
+    assert_eq!((again.status.code(), again.stdout.as_slice()), (Some(0), &b"no server changes\n"[..]));
+}
+
+#[test]
+fn wrong_names_and_versions() {
+    let folder = folder(SPEC);
+    let errors: Vec<String> =
+        [&["--to", "9.1"][..], &["--to", "8"], &["--to", "1.6"], &["x", "--to", "8.12"]]
+            .iter()
+            .map(|args| transcript(folder.path(), args))
+            .collect();
+    insta::assert_snapshot!(errors.join("\n"));
+}
+
+/// Removed, renamed and new settings: what is certain is written, the rest is reported.
+#[test]
+fn settings_that_the_new_version_lacks() {
+    let spec =
+        SPEC.replace("hash-max-ziplist-value", "gopher-enabled = false\nconfig.hash-max-ziplist-value");
+    let folder = folder(&spec.replace("7.0", "6.2"));
+    insta::assert_snapshot!(transcript(folder.path(), &["--to", "8.0", "--write"]));
+    insta::assert_snapshot!(std::fs::read_to_string(folder.path().join("shop.toml")).unwrap());
+}
+
+/// Users without a spec get the same answer for the file of a server.
+#[test]
+fn a_configuration_file_needs_no_spec() {
+    let folder = tempfile::tempdir().unwrap();
+    let conf = "requirepass first-secret\nio-threads 4\nio-threads-do-reads yes\nsave \"\"\n\
+                user app on >second-secret ~* +@all\n";
+    std::fs::write(folder.path().join("redis.conf"), conf).unwrap();
+    let run = |args: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let output = command.current_dir(folder.path()).args(["upgrade", "redis.conf"]).args(args);
+        let output = output.output().unwrap();
+        format!("{}{}", String::from_utf8(output.stderr).unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    let unnamed = run(&["--to", "8.12"]);
+    assert!(unnamed.contains("--version 7.2"), "{unnamed}");
+    let found = run(&["--version", "6.2", "--to", "8.12"]);
+    let expected = [
+        "Redis 8.12 accepts `io-threads-do-reads` and ignores it",
+        "to keep it: `acl-pubsub-default allchannels`",
+        "this server saves nothing, so it comes back empty",
+        "rolling restart of 1 node",
+    ];
+    for line in expected {
+        assert!(found.contains(line), "{line}\n{found}");
+    }
+    assert!(!found.contains("secret"), "{found}");
+}
+
+#[test]
+fn a_downgrade_suggests_no_rights_that_a_user_did_not_have() {
+    let users = "users.default = { passwords = { env = \"PASSWORD\" }, rules = \"~* +@all -@dangerous\" }\n";
+    let text = transcript(folder(&format!("{SPEC}{users}")).path(), &["catalog", "--to", "6.2"]);
+    assert!(text.contains("+acl|whoami") && !text.contains("+acl ") && !text.contains("+config"), "{text}");
+    assert!(text.contains("the data of 6 nodes must be migrated"), "{text}");
+}

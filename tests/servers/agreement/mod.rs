@@ -1,0 +1,85 @@
+//! `judge` and the servers' own parsers give the same verdict for every directive of every available server: for
+//! values generated from its type and bounds, generic texts, and known traps. Servers are then started with the
+//! accepted values, and CONFIG GET must print the same as [`Value::printed`].
+//!
+//! [`Value::printed`]: cachewright::servers::value::Value::printed
+
+mod files;
+mod lines;
+mod start;
+mod values;
+
+use crate::support::probe::{self, Verdict};
+use crate::support::servers::{Engine, Server, Servers};
+use crate::support::target::target;
+use lines::{Line, lines};
+
+/// The maximum number of disagreements to print for each server.
+const SHOWN: usize = 40;
+
+#[test]
+fn the_parsers_agree() {
+    let mut disagreements = 0;
+    for (turn, server) in servers().enumerate() {
+        let target = target(server);
+        let lines = lines(&target, turn);
+        let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
+        let verdicts = probe::each(server, &texts);
+        let wrong: Vec<String> =
+            lines.iter().zip(&verdicts).filter_map(|(line, verdict)| disagreement(line, verdict)).collect();
+        let refused = verdicts.iter().filter(|verdict| !verdict.is_accepted()).count();
+        println!("{server}: {} lines tried, {refused} refused, {} disagreements", lines.len(), wrong.len());
+        wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));
+        disagreements += wrong.len();
+    }
+    assert_eq!(disagreements, 0, "see above");
+}
+
+/// The servers in the catalogue, without redict, a fork of Redis 7.2 with directives of 7.4.
+fn servers() -> impl Iterator<Item = &'static Server> {
+    Servers::all().iter().filter(|server| server.engine.is_redis_like() && server.engine != Engine::Redict)
+}
+
+/// The difference between our verdict or error message and those of the server.
+fn disagreement(line: &Line, verdict: &Verdict) -> Option<String> {
+    let theirs = match verdict {
+        Verdict::Accepted => None,
+        Verdict::Refused { message, .. } => Some(message.clone()),
+        Verdict::Crashed { story } => return Some(format!("{:?}: the server crashed: {story}", line.text)),
+    };
+    if line.refusal.is_some() != theirs.is_some() {
+        return Some(format!("{:?}: we say {:?}, the server {theirs:?}", line.text, line.refusal));
+    }
+    let quoted = line.words.as_ref().zip(theirs.as_ref()).filter(|(ours, theirs)| ours != theirs);
+    quoted.map(|(ours, theirs)| format!("{:?}: we quote {ours:?}, the server says {theirs:?}", line.text))
+}
+
+#[test]
+fn the_servers_print_our_canonical_form() {
+    let mut disagreements = 0;
+    for (turn, server) in servers().enumerate() {
+        let target = target(server);
+        let report = start::compare(server, &target, &lines(&target, turn), turn);
+        println!(
+            "{server}: {} values started in {} runs, {} printed otherwise",
+            report.tried,
+            report.starts,
+            report.wrong.len()
+        );
+        report.wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));
+        disagreements += report.wrong.len();
+    }
+    assert_eq!(disagreements, 0, "see above");
+}
+
+#[test]
+fn verdicts_on_whole_files_match_real_starts() {
+    let mut disagreements = 0;
+    for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
+        let (tried, wrong) = files::compare(server, &target(server));
+        println!("{server}: {tried} files tried, {} disagreements", wrong.len());
+        wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));
+        disagreements += wrong.len();
+    }
+    assert_eq!(disagreements, 0, "see above");
+}

@@ -1,0 +1,51 @@
+//! Pictures, Prometheus, Grafana and MCP.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::{cachewright, spec_for};
+use crate::support::servers::{Engine, Servers};
+use crate::support::tools::{python, succeed, tool};
+
+#[test]
+fn the_pictures_are_current() {
+    let draw =
+        |format| succeed(&mut cachewright(&["graph", "examples/shop/production.toml", "--format", format]));
+    insta::assert_snapshot!("mermaid", draw("mermaid"));
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        fs::write("docs/picture/graph.svg", draw("svg")).unwrap();
+    }
+    assert_eq!(fs::read_to_string("docs/picture/graph.svg").unwrap(), draw("svg"), "set UPDATE_DOCS=1");
+}
+
+#[test]
+fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
+    let Some(promtool) = tool("promtool") else { return };
+    let out = tempfile::tempdir().unwrap();
+    succeed(cachewright(&["render", "tests/servers/analyze/monitored.toml", "-o"]).arg(out.path()));
+    insta::assert_snapshot!("mcp", fs::read_to_string(out.path().join(".mcp.json")).unwrap());
+    let folder = out.path().join("monitoring");
+    let dashboard: Value = serde_json::from_slice(&fs::read(folder.join("dashboard.json")).unwrap()).unwrap();
+    let query = |panel: &Value| json!({ "record": format!("panel{}", panel["id"]), "expr": panel["targets"][0]["expr"] });
+    let queries: Value = dashboard["panels"].as_array().unwrap().iter().map(query).collect();
+    fs::write(
+        folder.join("queries.yml"),
+        json!({ "groups": [{ "name": "a", "rules": queries }] }).to_string(),
+    )
+    .unwrap();
+    fs::copy("tests/servers/analyze/alerts.yml", folder.join("alerts.yml")).unwrap();
+    for args in ["check rules --lint-fatal rules.yml queries.yml", "test rules alerts.yml"] {
+        succeed(Command::new(&promtool).args(args.split(' ')).current_dir(&folder));
+    }
+}
+
+#[test]
+fn the_official_mcp_client_lists_and_calls_the_tools() {
+    let (Some(mut python), Some(server)) = (python(), Servers::find(Engine::Redis, "7.0")) else { return };
+    let one = server.launch().start();
+    let (folder, _) = spec_for(&one, "config.hz = 20\n");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/servers/analyze/mcp_client.py");
+    succeed(python.args([script, env!("CARGO_BIN_EXE_cachewright")]).current_dir(folder.path()));
+}

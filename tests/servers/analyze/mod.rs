@@ -1,0 +1,108 @@
+//! `analyze` on real servers that are driven into each state, and the other views of a fleet.
+
+mod integrations;
+mod numbers;
+mod problems;
+mod recommendations;
+
+use std::process::Command;
+use std::thread;
+
+use crate::support::running::Running;
+use crate::support::servers::{Engine, Server, Servers};
+use crate::support::wait;
+use serde_json::Value;
+
+fn cachewright(args: &[&str]) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    command.args(args).env_remove("REDISCLI_AUTH");
+    command
+}
+
+/// Runs a test on the oldest and newest Redis and Valkey, at the same time.
+fn on_each(test: impl Fn(&'static Server) + Sync) {
+    thread::scope(|scope| {
+        for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
+            thread::Builder::new().name(server.to_string()).spawn_scoped(scope, || test(server)).unwrap();
+        }
+    });
+}
+
+fn url(running: &Running) -> String {
+    let scheme = if running.server().engine == Engine::Memcached { "memcached" } else { "redis" };
+    format!("--url={scheme}://{}", running.socket())
+}
+
+/// The exit code and the first deployment.
+fn analyze(args: &[&str]) -> (i32, Value) {
+    let output = cachewright(&["analyze", "--for=200ms", "--format=json"]).args(args).output().unwrap();
+    let document = serde_json::from_slice::<Value>(&output.stdout);
+    let mut document = document.unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)));
+    (output.status.code().unwrap(), document["deployments"][0].take())
+}
+
+fn findings(result: &Value) -> impl Iterator<Item = &Value> {
+    ["problems", "recommendations"].into_iter().flat_map(|list| result[list].as_array().unwrap())
+}
+
+/// Waits until a rule fires with this text. Returns the exit code.
+#[track_caller]
+fn fires_with(args: &[&str], rule: &str, text: &str) -> i32 {
+    let found = wait::try_until(wait::LIMIT, || {
+        let (code, result) = analyze(args);
+        findings(&result).any(|one| one["rule"] == rule && one.to_string().contains(text)).then_some(code)
+    });
+    found.unwrap_or_else(|| panic!("no {rule} with `{text}`: {:#}", analyze(args).1))
+}
+
+#[track_caller]
+fn fires(running: &Running, rule: &str, text: &str) -> i32 {
+    fires_with(&[&url(running)], rule, text)
+}
+
+/// Waits until no rule fires.
+#[track_caller]
+fn is_silent(running: &Running) {
+    let silent = || {
+        Some(analyze(&[&url(running)])).filter(|(code, result)| *code == 0 && findings(result).count() == 0)
+    };
+    assert!(wait::try_until(wait::LIMIT, silent).is_some(), "{:#}", analyze(&[&url(running)]).1);
+}
+
+/// Runs a command for each number, which replaces `#`.
+fn repeat(running: &Running, times: u32, command: &str) {
+    let mut commands = redis::pipe();
+    for number in 0..times {
+        commands
+            .add_command(redis::Cmd::new())
+            .arg(command.replace('#', &number.to_string()).split(' ').collect::<Vec<_>>());
+    }
+    commands.exec(&mut running.connect().unwrap()).unwrap();
+}
+
+fn run(running: &Running, command: &str) {
+    running.command(&command.split(' ').collect::<Vec<_>>());
+}
+
+/// Repeats the load until the test is done.
+fn under_load(mut load: impl FnMut(), test: impl FnOnce() + Send) {
+    thread::scope(|scope| {
+        let test = scope.spawn(test);
+        while !test.is_finished() {
+            load();
+        }
+    });
+}
+
+/// A folder with `shop.toml`, a spec for this server with more lines at its end.
+fn spec_for(running: &Running, more: &str) -> (tempfile::TempDir, String) {
+    let (folder, server) = (tempfile::tempdir().unwrap(), running.server());
+    let (engine, version, port) = (server.engine.name(), server.version, running.port());
+    let text = format!(
+        "format = 1\nname = \"shop\"\nhosts.a.address = \"127.0.0.1\"\n[{engine}.pages]\nversion = \"{version}\"\n\
+         topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{more}"
+    );
+    let path = folder.path().join("shop.toml");
+    std::fs::write(&path, text).unwrap();
+    (folder, path.display().to_string())
+}

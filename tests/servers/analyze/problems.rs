@@ -1,0 +1,148 @@
+//! What is wrong now.
+
+use std::io::Write;
+use std::net::TcpStream;
+use std::process::Command;
+
+use super::{fires, fires_with, is_silent, on_each, repeat, run, spec_for};
+use crate::support::fleet::{cluster_nodes, join, replicated, sentinels, wait_for_cluster, wait_for_replica};
+use crate::support::port::Port;
+use crate::support::servers::Servers;
+use crate::support::tls::Certificates;
+use crate::support::tools::succeed;
+
+#[test]
+fn refused_writes_name_their_error() {
+    on_each(|server| {
+        let one = server.launch().line("save 3600 100000").start();
+        is_silent(&one);
+        run(&one, "CONFIG SET min-replicas-to-write 1");
+        assert_eq!(fires(&one, "writes-refused", "explain NOREPLICAS"), 1);
+        run(&one, "CONFIG SET min-replicas-to-write 0");
+        run(&one, "SETRANGE big 4000000 x");
+        run(&one, "CONFIG SET maxmemory 2mb");
+        fires(&one, "writes-refused", "explain OOM");
+        run(&one, "CONFIG SET maxmemory-policy volatile-lru");
+        fires(&one, "writes-refused", "volatile-lru finds nothing");
+        run(&one, "DEL big");
+        run(&one, "CONFIG SET maxmemory 0");
+        let snapshot = one.folder().join("dump.rdb");
+        std::fs::create_dir(&snapshot).unwrap();
+        run(&one, "BGSAVE");
+        fires(&one, "writes-refused", "explain MISCONF");
+        fires(&one, "save-failed", "snapshot");
+        std::fs::remove_dir(&snapshot).unwrap();
+        run(&one, "BGSAVE");
+        is_silent(&one);
+    });
+}
+
+#[test]
+fn a_full_disk_stops_the_append_only_file() {
+    on_each(|server| {
+        // Above its limit for files, a process that ignores the signal gets errors, as with a full disk.
+        let launch = server.launch();
+        let (port, folder) = (launch.number(), launch.folder().display());
+        let start = format!(
+            "#!/bin/sh\ntrap '' XFSZ\nulimit -f 200\nexec \"$1\" --bind 127.0.0.1 --port {port} --dir {folder} --appendonly yes\n"
+        );
+        // A copy, because another thread's child may still hold the written file open.
+        let script = launch.folder().join("limited");
+        succeed(Command::new("install").arg(launch.write("text", &start)).arg(&script));
+        let one = launch.through(script).start();
+        one.command(&["SET", "big", &"x".repeat(500_000)]);
+        fires(&one, "writes-refused", "append-only file");
+        fires(&one, "save-failed", "append-only file");
+    });
+}
+
+#[test]
+fn servers_that_cannot_serve_are_found() {
+    on_each(|server| {
+        let one = server.launch().lines(["lua-time-limit 10", "maxclients 20", "rdbcompression no"]).start();
+        let connect = || TcpStream::connect(one.socket()).unwrap();
+        let mut clients: Vec<_> = (0..17).map(|_| connect()).collect();
+        fires(&one, "clients-near-limit", "of 20");
+        clients.extend((0..10).map(|_| connect()));
+        assert_eq!(fires(&one, "clients-refused", "are refused"), 3);
+        clients.truncate(1);
+        clients[0].write_all(b"EVAL \"while true do end\" 0\r\n").unwrap();
+        fires(&one, "busy-script", "SCRIPT KILL");
+        run(&one, "SCRIPT KILL");
+        is_silent(&one);
+        // A loading server answers after every 2 MB.
+        repeat(&one, 40, "SETRANGE # 2100000 x");
+        run(&one, "SAVE");
+        let lines = [format!("dir {}", one.folder().display()), "key-load-delay 500000".to_owned()];
+        fires(
+            &server.launch().lines(lines).ready_when_it_prints("Loading RDB").start(),
+            "still-loading",
+            "wait",
+        );
+    });
+}
+
+#[test]
+fn replicas_and_sentinels_fail() {
+    on_each(|server| {
+        let mut set = replicated(server, 1, &[]);
+        let mut watching = sentinels(server, &set, "shop", 2, 2);
+        [&set.primary, &set.replicas[0], &watching[0]].into_iter().for_each(is_silent);
+        watching.pop();
+        set.replicas[0].signal("STOP");
+        assert_eq!(fires(&watching[0], "no-quorum", "`shop`"), 1);
+        fires(&set.primary, "replica-lagging", "behind");
+        set.replicas[0].signal("CONT");
+        set.primary.crash();
+        fires(&set.replicas[0], "replication-broken", "no link");
+        fires(&watching[0], "primary-down", "`shop`");
+    });
+}
+
+#[test]
+fn a_cluster_loses_a_replica_and_a_shard() {
+    on_each(|server| {
+        let mut nodes =
+            cluster_nodes(server, 4, &["repl-diskless-sync-delay 0", "cluster-node-timeout 2000"]);
+        join(&nodes[..3]);
+        run(&nodes[3], &format!("CLUSTER MEET 127.0.0.1 {}", nodes[0].port()));
+        wait_for_cluster(&nodes);
+        run(&nodes[3], &format!("CLUSTER REPLICATE {}", nodes[0].text(&["CLUSTER", "MYID"])));
+        wait_for_replica(&nodes[3]);
+        is_silent(&nodes[0]);
+        nodes.truncate(2);
+        fires(&nodes[0], "no-replica", "nothing takes over");
+        fires(&nodes[0], "cluster-down", "5462 slots");
+    });
+}
+
+#[test]
+fn a_certificate_expires_in_two_days() {
+    let Some(server) = Servers::with_tls().last() else { return };
+    let (files, launch) = (Certificates::make(), server.launch());
+    let lines = format!(
+        "port 0\ntls-port {}\ntls-auth-clients no\ntls-cert-file {}\ntls-key-file {}",
+        launch.number(),
+        files.cert(),
+        files.key()
+    );
+    let one = launch.line(lines).tls(files.anonymous()).start();
+    let url = format!("--url=rediss://{}", one.socket());
+    assert_eq!(fires_with(&[&url, "--cacert", &files.authority()], "certificate-expiring", "renew"), 1);
+}
+
+#[test]
+fn a_set_has_two_primaries_and_then_none() {
+    on_each(|server| {
+        let start = |port| server.launch().port(port).line("repl-diskless-sync-delay 0").start();
+        let mut set: Vec<_> = Port::reserve_row(2, false).into_iter().map(start).collect();
+        let (_folder, spec) = spec_for(&set[0], "initial-primary = \"a\"\nsurvives = \"nothing\"\n");
+        let text = std::fs::read_to_string(&spec).unwrap();
+        std::fs::write(&spec, text.replace("standalone\"\nhosts", "replicated\"\nreplicas")).unwrap();
+        fires_with(&[&spec], "several-primaries", "2 nodes");
+        run(&set[1], &format!("REPLICAOF 127.0.0.1 {}", set[0].port()));
+        super::wait::until("it is healthy", || super::analyze(&[&spec]).0 == 0);
+        set[0].crash();
+        fires_with(&[&spec], "no-primary", "all writes fail");
+    });
+}

@@ -1,0 +1,202 @@
+//! Programs that rendered scripts run: none of them gets a secret as an argument, and servers have none in their
+//! environment.
+
+mod shims;
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use self::shims::Shims;
+use crate::support::canary::{Canary, shown};
+use crate::support::files::{render, write};
+use crate::support::port::Port;
+use crate::support::running::Running;
+use crate::support::servers::{Engine, Server, Servers};
+
+const ADMIN: Canary = Canary(8001);
+const APP: Canary = Canary(8002);
+const REPLICA: Canary = Canary(8003);
+const SENTINEL: Canary = Canary(8004);
+const ALL: [Canary; 4] = [ADMIN, APP, REPLICA, SENTINEL];
+
+/// A primary, a replica and a sentinel with one server version, rendered to this host.
+struct Host {
+    server: &'static Server,
+    root: TempDir,
+    ports: Vec<Port>,
+    sentinel: Port,
+}
+
+impl Host {
+    fn new(server: &'static Server) -> Self {
+        let root = TempDir::with_prefix("cachewright-watched-").unwrap();
+        std::fs::set_permissions(root.path(), PermissionsExt::from_mode(0o755)).unwrap();
+        let host = Host { server, root, ports: Port::reserve_row(2, false), sentinel: Port::reserve() };
+        for artifact in render(&host.spec()) {
+            write(&host.root.path().join("etc").join(&artifact.path), &artifact.bytes, artifact.mode);
+        }
+        host
+    }
+
+    fn spec(&self) -> String {
+        let (engine, version, root) =
+            (self.server.engine.name(), self.server.version, self.root.path().display());
+        format!(
+            "format = 1\nname = \"watched\"\n[hosts]\nhere = {{ address = \"127.0.0.1\" }}\n\
+             [sentinels.main]\nengine = \"{engine}\"\nversion = \"{version}\"\nhosts = [\"here\"]\nport = {}\n\
+             data-dir = \"{root}/sentinel\"\nauth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL\" }} }}\n\
+             [{engine}.fleet]\nversion = \"{version}\"\ntopology = \"sentinel\"\ninitial-primary = \"here\"\n\
+             replicas = [\"here\"]\nport = {}\nsurvives = \"nothing\"\ndata-dir = \"{root}/data\"\n\
+             sentinel = {{ set = \"main\", quorum = 1 }}\n\
+             replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}\n\
+             users.admin = {{ passwords = {{ file = \"{root}/admin\" }}, rules = \"~* &* +@all\" }}\n\
+             users.app = {{ passwords = [{{ env = \"APP\" }}], rules = \"~app:* +@read\" }}\n",
+            self.sentinel.number(),
+            self.ports[0].number(),
+        )
+    }
+
+    fn node(&self, at: usize) -> String {
+        format!("here-{}", self.ports[at].number())
+    }
+
+    fn data(&self, at: usize) -> PathBuf {
+        self.root.path().join("data").join(self.node(at))
+    }
+
+    fn rendered(&self, at: usize) -> PathBuf {
+        self.root.path().join("etc/fleet").join(self.node(at))
+    }
+
+    /// Starts a node through a script, with its secrets in the environment or in a file.
+    fn start(&self, at: usize, script: &Path, shims: &Shims, environment: &[(&str, String)]) -> Running {
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[at].number());
+        let mut launch = self.server.launch().through(script).at(socket);
+        launch = launch.env("PATH", &shims.bin().display().to_string());
+        for (name, value) in environment {
+            launch = launch.env(name, value);
+        }
+        launch.login(Some("admin"), &ADMIN.value()).start()
+    }
+}
+
+fn secrets() -> [(&'static str, String); 3] {
+    [("APP", APP.value()), ("REPLICA", REPLICA.value()), ("SENTINEL", SENTINEL.value())]
+}
+
+fn secrets_file() -> String {
+    secrets().iter().map(|(name, value)| format!("{name}={value}\n")).collect()
+}
+
+/// Checks what other users can see of a process.
+#[track_caller]
+fn look_at(running: &Running) {
+    let process = PathBuf::from(format!("/proc/{}", running.pid()));
+    for file in ["cmdline", "environ"] {
+        let text = std::fs::read(process.join(file)).unwrap();
+        assert!(!text.is_empty(), "{file}");
+        assert_eq!(shown(&text, &ALL), None, "{}: {file}", running.server());
+    }
+    assert_eq!(shown(running.log().as_bytes(), &ALL), None, "{}", running.server());
+}
+
+fn newest() -> impl Iterator<Item = &'static Server> {
+    [Engine::Redis, Engine::Valkey]
+        .into_iter()
+        .filter_map(|engine| Servers::of(engine).max_by_key(|s| s.version))
+}
+
+/// Secrets from the environment, from a common file, and from separate files.
+#[test]
+fn servers_sentinels_and_bootstrap() {
+    for server in newest() {
+        let host = Host::new(server);
+        let root = host.root.path();
+        let client = server.client.as_ref().unwrap();
+        let shims = Shims::new(root, &[client]);
+        let path = shims.bin().display().to_string();
+        write(&root.join("admin"), ADMIN.value().as_bytes(), 0o600);
+        let primary = host.start(0, &host.rendered(0).join("start.sh"), &shims, &secrets());
+        write(&host.data(1).join("secrets.env"), secrets_file().as_bytes(), 0o600);
+        let replica = host.start(1, &host.rendered(1).join("start.sh"), &shims, &[]);
+        let sentinel = server.launch_sentinel().through(root.join("etc/sentinels-main/here/start.sh"));
+        // It cannot remove unknown secrets from the environment: see docs/secrets.md.
+        let own = secrets().into_iter().filter(|(name, _)| *name == "SENTINEL");
+        let sentinel = own.fold(sentinel, |launch, (name, value)| launch.env(name, &value));
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel.number());
+        let sentinel = sentinel.env("PATH", &path).at(socket).start();
+        let started = shims.judge(&[], &["awk", "mv", "sha256sum"]);
+        let output = Command::new("sh")
+            .arg(root.join("etc/fleet/bootstrap.sh"))
+            .args(["--user", "admin", "--wait", "40"])
+            .env("PATH", &path)
+            .env("CACHE_CLI", shims.bin().join(client.file_name().unwrap()))
+            .env("REDISCLI_AUTH", ADMIN.value())
+            .output()
+            .unwrap();
+        let printed = [output.stdout, output.stderr].concat();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
+        assert_eq!(shown(&printed, &[ADMIN, REPLICA]), None);
+        // The client reads its password there, so other programs of that script also have it.
+        let ran = shims.judge(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
+        assert!(ran > started);
+        println!("{server}: {ran} programs of scripts were looked at");
+        [&primary, &replica, &sentinel].into_iter().for_each(look_at);
+        // The servers do use these secrets.
+        let conf = format!("{}.conf", server.engine.name());
+        assert!(REPLICA.is_in(&std::fs::read(host.data(1).join(conf)).unwrap()));
+        let users = std::fs::read_to_string(host.data(0).join("users.acl")).unwrap();
+        assert!(users.contains(&APP.hash()) && !APP.is_in(users.as_bytes()));
+        assert!(SENTINEL.is_in(&std::fs::read(root.join("sentinel/sentinel.conf")).unwrap()));
+        everything_is_private(root);
+    }
+}
+
+/// Files with secrets are only accessible for their owner, and so is their folder.
+fn everything_is_private(root: &Path) {
+    let files = crate::support::files::tree(root);
+    for (path, bytes) in files.iter().filter(|(path, _)| !path.starts_with("shims")) {
+        if shown(bytes, &ALL).is_some() {
+            let mode = std::fs::metadata(root.join(path)).unwrap().mode() & 0o777;
+            assert_eq!(mode, 0o600, "{}", path.display());
+        }
+    }
+}
+
+/// The entry point of the container example; as root, it switches to another user.
+#[test]
+fn the_entry_point_of_a_container() {
+    const NOBODY: &str = "nobody";
+    let is_root = std::fs::metadata("/proc/self").unwrap().uid() == 0;
+    for server in newest() {
+        let host = Host::new(server);
+        let root = host.root.path();
+        let shims = Shims::new(root, &[]);
+        write(&root.join("admin"), ADMIN.value().as_bytes(), 0o600);
+        write(&root.join("secrets.env"), secrets_file().as_bytes(), 0o600);
+        std::fs::create_dir_all(host.data(0)).unwrap();
+        if is_root {
+            let paths = [root.join("data"), host.data(0), root.join("admin")];
+            assert!(Command::new("chown").arg(NOBODY).args(paths).status().unwrap().success());
+        }
+        let environment = [
+            ("NODE", host.rendered(0).display().to_string()),
+            ("OWN", root.join("own").display().to_string()),
+            ("RUN_AS", NOBODY.to_owned()),
+            ("CACHEWRIGHT_SECRETS", root.join("secrets.env").display().to_string()),
+            // As in the environment of a container.
+            ("APP", APP.value()),
+        ];
+        let entry_point = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/container/entrypoint.sh");
+        let running = host.start(0, &entry_point, &shims, &environment);
+        // All programs have the environment of the container until the server starts.
+        let ran = shims.judge(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });
+        println!("{server}: {ran} programs of the entry point were looked at");
+        look_at(&running);
+        everything_is_private(root);
+    }
+}

@@ -1,0 +1,208 @@
+//! Compares the catalogue with every available server: there must be no difference.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::support::long::is_long;
+use crate::support::running::Running;
+use crate::support::servers::{Engine, Server, Servers};
+use cachewright::learn::{Aspect, Report, facts_file, learn_program, verify};
+use cachewright::servers::catalog::{
+    Catalog, Changes, Facts, Kind, Learned, Numeric, Shown, Version, acl, directive, directives,
+};
+use redis::Value;
+
+/// Prints what was compared.
+fn ask(server: &Server) -> Report {
+    let report = verify(&server.program).unwrap();
+    println!("{}", report.summary());
+    report.disagreements.iter().for_each(|one| println!("    {one}"));
+    report
+}
+
+/// A server with default settings, apart from its address and folder.
+fn fresh(server: &Server) -> Running {
+    let launch = server.launch();
+    let text = format!("port {}\nbind 127.0.0.1\ndir {}\n", launch.number(), launch.folder().display());
+    let file = launch.write("fresh.conf", &text);
+    launch.file(file).start()
+}
+
+fn servers() -> impl Iterator<Item = &'static Server> {
+    Servers::declarable().filter(|server| server.engine.is_redis_like())
+}
+
+#[test]
+fn no_server_contradicts_what_is_known() {
+    let mut disagreements = 0;
+    let memcached = Servers::of(Engine::Memcached);
+    for (server, names, defaults) in
+        servers().map(|server| (server, 200, 120)).chain(memcached.map(|server| (server, 70, 50)))
+    {
+        let report = ask(server);
+        disagreements += report.disagreements.len();
+        assert!(report.compared[&Aspect::Names] > names, "{server}");
+        assert!(report.compared[&Aspect::Defaults] > defaults, "{server}");
+        assert!(server.engine == Engine::Memcached || report.compared[&Aspect::Ranges] > 50, "{server}");
+    }
+    assert_eq!(disagreements, 0, "see above");
+}
+
+/// Redict, a fork of Redis 7.2.4 with some of 7.4, stands in for 7.2, which no package brings. Its differences are
+/// printed, not judged: they are the fork's own or mistakes about 7.2, and only a reader can tell.
+#[test]
+fn a_fork_replaces_redis_7_2() {
+    for server in Servers::of(Engine::Redict).filter(|_| is_long()) {
+        let report = ask(server);
+        assert_eq!(report.identity.fork.as_deref(), Some(format!("redict {}", server.version).as_str()));
+    }
+}
+
+/// The facts about a version that are removed from the catalogue.
+struct Forgotten {
+    settings: Changes,
+    commands: Changes,
+}
+
+/// Whether error messages reveal everything about values of this kind.
+fn can_be_learned(kind: Kind) -> bool {
+    !matches!(kind, Kind::Text { .. } | Kind::Special(_) | Kind::Ignored)
+}
+
+impl Forgotten {
+    /// Removes some settings and commands, and changes the default and runtime support of others.
+    fn of(engine: cachewright::servers::catalog::Engine, version: Version) -> Self {
+        let known = directives(engine).iter().filter_map(|directive| directive.at(version));
+        let known = known.filter(|facts| {
+            can_be_learned(facts.kind)
+                && facts.shown == Shown::Listed
+                && facts.needs.is_none()
+                && facts.aliases.is_empty()
+        });
+        let wrong = |facts: &Facts| {
+            let fields = [("default", "forgotten".into()), ("runtime", (!facts.runtime).into())];
+            fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
+        };
+        let settings = known.enumerate().map(|(at, facts)| {
+            (facts.name.to_owned(), (at % 2 == 0 && !facts.protected).then(|| wrong(facts)))
+        });
+        let commands = acl::commands(engine).iter().filter(|command| command.at(version).is_some());
+        let commands = commands.step_by(3).map(|command| (command.name.to_owned(), None));
+        Forgotten { settings: settings.collect(), commands: commands.collect() }
+    }
+}
+
+/// The bounds or words of a kind; units are not learned.
+fn values(kind: Kind) -> String {
+    let bounds = |what, numeric: Numeric| format!("{what} {}..{}", numeric.min, numeric.max);
+    match kind {
+        Kind::Integer(numeric) => bounds("integer", numeric),
+        Kind::Memory(numeric) => bounds("memory", numeric),
+        Kind::Octal(numeric) => bounds("octal", numeric),
+        Kind::MemoryOrPercent { numeric, max_percent } => bounds(&format!("{max_percent}%"), numeric),
+        Kind::Enum(words) | Kind::Flags(words) => {
+            let several = matches!(kind, Kind::Flags(_));
+            format!("{several} {:?}", words.iter().map(|word| word.word).collect::<Vec<_>>())
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+/// `learn` finds exactly the removed facts.
+#[test]
+fn removed_facts_are_learned_again() {
+    for server in servers().filter(|server| server.has_atomic_config_set()) {
+        let engine = if server.engine == Engine::Redis {
+            cachewright::servers::catalog::Engine::Redis
+        } else {
+            cachewright::servers::catalog::Engine::Valkey
+        };
+        let version = server.version.to_string().parse().unwrap();
+        let Forgotten { settings, commands } = Forgotten::of(engine, version);
+        let older = Learned { engine, version, settings: settings.clone(), commands: commands.clone() };
+        let (learned, _) = learn_program(&server.program, &[], Some(Catalog::with(&older).unwrap())).unwrap();
+        println!("{server}\n{}", facts_file(&learned));
+
+        assert_eq!(learned.version, version);
+        assert!(learned.settings.keys().eq(settings.keys()), "{server}");
+        assert!(learned.commands.keys().eq(commands.keys()), "{server}");
+        let again = Catalog::with(&learned).unwrap();
+        for name in settings.keys() {
+            let [ours, learned] = [Catalog::from(engine), again].map(|catalog| {
+                let facts = directive(catalog, name).unwrap().at(version).unwrap();
+                (values(facts.kind), facts.default, facts.runtime, facts.protected)
+            });
+            assert_eq!(learned, ours, "{server} {name}");
+        }
+        for name in commands.keys() {
+            let (command, sub) =
+                name.split_once('|').map_or((name.as_str(), None), |(name, sub)| (name, Some(sub)));
+            let of = |catalog: Catalog| {
+                acl::command(catalog, command, sub).unwrap().at(version).unwrap().categories
+            };
+            assert_eq!(of(again), of(engine.into()), "{server} {name}");
+        }
+    }
+}
+
+fn cachewright(args: &[&str], folder: &Path) -> (Option<i32>, String) {
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_cachewright")).args(args).current_dir(folder).output().unwrap();
+    (
+        output.status.code(),
+        String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
+    )
+}
+
+/// Learning from a running server does not change it. Specs and drift then know the learned facts.
+#[test]
+fn learned_facts_can_be_used_in_a_spec() {
+    let Some(server) = servers().filter(|server| server.engine == Engine::Redis).last() else { return };
+    let running = fresh(server);
+    let folder = tempfile::tempdir().unwrap();
+    let run = |args: &[&str]| cachewright(args, folder.path());
+    let file = folder.path().join("redis.toml");
+    let address = format!("127.0.0.1:{}", running.port());
+    assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(0));
+    let stats = running.command(&["INFO", "commandstats"]);
+    let Value::BulkString(stats) = stats else { panic!("{stats:?}") };
+    let stats = String::from_utf8(stats).unwrap();
+    let sent = stats.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split(':').next());
+    let changing: Vec<&str> = sent
+        .filter(|name| {
+            !["acl|cat", "client|setinfo", "command", "config|get", "info", "module|list", "ping"]
+                .contains(name)
+        })
+        .collect();
+    assert!(changing.is_empty(), "{changing:?}");
+
+    let spec = |version: &str, facts: &str| {
+        let text = format!(
+            "format = 1\nname = \"x\"\n{facts}\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\n\
+             version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n\
+             [redis.s.config]\nmaxmemory = \"1gb\"\nprotected-mode = false\n",
+            running.port()
+        );
+        std::fs::write(folder.path().join("spec.toml"), text).unwrap();
+    };
+    let named = "facts = [\"redis.toml\"]";
+    let version = server.version.to_string();
+    let learned = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, learned.replace(&version, "99.2.5")).unwrap();
+    for (facts, is_known) in [("", false), (named, true)] {
+        spec("99.2", facts);
+        let printed = run(&["check", "spec.toml"]).1;
+        assert_eq!(!printed.contains("unverified-version"), is_known, "{printed}");
+    }
+
+    std::fs::write(&file, format!("{learned}[settings]\nhz = {{ default = \"77\" }}\n")).unwrap();
+    for (facts, differs) in [("", false), (named, true)] {
+        spec(&version, facts);
+        let printed = run(&["drift", "spec.toml"]).1;
+        assert!(printed.contains("maxmemory") && printed.contains("hz ") == differs, "{printed}");
+    }
+
+    std::fs::write(&file, "mine").unwrap();
+    assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(2));
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
+}

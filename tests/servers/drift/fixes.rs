@@ -1,0 +1,74 @@
+//! Runs the commands that the program suggests, exactly as printed.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::support::servers::Server;
+use crate::support::site::Site;
+
+/// The file of a site's spec, with the layer that gives every node a folder.
+pub(crate) const SPEC: &str = "on-this-machine.toml";
+
+/// The variables with passwords in the specs of these tests.
+const VARIABLES: [&str; 10] =
+    ["P", "M", "ADMIN", "OLD", "NEW", "S", "REPLICA", "SENTINEL", "WATCH", "OBSERVER"];
+
+/// The suggested commands for a site, as shell lines.
+pub(crate) fn suggested(site: &Site, args: &[&str]) -> Vec<String> {
+    let report = report(site, args);
+    commands(&report).unwrap_or_else(|| panic!("{report}"))
+}
+
+/// The commands to run after checking the clients, with the command that lists them.
+pub(crate) fn after_check(site: &Site, args: &[&str]) -> Vec<String> {
+    let report = report(site, args);
+    let texts = fixes(&report, "by-hand").unwrap_or_else(|| panic!("{report}"));
+    let parts = texts.iter().filter_map(|text| text.split_once("\nthen run:\n"));
+    let lines = parts.flat_map(|(look, then)| look.lines().skip(1).chain(then.lines()));
+    lines.map(str::to_owned).collect()
+}
+
+fn report(site: &Site, args: &[&str]) -> String {
+    let mut program = with_passwords(Command::new(env!("CARGO_BIN_EXE_cachewright")));
+    program.arg("drift").arg(site.root().join(SPEC)).args(["--format", "json"]).args(args);
+    String::from_utf8(program.output().unwrap().stdout).unwrap()
+}
+
+/// The commands in a report as JSON.
+pub(crate) fn commands(report: &str) -> Option<Vec<String>> {
+    fixes(report, "command")
+}
+
+/// The fixes of a kind in a report as JSON.
+fn fixes(report: &str, kind: &str) -> Option<Vec<String>> {
+    let report: serde_json::Value = serde_json::from_str(report).ok()?;
+    let nodes = report["nodes"].as_array()?.iter();
+    let differences = nodes.flat_map(|node| node["differences"].as_array().into_iter().flatten());
+    let fixes = differences.map(|one| &one["fix"]).filter(|fix| fix["kind"] == kind);
+    fixes.map(|fix| fix["text"].as_str().map(str::to_owned)).collect()
+}
+
+/// Runs printed lines with the client of a server.
+#[track_caller]
+pub(crate) fn run(server: &Server, lines: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    if !["/usr/bin/nc", "/bin/nc"].iter().any(|path| Path::new(path).exists()) {
+        std::os::unix::fs::symlink("/usr/bin/busybox", folder.path().join("nc")).unwrap();
+    }
+    let programs = server.program.parent().unwrap().display();
+    let path = format!("{programs}:{}:/usr/bin:/bin", folder.path().display());
+    let mut shell = with_passwords(Command::new("sh"));
+    let output = shell.arg("-c").arg(lines).env("PATH", path).output().unwrap();
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{server}: {lines}: {said}");
+    assert!(
+        !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| said.contains(word)),
+        "{lines}: {said}"
+    );
+}
+
+fn with_passwords(mut command: Command) -> Command {
+    command.env_remove("REDISCLI_AUTH");
+    command.envs(VARIABLES.map(|name| (name, format!("secret-of-env:{name}"))));
+    command
+}

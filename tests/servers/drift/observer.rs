@@ -1,0 +1,192 @@
+//! The observer: its rights are sufficient for drift, and each of them is needed.
+
+use cachewright::servers::catalog::sentinel::behaviour;
+use cachewright::servers::text::acl::write_rule;
+
+use super::allowed::{commands, recording};
+use super::fixes;
+use super::observed::{How, declared, differences, render, servers};
+use crate::support::compare::version;
+use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
+use crate::support::port::Port;
+use crate::support::running::Running;
+use crate::support::servers::Server;
+use crate::support::site::{Site, start_all};
+use crate::support::wait;
+
+const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
+
+/// The rights of the observer, each as a rule.
+fn rights(users: &[cachewright::model::User]) -> Vec<String> {
+    let observer = users.iter().find(|user| user.name.value == "cachewright").unwrap();
+    let rules = observer.rules.iter().filter_map(|rule| write_rule(&rule.value).ok());
+    let rules = rules.map(|rule| String::from_utf8_lossy(&rule).into_owned());
+    rules.filter(|rule| rule.starts_with('+')).collect()
+}
+
+/// Removes and restores every right; without it, something cannot be read.
+fn each_is_needed(site: &Site, running: &Running, node: &str, rights: &[String]) {
+    let server = running.server();
+    let all: Vec<&str> = rights.iter().map(String::as_str).collect();
+    let set = |rules: &[&str]| {
+        let mut command = vec!["ACL", "SETUSER", "cachewright", "-@all"];
+        command.extend(rules);
+        running.command(&command);
+    };
+    for right in &all {
+        let others: Vec<&str> = all.iter().filter(|other| *other != right).copied().collect();
+        set(&others);
+        let said = differences(site, &How::default());
+        let unread = |line: &String| {
+            line.starts_with(node)
+                && (line.contains(": unreadable ") || line.contains("the user lacks a permission"))
+        };
+        assert!(said.iter().any(unread), "{server}: without {right}: {said:?}");
+    }
+    set(&all);
+    assert_eq!(differences(site, &How::default()), [""; 0], "{server}");
+}
+
+fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, Running, Port) {
+    let port = Port::reserve();
+    let site = render(&format!(
+        "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [{engine}.one]\nhosts = [\"a\"]\nport = {}\n{}{OBSERVER}{rest}",
+        port.number(),
+        declared(server)
+    ));
+    let deployment = &site.model.deployments[0];
+    let launch = site.launch(server, deployment, &deployment.nodes[0]);
+    let running = launch.login(None, "secret-of-env:P").start();
+    (site, running, port)
+}
+
+#[test]
+fn the_observer_can_compare_a_server() {
+    for server in servers() {
+        let engine = server.engine.name();
+        let rest =
+            format!("topology = \"standalone\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n");
+        let (site, running, _port) = start(server, engine, &rest);
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
+        // Run suggested commands as a user with enough rights.
+        running.command(&["CONFIG", "SET", "hz", "20"]);
+        fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
+        let rights = rights(&site.model.deployments[0].users);
+        each_is_needed(&site, &running, "one/a", &rights);
+        println!("{server}: {} rights, each needed", rights.len());
+    }
+}
+
+#[test]
+fn an_open_server_stays_open_with_an_observer() {
+    for server in servers() {
+        let (site, running, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
+        let open = redis::Client::open(format!("redis://{}/", running.socket())).unwrap();
+        redis::cmd("SET").arg("k").arg("v").query::<()>(&mut open.get_connection().unwrap()).unwrap();
+    }
+}
+
+#[test]
+fn the_observer_can_compare_a_cluster() {
+    for server in servers() {
+        let row = Port::reserve_row(3, true);
+        let engine = server.engine.name();
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.one]\nhosts = [\"a\", \"a\", \"a\"]\nport = {}\ntopology = \"cluster\"\nshards = 3\n{}{OBSERVER}\
+             survives = \"nothing\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
+            row[0].number(),
+            declared(server)
+        ));
+        let deployment = &site.model.deployments[0];
+        let start = |node| {
+            let launch = site.launch(server, deployment, node);
+            launch.login(None, "secret-of-env:P").start()
+        };
+        let nodes: Vec<Running> = deployment.nodes.iter().map(start).collect();
+        let (code, said) = site.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
+        assert_eq!(code, Some(0), "{server}: {said}");
+        wait::until("nothing differs", || differences(&site, &How::default()).is_empty());
+        let name = format!("one/{}", deployment.nodes[0].id);
+        let rights = rights(&deployment.users);
+        each_is_needed(&site, &nodes[0], &name, &rights);
+        println!("{server}: {} rights in a cluster, each needed", rights.len());
+    }
+}
+
+#[test]
+fn the_observer_can_compare_sentinels() {
+    let with_users = |server: &&&Server| {
+        let engine = match server.engine {
+            crate::support::servers::Engine::Valkey => cachewright::servers::catalog::Engine::Valkey,
+            _ => cachewright::servers::catalog::Engine::Redis,
+        };
+        behaviour(engine, version(server)).is_some_and(|behaviour| behaviour.users)
+    };
+    let servers = servers();
+    for server in servers.iter().filter(with_users) {
+        let (one, row) = (Port::reserve_row(2, false), Port::reserve());
+        let engine = server.engine.name();
+        let built = declared(server);
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [sentinels.main]\nengine = \"{engine}\"\n{built}hosts = [\"a\"]\nport = {}\n{OBSERVER}\
+             [sentinels.main.config]\nrequirepass = {{ env = \"WATCH\" }}\n\
+             [{engine}.one]\n{built}topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"a\"]\n\
+             port = {}\nsurvives = \"nothing\"\n{OBSERVER}\
+             [{engine}.one.sentinel]\nset = \"main\"\nquorum = 1\n\
+             [{engine}.one.config]\nrepl-diskless-sync-delay = 0\n",
+            row.number(),
+            one[0].number()
+        ));
+        let deployment = &site.model.deployments[0];
+        let running = start_all(&site, server, deployment);
+        let (code, said) = site.bootstrap(server, "one", None);
+        assert_eq!(code, Some(0), "{server}: {said}");
+        running[1..].iter().for_each(wait_for_replica);
+        let set = &site.model.sentinels[0];
+        let launch = site.launch_sentinel(server, set, &set.nodes[0]);
+        let sentinel = launch.login(None, "secret-of-env:WATCH").start();
+        wait_for_sentinel(&sentinel, "one", 1, 0);
+        wait::until("nothing differs", || differences(&site, &How::default()).is_empty());
+        sentinel.command(&["SENTINEL", "SET", "one", "parallel-syncs", "3"]);
+        fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
+        let rights = rights(&set.users);
+        each_is_needed(&site, &sentinel, &format!("sentinels-main/{}", set.nodes[0].id), &rights);
+        println!("{server}: {} rights at a sentinel, each needed", rights.len());
+        // Without a password, nothing works.
+        let plain = redis::Client::open(format!("redis://127.0.0.1:{}/", row.number())).unwrap();
+        let refused = plain.get_connection().and_then(|mut one| redis::cmd("INFO").query::<String>(&mut one));
+        assert!(refused.is_err(), "{server}");
+    }
+}
+
+/// A server that rejects the observer gets no other password, because it may be the wrong server.
+#[test]
+fn a_rejected_observer_is_not_replaced_by_the_admin() {
+    for server in servers() {
+        let engine = server.engine.name();
+        let port = Port::reserve();
+        let number = port.number();
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {number}\n{}{OBSERVER}\
+             [{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
+            declared(server)
+        ));
+        let login = "secret-of-env:P";
+        let launch = server.launch().port(port).line(format!("requirepass {login}")).login(None, login);
+        let _running = launch.start();
+        let (near, recorded) = recording(number);
+        let via = [(format!("127.0.0.1:{number}"), format!("127.0.0.1:{near}").parse().unwrap())];
+        let said = differences(&site, &How { via: via.into(), ..How::default() });
+        assert!(said.len() == 1 && said[0].contains("it refuses the login: WRONGPASS"), "{server}: {said:?}");
+        let commands = commands(&recorded.lock().unwrap());
+        let logins: Vec<&Vec<String>> = commands.iter().filter(|words| words[0] == "AUTH").collect();
+        assert_eq!(logins, [&["AUTH", "cachewright", "secret-of-env:OBSERVER"]], "{server}");
+    }
+}

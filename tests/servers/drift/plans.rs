@@ -1,0 +1,187 @@
+//! Checks that diffs are correct, by changing every setting in the spec. Live changes are applied to a real server,
+//! which must then have no drift from the new spec; the server must refuse changes that need a restart. After all
+//! live changes, the server must be the same as one restarted with the new files.
+
+use std::sync::Arc;
+
+use cachewright::change::{Action, Change, Rendered, Subject, diff};
+use cachewright::check::Checked;
+use cachewright::diagnostic::Diagnostics;
+use cachewright::model::{Assigned, Model, Origin, Setting};
+use cachewright::render::{Artifact, RenderOptions, emit};
+use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
+use cachewright::servers::value::observed;
+
+use super::mutate::candidates;
+use super::observed::{How, declared, differences, on_every_server, render};
+use crate::support::compare::version;
+use crate::support::port::Port;
+use crate::support::running::Running;
+use crate::support::servers::Server;
+
+/// Settings that send signals, the port that these tests use, and the data folder, whose files must move first.
+const LEFT_OUT: [&str; 3] = ["dir", "port", "watchdog-period"];
+
+/// Settings that need a certificate, or a build without a package.
+const UNAVAILABLE: [&str; 6] =
+    ["activedefrag", "rdma-bind", "rdma-port", "tls-cluster", "tls-port", "tls-replication"];
+
+fn spec(server: &Server, port: u16) -> String {
+    let engine = server.engine.name();
+    format!(
+        "format = 1\nname = \"diff\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
+         [{engine}.one.config]\nmaxmemory = \"1gb\"\nmaxclients = 500\n",
+        declared(server)
+    )
+}
+
+/// A spec and its files.
+struct Spec {
+    model: Checked<Model>,
+    files: Vec<Artifact>,
+}
+
+impl Spec {
+    fn of(model: Model) -> Self {
+        let model = Checked::new(model, &Diagnostics::default()).unwrap();
+        let files = emit(&model, &RenderOptions::default()).unwrap();
+        Spec { model, files }
+    }
+
+    /// The spec with these settings.
+    fn with(&self, settings: &[Setting]) -> Self {
+        let mut model: Model = (*self.model).clone();
+        let deployment = &mut model.deployments[0];
+        for setting in settings {
+            deployment.nodes[0].own.remove(&setting.name);
+            Arc::make_mut(&mut deployment.shared).set(setting.clone());
+        }
+        Spec::of(model)
+    }
+
+    /// The changes on the server, without files.
+    fn changes(&self, new: &Spec) -> Vec<Change> {
+        let [old, new] = [self, new].map(|spec| Rendered { model: &spec.model, files: &spec.files });
+        let nodes = diff(old, new).nodes.into_iter();
+        let changes = nodes.flat_map(|node| node.changes);
+        changes
+            .filter(|change| !matches!(change.subject, Subject::File(_) | Subject::Files | Subject::Data))
+            .collect()
+    }
+}
+
+/// Runs the commands of a change, if it is a live one.
+fn run(running: &Running, change: &Change) -> Option<Result<(), String>> {
+    let commands = match &change.action {
+        Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) if !commands.is_empty() => {
+            commands
+        }
+        _ => return None,
+    };
+    Some(commands.iter().try_for_each(|command| {
+        let words: Vec<&str> = command.words.iter().map(String::as_str).collect();
+        running.try_command(&words).map(drop).map_err(|error| format!("{words:?}: {error}"))
+    }))
+}
+
+#[test]
+fn diffs_are_correct() {
+    on_every_server(|server| {
+        let port = Port::reserve();
+        let mut site = render(&spec(server, port.number()));
+        let node = &site.model.deployments[0].nodes[0];
+        let running = site.launch(server, &site.model.deployments[0], node).start();
+        let old = Spec::of((*site.model).clone());
+        let engine = old.model.deployments[0].target.engine;
+        let (mut live, mut restarts, mut wrong) = (Vec::new(), 0, Vec::new());
+        for directive in directives(engine) {
+            match try_one(server, &running, &old, directive) {
+                None => {}
+                Some(Ok(Some(setting))) => live.push(setting),
+                Some(Ok(None)) => restarts += 1,
+                Some(Err(why)) => wrong.push(why),
+            }
+        }
+        println!("{server}: {} settings change live, {restarts} take a restart", live.len());
+        assert!(wrong.is_empty() && live.len() > 50 && restarts > 10, "{server}: {wrong:#?}");
+
+        // All at once, in the order of the diff. A server that waits for replicas refuses writes, which counts as
+        // drift.
+        live.retain(|setting| setting.name != "min-replicas-to-write");
+        let new = old.with(&live);
+        for change in old.changes(&new) {
+            if let Some(Err(why)) = run(&running, &change) {
+                panic!("{server}, all at once: {why}");
+            }
+        }
+        site.model = Checked::new((*new.model).clone(), &Diagnostics::default()).unwrap();
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, all at once");
+        let changed = running.config_get_all();
+        drop(running);
+        let file = format!("{}.conf", engine.name());
+        let artifact = new.files.iter().find(|one| one.path.ends_with(&file)).unwrap();
+        std::fs::write(site.root().join("out").join(&artifact.path), &artifact.bytes[..]).unwrap();
+        let deployment = &site.model.deployments[0];
+        let restarted = site.launch(server, deployment, &deployment.nodes[0]).start().config_get_all();
+        let differ = changed.iter().filter(|(name, value)| restarted.get(*name) != Some(value));
+        assert_eq!(differ.collect::<Vec<_>>(), [], "{server}: changed live, and restarted");
+    });
+}
+
+/// Changes one setting. Returns it if that works live, and `None` if it needs a restart. Settings that cannot be set
+/// here are skipped.
+fn try_one(
+    server: &Server,
+    running: &Running,
+    old: &Spec,
+    directive: &'static Directive,
+) -> Option<Result<Option<Setting>, String>> {
+    let version = version(server);
+    let facts = directive.at(version)?;
+    let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
+    if !shown || directive.owner == Owner::Server || directive.secret || LEFT_OUT.contains(&directive.name) {
+        return None;
+    }
+    let rows: Vec<String> = redis::from_redis_value(running.command(&["CONFIG", "GET", facts.name])).unwrap();
+    let before = rows.into_iter().nth(1)?;
+    let mut refused = None;
+    for candidate in candidates(facts, &before) {
+        let engine = old.model.deployments[0].target.engine;
+        let Some(value) = observed(directive, engine, version, candidate.as_bytes()) else { continue };
+        let setting = Setting {
+            name: facts.name.to_owned(),
+            directive: Some(directive),
+            value: Assigned::Value(value),
+            origin: Origin::Default,
+            value_span: None,
+            overrode: Vec::new(),
+        };
+        let changes = old.changes(&old.with(std::slice::from_ref(&setting)));
+        let change = match changes.as_slice() {
+            [] => continue,
+            [change] => change,
+            // A cluster has one database.
+            [change, _] if facts.name == "cluster-enabled" => change,
+            _ => return Some(Err(format!("{} = {candidate:?}: {changes:?}", facts.name))),
+        };
+        let set = |value: &str| running.try_command(&["CONFIG", "SET", facts.name, value]);
+        match run(running, change) {
+            Some(Ok(())) => {
+                set(&before).unwrap_or_else(|error| panic!("{server}: {} back: {error}", facts.name));
+                return Some(Ok(Some(setting)));
+            }
+            // Another value may work: the valid range of this one depends on the machine.
+            Some(Err(why)) => refused = Some(why),
+            None if set(&candidate).is_err() => return Some(Ok(None)),
+            None => {
+                let _ = set(&before);
+                return Some(Err(format!(
+                    "{} = {candidate:?} is taken live: {:?}",
+                    facts.name, change.action
+                )));
+            }
+        }
+    }
+    refused.filter(|_| !UNAVAILABLE.contains(&facts.name)).map(Err)
+}

@@ -1,0 +1,126 @@
+//! Servers that respond but do not work normally: they load their data, refuse writes, or copy the data of their
+//! primary.
+
+use std::thread;
+
+use super::observed::{How, declared, differences, render, servers};
+use crate::support::port::Port;
+use crate::support::site::start_all;
+use crate::support::wait;
+
+#[test]
+fn a_server_that_refuses_writes_is_reported() {
+    for server in servers() {
+        let engine = server.engine.name();
+        let port = Port::reserve();
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}",
+            port.number(),
+            declared(server)
+        ));
+        let deployment = &site.model.deployments[0];
+        let running = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let state = || -> Vec<String> {
+            differences(&site, &How::default()).into_iter().filter(|line| line.contains(" state: ")).collect()
+        };
+        let refuses = |error: &str| {
+            let said = state();
+            let write = running.try_command(&["SET", "key", "value"]).unwrap_err();
+            assert_eq!(write.code(), Some(error), "{server}: {write}");
+            let wanted = format!("one/a: changed state: accepts writes -> refuses writes ({error})");
+            assert!(said.len() == 1 && said[0].starts_with(&wanted), "{server}: {said:?}");
+        };
+        running.command(&["SET", "key", "value"]);
+        assert_eq!(state(), [""; 0], "{server}");
+
+        // There is a folder in the place of the snapshot.
+        let dump = std::path::Path::new(&running.config_get_all()["dir"]).join("dump.rdb");
+        let _ = std::fs::remove_file(&dump);
+        std::fs::create_dir(&dump).unwrap();
+        running.command(&["CONFIG", "SET", "save", "900 1"]);
+        running.command(&["BGSAVE"]);
+        wait::until("the snapshot has failed", || {
+            running.info("rdb_last_bgsave_status").as_deref() == Some("err")
+        });
+        refuses("MISCONF");
+        std::fs::remove_dir(&dump).unwrap();
+        running.command(&["SAVE"]);
+        assert_eq!(state(), [""; 0], "{server}");
+
+        running.command(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
+        refuses("NOREPLICAS");
+        running.command(&["CONFIG", "SET", "min-replicas-to-write", "0"]);
+
+        running.command(&["CONFIG", "SET", "maxmemory", "1000"]);
+        refuses("OOM");
+        running.command(&["CONFIG", "SET", "maxmemory", "0"]);
+        assert_eq!(state(), [""; 0], "{server}");
+    }
+}
+
+#[test]
+fn a_server_that_loads_its_data_is_not_called_clean() {
+    for server in servers() {
+        let engine = server.engine.name();
+        let port = Port::reserve();
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}",
+            port.number(),
+            declared(server)
+        ));
+        let deployment = &site.model.deployments[0];
+        let launch = site.launch(server, deployment, &deployment.nodes[0]);
+        let launch =
+            if server.version.0 == 6 { launch } else { launch.arg("--enable-debug-command").arg("yes") };
+        let running = launch.start();
+        let script = "for i = 1, 20 do redis.call('SET', i, string.rep('x', 1000000)) end";
+        running.command(&["EVAL", script, "0"]);
+        // While it loads, it responds to clients after every 2 MB of the file.
+        running.command(&["CONFIG", "SET", "rdbcompression", "no"]);
+        running.command(&["CONFIG", "SET", "key-load-delay", "100000"]);
+        let mut connection = running.connect().unwrap();
+        let loading = thread::spawn(move || redis::cmd("DEBUG").arg("RELOAD").query::<()>(&mut connection));
+        wait::until("it loads", || running.info("loading").as_deref() == Some("1"));
+        let said = differences(&site, &How::default());
+        assert!(
+            said.iter().any(
+                |line| line.contains("unreadable state") && line.contains("it is still loading its data")
+            ),
+            "{server}: {said:?}"
+        );
+        loading.join().unwrap().unwrap();
+    }
+}
+
+#[test]
+fn the_first_sync_of_a_replica_is_not_an_error() {
+    for server in servers() {
+        let engine = server.engine.name();
+        let port = Port::reserve_row(2, false);
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.2\" }}\n\
+             b = {{ address = \"127.0.0.3\" }}\n[{engine}.set]\ntopology = \"replicated\"\n\
+             initial-primary = \"a\"\nreplicas = [\"b\"]\nport = {}\n{}\
+             [{engine}.set.config]\nrepl-diskless-sync = true\nrepl-diskless-sync-delay = 3600\n",
+            port[0].number(),
+            declared(server)
+        ));
+        let fleet = start_all(&site, server, &site.model.deployments[0]);
+        let (host, number) = (fleet[0].socket().ip().to_string(), fleet[0].port().to_string());
+        fleet[1].command(&["REPLICAOF", &host, &number]);
+        wait::until("the primary knows the replica", || {
+            fleet[0].info("slave0").is_some_and(|line| line.contains("state=wait_bgsave"))
+        });
+        assert_eq!(fleet[1].info("master_sync_in_progress").as_deref(), Some("0"), "{server}");
+        let said = differences(&site, &How::default());
+        let role: Vec<&String> = said.iter().filter(|line| line.contains(" role: ")).collect();
+        assert!(
+            role.len() == 1
+                && role[0].starts_with("set/b: moved role")
+                && role[0].contains("sync in progress"),
+            "{server}: {said:?}"
+        );
+    }
+}

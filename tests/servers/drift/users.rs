@@ -1,0 +1,190 @@
+//! ACL rules on running servers.
+
+use super::fixes;
+use super::observed::{How, declared, differences, render, servers};
+use crate::support::compare::version;
+use crate::support::port::Port;
+use crate::support::servers::Server;
+
+fn spec(server: &Server, port: u16) -> String {
+    let engine = server.engine.name();
+    let new = if version(server).major >= 7 {
+        "[{engine}.one.users.split]\npasswords = [{ env = \"S\" }]\nrules = \"%R~in:* (%W~out:* +set) +get +config|get\"\n"
+    } else {
+        ""
+    };
+    let new = new.replace("{engine}", engine);
+    format!(
+        "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
+         [{engine}.one.users.harness]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n\
+         [{engine}.one.users.app]\npasswords = [{{ env = \"OLD\" }}, {{ env = \"NEW\" }}]\n\
+         rules = \"~app:* ~session:* +@read +@write -@dangerous +client|setname -keys\"\n\
+         [{engine}.one.users.gone]\nenabled = false\nrules = \"~* +get\"\n{new}",
+        declared(server)
+    )
+}
+
+#[test]
+fn every_changed_user_is_reported_alone() {
+    let mut tried = 0;
+    for server in servers() {
+        let port = Port::reserve();
+        let site = render(&spec(server, port.number()));
+        let deployment = &site.model.deployments[0];
+        let launch = site.launch(server, deployment, &deployment.nodes[0]);
+        let running = launch.login(Some("harness"), "secret-of-env:ADMIN").start();
+        let how = How {
+            login: Some((Some("harness".to_owned()), "secret-of-env:ADMIN".to_owned())),
+            ..How::default()
+        };
+        assert_eq!(differences(&site, &how), [""; 0], "{server}, fresh");
+        let with_channels =
+            version(server) >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first;
+        // The last field is whether it can be reverted without affecting clients. Otherwise, they must be checked
+        // first.
+        let mut changes: Vec<(&str, &[&str], &str, bool)> = vec![
+            ("app", &["+flushall"], "it may also run flushall", false),
+            ("app", &["-get"], "it may not run get", true),
+            ("app", &["~other:*"], "its keys, channels or databases differ", false),
+            ("app", &["off"], "it is off", true),
+            ("app", &["nopass"], "it accepts any password", false),
+            ("app", &[">another"], "1 accepted password is not in the spec", false),
+            ("app", &["<secret-of-env:OLD"], "1 password in the spec is not accepted", true),
+            ("app", &["<secret-of-env:OLD", "-get"], "it may not run get; its passwords differ", true),
+            ("default", &["on"], "it is on", true),
+            ("default", &["on", "nopass"], "it is on; it accepts any password", false),
+            ("default", &["on", "nopass", "+get"], "; anyone who reaches the port can use the server", false),
+            ("gone", &["on"], "it is on", true),
+            ("gone", &["nopass"], "it accepts any password", true),
+            ("gone", &[">another"], "1 accepted password is not in the spec", true),
+            ("more", &["on"], "", false),
+        ];
+        if with_channels {
+            changes.push((
+                "app",
+                &["resetchannels", "&news"],
+                "its keys, channels or databases differ",
+                false,
+            ));
+        }
+        if version(server).major >= 7 {
+            changes.push(("split", &["(~x +get)"], "its selectors differ", false));
+            changes.push(("split", &["clearselectors"], "its selectors differ", true));
+            changes.push(("split", &["%W~in:*"], "its keys, channels or databases differ", false));
+        }
+        let suggested = || fixes::suggested(&site, &["--user", "harness"]);
+        let checked = || fixes::after_check(&site, &["--user", "harness"]);
+        for (user, rules, note, is_harmless) in changes {
+            let line = acl_line(&running, user);
+            let mut command = vec!["ACL", "SETUSER", user];
+            command.extend(rules);
+            running.command(&command);
+            let said = differences(&site, &how);
+            assert_eq!(said.len(), 1, "{server}: {user} {rules:?}: {said:?}");
+            assert!(said[0].contains(&format!("user {user}:")), "{server}: {user} {rules:?}: {said:?}");
+            assert!(said[0].contains(note), "{server}: {user} {rules:?}: {said:?}");
+            let mut lines = suggested();
+            assert_eq!(!lines.is_empty(), is_harmless, "{server}: {user} {rules:?}: {lines:?}");
+            if !is_harmless {
+                lines = checked();
+                assert!(lines[0].ends_with(&format!("CLIENT LIST | grep -F 'user={user}'")), "{lines:?}");
+            }
+            fixes::run(server, &lines.join("\n"));
+            assert_eq!(differences(&site, &how), [""; 0], "{server}: {lines:?}");
+            match line {
+                None => drop(running.command(&["ACL", "DELUSER", user])),
+                Some(line) => {
+                    let mut command = vec!["ACL", "SETUSER", user, "reset"];
+                    let words = split(&line);
+                    command.extend(words.iter().map(String::as_str));
+                    running.command(&command);
+                }
+            }
+            assert_eq!(differences(&site, &how), [""; 0], "{server}: {user} {rules:?}, and back");
+            tried += 1;
+        }
+        // Adding a password disconnects no one, but removing passwords or rights may.
+        for (more, left) in
+            [(">another", "(none) -> 1 other password"), ("+flushall", "[it may also run flushall]")]
+        {
+            running.command(&["ACL", "SETUSER", "app", "<secret-of-env:OLD", more]);
+            assert_eq!(differences(&site, &how).len(), 2, "{server}");
+            fixes::run(server, &suggested().join("\n"));
+            let said = differences(&site, &how);
+            assert!(said.len() == 1 && said[0].contains(left), "{server}: {said:?}");
+            fixes::run(server, &checked().join("\n"));
+            assert_eq!(differences(&site, &how), [""; 0], "{server}");
+        }
+
+        running.command(&["ACL", "DELUSER", "gone"]);
+        let said = differences(&site, &how);
+        assert_eq!(said.len(), 1, "{server}: {said:?}");
+        assert!(said[0].contains("user gone: ") && said[0].ends_with("(none)"), "{server}: {said:?}");
+        fixes::run(server, &suggested().join("\n"));
+        assert_eq!(differences(&site, &how), [""; 0], "{server}, created again");
+        tried += 1;
+    }
+    println!("{tried} changes of users, each reported alone and fixed by suggested commands");
+}
+
+/// The rules that ACL LIST prints for a user.
+fn acl_line(running: &crate::support::running::Running, user: &str) -> Option<String> {
+    let mut connection = running.connect().unwrap();
+    let lines: Vec<String> = redis::cmd("ACL").arg("LIST").query(&mut connection).unwrap();
+    let start = format!("user {user} ");
+    lines.into_iter().find_map(|line| line.strip_prefix(&start).map(str::to_owned))
+}
+
+/// Words, with selectors whole.
+fn split(line: &str) -> Vec<String> {
+    let mut words: Vec<String> = Vec::new();
+    for word in line.split(' ') {
+        match words.last_mut() {
+            Some(open) if open.starts_with('(') && !open.ends_with(')') => {
+                open.push(' ');
+                open.push_str(word);
+            }
+            _ => words.push(word.to_owned()),
+        }
+    }
+    words
+}
+
+#[test]
+fn missing_and_changed_passwords_are_reported() {
+    for server in servers() {
+        let port = Port::reserve();
+        let engine = server.engine.name();
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\
+             [{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
+            port.number(),
+            declared(server)
+        ));
+        let deployment = &site.model.deployments[0];
+        let launch = site.launch(server, deployment, &deployment.nodes[0]);
+        let running = launch.login(None, "secret-of-env:P").start();
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, fresh");
+
+        running.command(&["CONFIG", "SET", "hz", "20"]);
+        running.command(&["CONFIG", "SET", "requirepass", ""]);
+        let said = differences(&site, &How::default());
+        let open = "requirepass: (secret) -> (none) [anyone who reaches the port can use the server]";
+        assert!(said.len() == 2 && said[0].ends_with(open), "{server}: {said:?}");
+        fixes::run(server, &fixes::after_check(&site, &[]).join("\n"));
+        fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
+        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, closed again");
+
+        running.command(&["ACL", "SETUSER", "default", "resetpass", ">other"]);
+        let how = How { login: Some((None, "other".to_owned())), ..How::default() };
+        let said = differences(&site, &how);
+        assert!(
+            said.len() == 2 && said[0].contains("user default: (secret) -> (secret)"),
+            "{server}: {said:?}"
+        );
+        let said = differences(&site, &How::default());
+        assert!(said.len() == 1 && said[0].contains("it refuses the login"), "{server}: {said:?}");
+    }
+}

@@ -1,0 +1,393 @@
+//! An imported spec gives the same servers. Real configuration files from public repositories are imported and rendered,
+//! and a server with the rendered file reports the same `CONFIG GET *` as one with the original.
+//!
+//! The files are not part of the repository. They must be in `../shared/corpus` next to it, or in
+//! `CACHEWRIGHT_CORPUS`. Without them, that test prints a note and passes.
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::support::fleet::wait_for_replica;
+use crate::support::port::Port;
+use crate::support::running::Running;
+use crate::support::servers::{Engine, Server, Servers};
+use cachewright::import::{Files, Kind};
+use cachewright::pipeline::example::compile_example;
+use cachewright::pipeline::import::import;
+use cachewright::render::{RenderOptions, Secret, SecretSource, emit, sha256_hex};
+use cachewright::servers::text::conf::{ConfDoc, write_directive};
+use cachewright::spec::{Date, ReadText, SecretRef};
+use serde_json::Value;
+
+const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
+
+/// Settings that belong to the machine, or that need files and servers that are not here.
+const MACHINE: [&str; 24] = [
+    "port",
+    "bind",
+    "dir",
+    "logfile",
+    "pidfile",
+    "daemonize",
+    "supervised",
+    "include",
+    "loadmodule",
+    "replicaof",
+    "slaveof",
+    "unixsocket",
+    "aclfile",
+    "cluster-config-file",
+    "replica-announce-ip",
+    "slave-announce-ip",
+    "cluster-announce-ip",
+    "cluster-announce-port",
+    "cluster-announce-bus-port",
+    "syslog-enabled",
+    "tls-port",
+    "requirepass",
+    "masterauth",
+    "user",
+];
+
+/// Settings of a sentinel that follow from the machine.
+const OF_SENTINEL: [&str; 4] = ["announce-ip", "announce-port", "resolve-hostnames", "announce-hostnames"];
+
+/// Options of memcached that depend on the machine.
+const OF_MEMCACHED: [&str; 16] = [
+    "-p",
+    "-l",
+    "-u",
+    "-d",
+    "-P",
+    "-s",
+    "-a",
+    "-U",
+    "--port",
+    "--listen",
+    "--user",
+    "--daemon",
+    "--pidfile",
+    "--unix-socket",
+    "--unix-mask",
+    "--udp-port",
+];
+
+struct Disk;
+
+impl ReadText for Disk {
+    fn read(&self, path: &Path) -> Result<String, String> {
+        std::fs::read_to_string(path).map_err(|error| error.to_string())
+    }
+}
+
+/// A server with the lines of a file that do not depend on the machine.
+fn start(server: &Server, text: &[u8]) -> Running {
+    let launch = server.launch();
+    let mut lines = format!(
+        "port {}\nbind 127.0.0.1\ndir {}\npidfile {}/pid\n",
+        launch.number(),
+        launch.folder().display(),
+        launch.folder().display()
+    );
+    for (_, line) in ConfDoc::parse(text).directives() {
+        let name = line.key();
+        if MACHINE.contains(&&*name) || name.starts_with("tls-") {
+            continue;
+        }
+        let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
+        lines.push_str(&write_directive(&name, &args).unwrap());
+        lines.push('\n');
+    }
+    let file = launch.write("imported.conf", &lines);
+    launch.file(file).start()
+}
+
+/// What differs in `CONFIG GET *`, except places.
+fn differences(before: &Running, after: &Running) -> Vec<String> {
+    let read = |running: &Running| -> BTreeMap<String, String> {
+        let mut all = running.config_get_all();
+        all.retain(|name, _| !["port", "dir", "pidfile"].contains(&name.as_str()));
+        all
+    };
+    let (before, after) = (read(before), read(after));
+    let differs = |(name, value): (&String, &String)| {
+        let now = after.get(name);
+        (now != Some(value)).then(|| format!("{name}: {value:?} became {now:?}"))
+    };
+    before.iter().filter_map(differs).collect()
+}
+
+/// The passwords that an import found.
+struct Found(BTreeMap<String, Vec<u8>>);
+
+impl SecretSource for Found {
+    fn get(&self, reference: &SecretRef) -> Option<Secret> {
+        let SecretRef::Env(name) = reference else { return None };
+        self.0.get(name).cloned().map(Secret)
+    }
+}
+
+fn corpus() -> Option<PathBuf> {
+    let root = std::env::var_os("CACHEWRIGHT_CORPUS")
+        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/corpus"), PathBuf::from);
+    if root.is_dir() {
+        return Some(root);
+    }
+    eprintln!("SKIPPED: no corpus at {}; set CACHEWRIGHT_CORPUS to its folder", root.display());
+    None
+}
+
+/// The files of a kind that Redis 7.0.15 accepts; for memcached, all files.
+fn accepted(root: &Path, kind: &str) -> Vec<PathBuf> {
+    let manifest = std::fs::read(root.join("manifest.json")).unwrap();
+    let manifest: Vec<Value> = serde_json::from_slice(&manifest).unwrap();
+    let is = |entry: &&Value| entry["kind"] == kind && entry["redis_7_0_15"]["accepted"] != false;
+    manifest.iter().filter(is).map(|entry| root.join(entry["file"].as_str().unwrap())).collect()
+}
+
+/// Imports a file, and renders the spec with its passwords. Returns the rendered files whose name ends like this, and the
+/// spec.
+fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
+    let text = Disk.read(path).unwrap();
+    let kind = Kind::of(path, &text).ok_or("not the configuration of a server")?;
+    let files = [Files::read(kind, path, text, &Disk)];
+    let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
+    let mut compiled = compile_example(&imported.text, &[]);
+    let Some(checked) = compiled.take_checked() else {
+        let titles: Vec<_> = compiled.findings.iter().map(|finding| &finding.title).collect();
+        return Err(format!("the spec has errors: {titles:?}\n{}", imported.text));
+    };
+    let secrets = imported.secrets.variables().map(|(name, value)| (name.to_owned(), value.to_vec()));
+    let secrets = Found(secrets.collect());
+    let options = RenderOptions { secrets: Some(&secrets), ..RenderOptions::default() };
+    let rendered = emit(&checked, &options).map_err(|errors| format!("{errors:?}"))?;
+    let file = rendered.iter().rfind(|file| file.path.ends_with(name));
+    let file = file.ok_or_else(|| format!("no {name}\n{}", imported.text))?;
+    Ok((file.bytes.to_vec(), imported.text))
+}
+
+/// Compares what every file gives before and after, and prints a summary.
+fn all_same(files: &[PathBuf], least: usize, compare: impl Fn(&Path) -> Result<Vec<String>, String>) {
+    let (mut same, mut wrong) = (0, Vec::new());
+    for path in files {
+        match compare(path) {
+            Ok(found) if found.is_empty() => same += 1,
+            Ok(found) => wrong.push(format!("{}: {}", path.display(), found.join("\n  "))),
+            Err(why) => wrong.push(format!("{}: {why}", path.display())),
+        }
+    }
+    eprintln!("{same} files give the same server, {} do not", wrong.len());
+    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    assert!(same >= least, "only {same} files");
+}
+
+#[test]
+fn redis_conf_gives_the_same_server() {
+    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Redis, "7.0")) else { return };
+    all_same(&accepted(&root, "redis"), 100, |path| {
+        let (conf, spec) = imported(path, "7.0", "redis.conf")?;
+        let before = start(server, &std::fs::read(path).unwrap());
+        let mut found = differences(&before, &start(server, &conf));
+        if !found.is_empty() {
+            found.push(spec);
+        }
+        Ok(found)
+    });
+}
+
+#[test]
+fn acl_files_give_the_same_users() {
+    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Redis, "7.0")) else { return };
+    let users = |text: &[u8]| {
+        let launch = server.launch();
+        let file = launch.write("users.acl", &String::from_utf8_lossy(text));
+        let mut running =
+            launch.line(format!("aclfile {}", file.display())).login(None, "corpus-secret").start();
+        // Some files only let another user in.
+        for name in [None, Some("admin"), Some("app"), Some("agp32"), Some("thep200"), Some("myuser2")] {
+            running.set_login(name, "corpus-secret");
+            if let Ok(users) = running.try_command(&["ACL", "LIST"]) {
+                return format!("{users:?}");
+            }
+        }
+        panic!("no user may read the others: {}", String::from_utf8_lossy(text))
+    };
+    all_same(&accepted(&root, "acl"), 10, |path| {
+        let (file, spec) = imported(path, "7.0", "users.acl")?;
+        let (before, after) = (users(&std::fs::read(path).unwrap()), users(&file));
+        Ok(if before == after { Vec::new() } else { vec![before, after, spec] })
+    });
+}
+
+#[test]
+fn sentinel_conf_gives_the_same_sentinel() {
+    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Redis, "7.0")) else { return };
+    let watched = |text: &[u8]| -> BTreeMap<String, String> {
+        let launch = server.launch_sentinel();
+        let folder = launch.folder().display().to_string();
+        let mut lines = format!("port {}\nbind 127.0.0.1\ndir {folder}\n", launch.number());
+        for (_, line) in ConfDoc::parse(text).directives().filter(|(_, line)| line.is("sentinel")) {
+            let mut args: Vec<Vec<u8>> = line.args.iter().map(|arg| arg.value.clone()).collect();
+            let name = String::from_utf8_lossy(&args[0]).to_ascii_lowercase();
+            if OF_SENTINEL.contains(&name.as_str()) {
+                continue;
+            }
+            if name == "monitor" {
+                args[2] = b"127.0.0.1".to_vec();
+            }
+            lines.push_str(&write_directive("sentinel", &args).unwrap());
+            lines.push('\n');
+        }
+        let file = launch.write("sentinel.conf", &lines);
+        let running = launch.file(file).start();
+        let masters = running.command(&["SENTINEL", "MASTERS"]);
+        let mut all = BTreeMap::new();
+        for master in masters.as_sequence().unwrap_or_default() {
+            let fields: Vec<String> = redis::from_redis_value(master.clone()).unwrap();
+            let field =
+                |name: &str| fields.iter().position(|field| field == name).map(|at| fields[at + 1].clone());
+            for name in ["port", "quorum", "down-after-milliseconds", "failover-timeout", "parallel-syncs"] {
+                let key = format!("{} {name}", field("name").unwrap());
+                all.insert(key, field(name).unwrap_or_default());
+            }
+        }
+        for name in ["deny-scripts-reconfig", "sentinel-user", "sentinel-pass", "loglevel"] {
+            all.insert(
+                name.to_owned(),
+                format!("{:?}", running.command(&["SENTINEL", "CONFIG", "GET", name])),
+            );
+        }
+        all
+    };
+    all_same(&accepted(&root, "sentinel"), 20, |path| {
+        let (conf, spec) = imported(path, "7.0", "sentinel.conf")?;
+        let (before, after) = (watched(&std::fs::read(path).unwrap()), watched(&conf));
+        Ok(if before == after { Vec::new() } else { vec![format!("{before:?}\n{after:?}\n{spec}")] })
+    });
+}
+
+#[test]
+fn memcached_conf_gives_the_same_server() {
+    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Memcached, "1.6")) else { return };
+    let settings = |args: &[String]| -> Vec<String> {
+        let mut launch = server.launch();
+        let mut args = args.iter().peekable();
+        while let Some(arg) = args.next() {
+            let name = arg.split('=').next().unwrap();
+            let value = args.next_if(|next| !next.starts_with('-'));
+            if !OF_MEMCACHED.contains(&name) {
+                launch = launch.arg(arg);
+                launch = value.into_iter().fold(launch, crate::support::launch::Launch::arg);
+            }
+        }
+        let mut rows = launch.start().memcached("stats settings");
+        rows.retain(|row| !row.contains("port") && !row.contains("inter ") && !row.contains("umask"));
+        rows
+    };
+    let files: Vec<PathBuf> = accepted(&root, "memcached")
+        .into_iter()
+        .filter(|path| {
+            let text = Disk.read(path).unwrap();
+            // Units and templates have no values.
+            Kind::of(path, &text) == Some(Kind::Memcached) && !text.contains("${")
+        })
+        .collect();
+    all_same(&files, 10, |path| {
+        let text = std::fs::read_to_string(path).unwrap();
+        let variable = |name: &str| {
+            let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
+            line.map(|value| value.trim_matches('"').to_owned()).unwrap_or_default()
+        };
+        let before: Vec<String> = if text.contains("CACHESIZE") {
+            let options = variable("OPTIONS");
+            let options = options.split_whitespace().map(str::to_owned);
+            ["-m".to_owned(), variable("CACHESIZE"), "-c".to_owned(), variable("MAXCONN")]
+                .into_iter()
+                .chain(options)
+                .collect()
+        } else {
+            let lines = text.lines().map(str::trim).filter(|line| line.starts_with('-'));
+            lines.flat_map(|line| line.split_whitespace().map(str::to_owned)).collect()
+        };
+        let (argv, spec) = imported(path, "memcached-1.6", "memcached.argv")?;
+        let after: Vec<String> = String::from_utf8(argv).unwrap().lines().map(str::to_owned).collect();
+        let (before, after) = (settings(&before), settings(&after));
+        Ok(if before == after { Vec::new() } else { vec![format!("{before:?}\n{after:?}\n{spec}")] })
+    });
+}
+
+/// The steps of docs/import.md on a primary and its replica: nothing is lost, and every client can still log in.
+#[test]
+fn running_servers_are_taken_over() {
+    let Some(server) = Servers::find(Engine::Redis, "7.0") else { return };
+    let root = tempfile::TempDir::new().unwrap();
+    let root = root.path();
+    let ports = Port::reserve_row(2, false);
+    let (first, second) = (ports[0].number(), ports[1].number());
+    let conf = |port: u16, more: &str| {
+        let folder = root.join(format!("data-{port}"));
+        std::fs::create_dir_all(&folder).unwrap();
+        let text = format!(
+            "port {port}\nbind 127.0.0.1\ndir {}\nappendonly yes\nmaxmemory 100mb\nrequirepass old-secret\n\
+             masterauth old-secret\nuser app on >app-secret ~cart:* +@all -@dangerous\nuser old on #{} ~* +get\n{more}",
+            folder.display(),
+            sha256_hex(b"known-by-hash")
+        );
+        let path = root.join(format!("redis-{port}.conf"));
+        std::fs::write(&path, text).unwrap();
+        path
+    };
+    let files = [conf(first, ""), conf(second, &format!("replicaof 127.0.0.1 {first}\n"))];
+    let start = |file: &Path, port: u16| {
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
+        server.launch().file(file).at(socket).login(None, "old-secret").start()
+    };
+    let (primary, replica) = (start(&files[0], first), start(&files[1], second));
+    wait_for_replica(&replica);
+    for number in 0..50 {
+        primary.command(&["SET", &format!("cart:{number}"), "full"]);
+    }
+
+    let run = |arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let secrets = std::fs::read_to_string(root.join("secrets.env")).unwrap_or_default();
+        let secrets = secrets.lines().filter_map(|line| line.split_once('='));
+        let output = command.args(arguments).current_dir(root).envs(secrets).output().unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(0), "{arguments:?}\n{printed}");
+        printed
+    };
+    let names = files.each_ref().map(|file| file.file_name().unwrap().to_str().unwrap());
+    run(&["import", names[0], names[1], "-o", "shop.toml", "--secrets", "secrets.env", "--version", "7.0"]);
+    run(&["check", "shop.toml"]);
+    run(&["render", "shop.toml", "-o", "out"]);
+
+    let spec = std::fs::read_to_string(root.join("shop.toml")).unwrap();
+    let deployment = std::fs::read_dir(root.join("out")).unwrap().map(|entry| entry.unwrap().path());
+    let deployment = deployment.filter(|path| path.is_dir()).last().unwrap();
+    let take_over = |old: Running, port: u16| {
+        old.stop();
+        let script = deployment.join(format!("local-{port}/start.sh"));
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
+        let secrets = root.join("secrets.env").display().to_string();
+        let launch = server.launch().through(script).at(socket).env("CACHEWRIGHT_SECRETS", &secrets);
+        let launch =
+            launch.env("CACHEWRIGHT_ADOPT", &root.join(format!("redis-{port}.conf")).display().to_string());
+        launch
+            .login(None, "old-secret")
+            .try_start()
+            .unwrap_or_else(|refusal| panic!("{}\n{spec}", refusal.output))
+    };
+    let replica = take_over(replica, second);
+    wait_for_replica(&replica);
+    let mut primary = take_over(primary, first);
+    wait_for_replica(&replica);
+    assert_eq!((primary.text(&["DBSIZE"]), replica.text(&["DBSIZE"])), ("50".to_owned(), "50".to_owned()));
+    run(&["drift", "shop.toml"]);
+    primary.set_login(Some("app"), "app-secret");
+    assert_eq!(primary.text(&["GET", "cart:7"]), "full");
+    primary.set_login(Some("old"), "known-by-hash");
+    assert_eq!(primary.text(&["GET", "cart:7"]), "full");
+}

@@ -1,0 +1,180 @@
+//! Rendered Python clients against real servers that run on the rendered files. The scenarios are in `scenarios.py`.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+
+use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
+use crate::support::passwords::Passwords;
+use crate::support::port::Port;
+use crate::support::servers::{Engine, Servers};
+use crate::support::site::{ADMIN, Site, start_all};
+use crate::support::texts::{Texts, findings};
+use crate::support::tls::Certificates;
+use crate::support::tools::{python, succeed, tool};
+use cachewright::pipeline::example::compile_example;
+use cachewright::render::{RenderOptions, emit_one};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_cachewright");
+const PASSWORD: &str = "correct-horse";
+const MAIN: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
+                    [redis.main]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
+
+/// Renders `shop.toml` for a topology.
+fn site(engine: Engine, version: &str, topology: &str, port: u16, more: &str, password_file: &Path) -> Site {
+    let table = format!("[{}.main", engine.name());
+    let mut top = format!(
+        "extends = [\"shop.toml\"]\nkeyspaces.settings.wait-for-replica = {}\n",
+        topology != "standalone"
+    );
+    writeln!(top, "{table}]\nversion = \"{version}\"\ntopology = \"{topology}\"\nport = {port}\nsurvives = \"nothing\"\n{more}").unwrap();
+    let rest = match topology {
+        "standalone" => "hosts = [\"a\"]\nunset = [\"replication\"]".to_owned(),
+        "cluster" => "hosts = [\"a\"]\nshards = 3\nreplicas = 1".to_owned(),
+        _ => format!(
+            "initial-primary = \"a\"\nreplicas = [\"a\"]\nsentinel = {{ set = \"s\", quorum = 1 }}\n\
+             [sentinels.s]\nversion = \"{version}\"\nhosts = [\"a\"]\nport = {}\nconfig.requirepass.env = \"PASSWORD\"\n\
+             auth = {{ user = \"sentinel\", password.env = \"PASSWORD\" }}\n{more}",
+            port + 2
+        ),
+    };
+    let shop = include_str!("shop.toml")
+        .replace("[redis.main", &table)
+        .replace("PASSWORD_FILE", password_file.to_str().unwrap());
+    let texts =
+        Texts::default().with(Path::new("/k/shop.toml"), shop).with(Path::new("/k/top.toml"), top + &rest);
+    let passwords = Passwords { all: Some(PASSWORD.to_owned()) };
+    Site::render(&texts, Path::new("/k/top.toml"), Some(passwords)).unwrap_or_else(|why| panic!("{why}"))
+}
+
+fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
+    let (Some(mut python), Some(server)) = (python(), Servers::find(engine, minor)) else { return };
+    let (ports, file) = (Port::reserve_row(6, true), tempfile::NamedTempFile::new().unwrap());
+    fs::write(&file, format!("{PASSWORD}\n")).unwrap();
+    let (files, mut tls) = (Arc::new(Certificates::make()), String::new());
+    if with_tls {
+        let (cert, key, authority) = (files.cert(), files.key(), files.authority());
+        tls = format!(
+            "tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {authority:?}, server-name = \"127.0.0.2\" }}"
+        );
+        python.env("CACHE_TLS_CERT", cert).env("CACHE_TLS_KEY", key);
+    }
+    let site = site(engine, &server.version.to_string(), topology, ports[0].number(), &tls, file.path());
+    let site = if with_tls { site.with_certificates(&files) } else { site };
+    let mut running = start_all(&site, server, &site.model.deployments[0]);
+    if topology != "standalone" {
+        let (code, said) = site.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
+        assert_eq!(code, Some(0), "{said}");
+        running.iter().skip(1).step_by(2).for_each(wait_for_replica);
+    }
+    for set in &site.model.sentinels {
+        running.push(site.launch_sentinel(server, set, &set.nodes[0]).login(None, PASSWORD).start());
+        wait_for_sentinel(&running[2], "main", 1, 0);
+    }
+    let folder = site.root().join("out/clients/python");
+    fs::write(folder.join("scenarios.py"), include_str!("scenarios.py")).unwrap();
+    eprint!(
+        "{server}, {topology}\n{}",
+        succeed(python.arg("scenarios.py").current_dir(folder).env("PASSWORD", PASSWORD))
+    );
+}
+
+#[test]
+fn redis_standalone() {
+    scenarios(Engine::Redis, "6.0", "standalone", false);
+}
+
+#[test]
+fn valkey_standalone() {
+    scenarios(Engine::Valkey, "9", "standalone", false);
+}
+
+#[test]
+fn redis_sentinel() {
+    scenarios(Engine::Redis, "8.10", "sentinel", false);
+}
+
+#[test]
+fn valkey_sentinel_with_tls() {
+    scenarios(Engine::Valkey, "8.0", "sentinel", true);
+}
+
+#[test]
+fn redis_cluster() {
+    scenarios(Engine::Redis, "7.0", "cluster", false);
+}
+
+#[test]
+fn valkey_cluster_with_tls() {
+    scenarios(Engine::Valkey, "8.1", "cluster", true);
+}
+
+#[test]
+fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
+    let Some(ruff) = tool("python/bin/ruff") else { return };
+    let site = site(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
+    let folder = site.root().join("out/clients/python");
+    let client = fs::read_to_string(folder.join("app.py")).unwrap();
+    insta::assert_snapshot!("declarations", client[client.find("deployments[\"main\"] =").unwrap()..]);
+    succeed(Command::new(ruff).arg("check").current_dir(&folder));
+    fs::write(folder.join("typed.py"), include_str!("typed.py")).unwrap();
+    succeed(python().unwrap().args(["-m", "mypy", "--strict", "."]).current_dir(&folder));
+    let script = "import symtable\n\
+        names = lambda t: {s.get_name() for s in t.get_symbols() if s.is_global()}.union(*map(names, t.get_children()))\n\
+        print(*names(symtable.symtable(open('templates/clients/runtime.py').read(), '', 'exec')))";
+    let names = succeed(python().unwrap().args(["-c", script]));
+    for name in names.split_whitespace().filter(|name| name.starts_with(char::is_lowercase)) {
+        let spec = format!("{MAIN}[keyspaces.{name}]\ndeployment = \"main\"\nkey = \"k\"");
+        assert!(findings(&compile_example(&spec, &[])).contains("client-name-clash"), "{name}");
+    }
+}
+
+#[test]
+fn every_design_passes_check_and_its_user_may_run_its_commands() {
+    let list = succeed(Command::new(PROGRAM).arg("design"));
+    assert_eq!(list.lines().count(), 13);
+    for name in list.lines().skip(1).filter_map(|line| line.split(' ').next()) {
+        let text = succeed(Command::new(PROGRAM).args(["design", name, "--entries", "2M"]));
+        let line = |start| text.lines().find_map(|line| line.strip_prefix(start)).unwrap().trim();
+        let policy = line("# Policy:").split(',').next().unwrap();
+        let more = format!(
+            "config = {{ maxmemory = \"64gb\", maxmemory-policy = {policy:?} }}\nusers.app = {{ passwords.env = \"P\", keyspaces = [{name:?}] }}"
+        );
+        let compiled = compile_example(&format!("{MAIN}{more}\n{text}"), &[]);
+        assert!(compiled.findings.is_empty(), "{}", findings(&compiled));
+        let main = &compiled.model.unwrap().deployments[0];
+        for command in line("# Commands:").split(", ").filter(|part| part.starts_with(char::is_uppercase)) {
+            let command = command.split(' ').next().unwrap().to_lowercase();
+            assert!(main.rights(main.user("app").unwrap()).may(&command, None), "{name}: {command}");
+        }
+        if name == "leaderboard" {
+            insta::assert_snapshot!("design", text);
+        }
+    }
+}
+
+#[test]
+fn another_language_is_another_template() {
+    let spec = format!(
+        "templates = \"t\"\n{MAIN}users.app = {{ passwords.env = \"P\", reads = [\"a-b\"] }}\n\
+         [keyspaces.a-b]\ndeployment = \"main\"\nkey = \"k\"\n\
+         [artifacts.go]\nper = \"user\"\ntemplate = \"go.j2\"\npath = \"cache.go\""
+    );
+    let model =
+        compile_example(&spec, &[("t/go.j2", "{{ connections[0].keyspaces[0].name }}")]).checked().unwrap();
+    let file = emit_one(&model, &RenderOptions::default(), "clients/app/cache.go").unwrap().unwrap();
+    assert_eq!(*file.bytes, *b"a_b");
+}
+
+#[test]
+fn the_example_shows_a_miss_a_hit_an_invalidation_and_an_outage() {
+    let (Some(packages), Some(server)) = (tool("python"), Servers::find(Engine::Redis, "7.0")) else {
+        return;
+    };
+    let (port, mut demo) = (Port::reserve(), Command::new("examples/local/demo.sh"));
+    demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", PROGRAM).env("SERVER", &server.program);
+    let text = succeed(demo.env("PORT", port.number().to_string()));
+    insta::with_settings!({ filters => vec![(r" +\d+ ms", " N ms")] }, { insta::assert_snapshot!("demo", text) });
+}

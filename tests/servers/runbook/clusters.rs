@@ -1,0 +1,259 @@
+//! A cluster grows and shrinks as described in docs/cluster.md, and another one is restarted as described in
+//! docs/rollout.md, while a client writes to it.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::process::{Command, Output, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tempfile::TempDir;
+
+use super::links::field;
+use super::on_each;
+use super::restart::{block, run_with};
+use super::writer::Writer;
+use crate::support::files::write;
+use crate::support::interrupt;
+use crate::support::port::Port;
+use crate::support::running::Running;
+use crate::support::servers::{Engine, Server, Servers};
+
+const PASSWORD: &str = "it's a \"secret\" $HOME";
+
+/// The spec, its output folder, and the running servers by name.
+struct Site {
+    server: &'static Server,
+    /// Of each shard.
+    replicas: usize,
+    root: TempDir,
+    ports: Vec<Port>,
+    running: BTreeMap<String, Running>,
+}
+
+impl Site {
+    /// Writes the spec, updates its pins and renders it.
+    #[track_caller]
+    fn change(&self, hosts: &[&str], shards: usize) {
+        let (engine, version) = (self.server.engine.name(), self.server.version);
+        let root = self.root.path().display();
+        let pins = if self.path("pins.toml").exists() { "extends = [\"pins.toml\"]\n" } else { "" };
+        let mut spec = format!("format = 1\nname = \"test\"\n{pins}[hosts]\n");
+        for (host, last) in ["a", "b", "c", "d"].iter().zip(1..).filter(|(host, _)| hosts.contains(host)) {
+            writeln!(spec, "{host} = {{ address = \"127.0.0.{last}\" }}").unwrap();
+        }
+        write!(
+            spec,
+            "[{engine}.catalog]\nversion = \"{}.{}\"\nbuild = {{ defrag = false }}\ntopology = \"cluster\"\n\
+             hosts = {hosts:?}\nshards = {shards}\nreplicas = {}\nport = {}\ndata-dir = \"{root}/data\"\n\
+             replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}\n\
+             [{engine}.catalog.config]\nrepl-diskless-sync-delay = 0\nsave = []\ncluster-node-timeout = 5000\n\
+             [{engine}.catalog.users.admin]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n",
+            version.0,
+            version.1,
+            self.replicas,
+            self.ports[0].number(),
+        )
+        .unwrap();
+        write(&self.path("spec.toml"), spec.as_bytes(), 0o644);
+        self.cachewright(&["place", "spec.toml", "--write", "pins.toml"]);
+        self.cachewright(&["render", "spec.toml", "-o", "out"]);
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.root.path().join(name)
+    }
+
+    #[track_caller]
+    fn cachewright(&self, arguments: &[&str]) {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        program.args(arguments).current_dir(self.root.path()).env("ADMIN", PASSWORD).env("REPLICA", "r");
+        let output = program.output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {}", said(&output));
+    }
+
+    /// Starts the nodes that are not running yet.
+    fn start_new(&mut self) {
+        for entry in std::fs::read_dir(self.path("out/catalog")).unwrap() {
+            let folder = entry.unwrap().path();
+            let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
+            if !folder.is_dir() || self.running.contains_key(&name) {
+                continue;
+            }
+            let (host, port) = name.split_once('-').unwrap();
+            let last = host.as_bytes()[0] - b'a' + 1;
+            let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, last), port.parse().unwrap());
+            let launch = self.server.launch().through(folder.join("start.sh")).at(socket);
+            let launch = launch.env("ADMIN", PASSWORD).env("REPLICA", "r");
+            self.running.insert(name, launch.login(Some("admin"), PASSWORD).start());
+        }
+    }
+
+    /// Restarts a node, and waits as described in docs/rollout.md.
+    #[track_caller]
+    fn restart(&mut self, name: &str) {
+        let _ = self.running.remove(name).unwrap().stop();
+        self.start_new();
+        self.run_at(name, "linked 10.0.2.11");
+    }
+
+    /// Runs commands of docs/rollout.md for a node.
+    #[track_caller]
+    fn run_at(&self, name: &str, commands: &str) {
+        let socket = self.running[name].socket();
+        let words = [("10.0.2.11", socket.ip().to_string()), ("6379", socket.port().to_string())];
+        run_with(self.server, PASSWORD, &words, commands);
+    }
+
+    /// Runs a printed command, with the password in the environment.
+    fn run(&self, line: &str) -> Output {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line]).current_dir(self.root.path()).stdin(Stdio::null());
+        shell.env("REDISCLI_AUTH", PASSWORD).env("CACHE_CLI", self.server.client.as_ref().unwrap());
+        shell.output().unwrap()
+    }
+
+    /// Adds new nodes and moves slots, with this exit code. Returns the output of move-slots.sh.
+    #[track_caller]
+    fn converge(&self, code: i32) -> String {
+        let output = self.run("out/catalog/bootstrap.sh --user admin");
+        let printed = said(&output);
+        assert_eq!(output.status.code(), Some(1), "{}: {printed}", self.server);
+        let line = printed.lines().find(|line| line.contains("move-slots.sh")).expect("what to do next");
+        // It can be stopped at any point.
+        for changes in [2, 4, 6] {
+            let (script, client) = (self.path("out/catalog/move-slots.sh"), self.server.client.as_ref());
+            let mut command = interrupt::killed_after(changes, &script, client.unwrap());
+            command.args(["--user", "admin"]).env("REDISCLI_AUTH", PASSWORD);
+            drop(command.output().unwrap());
+        }
+        let output = self.run(line);
+        let printed = said(&output);
+        assert_eq!(output.status.code(), Some(code), "{}: {printed}", self.server);
+        assert!(!printed.contains(PASSWORD), "{printed}");
+        assert!(!printed.contains("key by key"), "{}: {printed}", self.server);
+        printed
+    }
+}
+
+fn said(output: &Output) -> String {
+    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
+}
+
+/// Stops the writer, even if the test fails.
+struct StopOnDrop<'s>(&'s AtomicBool);
+
+impl Drop for StopOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Starts with three shards on three hosts, adds a fourth of both, and then removes the third host.
+fn grow_and_shrink(site: &mut Site, writer: Writer) {
+    let stop = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| writer.write(&stop));
+        let stopped = StopOnDrop(&stop);
+        site.change(&["a", "b", "c", "d"], 4);
+        site.start_new();
+        site.converge(0);
+        // Neither killed runs nor the last one left temporary rights behind.
+        site.cachewright(&["drift", "spec.toml", "--user", "admin"]);
+
+        site.change(&["a", "b", "d"], 3);
+        site.start_new();
+        let printed = site.converge(1);
+        // First stop the servers that it lists, then run its commands.
+        let is_named = |running: &Running| printed.contains(&format!("  {} (", running.socket()));
+        site.running.retain(|_, running| !is_named(running));
+        assert_eq!(site.running.len(), 6, "{printed}");
+        for line in printed.lines().filter(|line| line.contains("CLUSTER FORGET")) {
+            drop(site.run(line));
+        }
+        let output = site.run("out/catalog/bootstrap.sh --user admin");
+        assert!(output.status.success(), "{}: {}", site.server, said(&output));
+        drop(stopped);
+        let written = writer.join().unwrap().verify();
+        println!("{}: grown and shrunk, {written} keys kept", site.server);
+    });
+}
+
+/// Restarts all servers as described in docs/rollout.md: first the replicas, then each primary after a failover.
+fn restart_all(site: &mut Site) {
+    let role = |running: &Running| field(running, "role").unwrap();
+    let (primaries, replicas): (Vec<_>, Vec<_>) =
+        site.running.keys().cloned().partition(|name| role(&site.running[name]) == "master");
+    assert_eq!((primaries.len(), replicas.len()), (3, 3), "{}", site.server);
+    // The primary of each of them.
+    let followed = |replica: &String| {
+        let of =
+            ["master_host", "master_port"].map(|name| field(&site.running[replica], name).unwrap()).join(":");
+        primaries.iter().find(|name| site.running[*name].socket().to_string() == of).unwrap().clone()
+    };
+    let shards: Vec<_> = replicas.iter().map(|replica| (followed(replica), replica.clone())).collect();
+    for replica in &replicas {
+        site.restart(replica);
+    }
+    for (old, new) in &shards {
+        site.run_at(new, &block("### Failing over in a cluster"));
+        site.restart(old);
+        assert_eq!(role(&site.running[new]), "master", "{}", site.server);
+    }
+}
+
+#[test]
+fn a_cluster_is_restarted_under_writes() {
+    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 1, |site, writer| {
+        let stop = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            let writer = scope.spawn(|| writer.write(&stop));
+            let stopped = StopOnDrop(&stop);
+            restart_all(site);
+            drop(stopped);
+            let written = writer.join().unwrap().verify();
+            println!("{}: restarted, {written} keys kept", site.server);
+        });
+    });
+}
+
+#[test]
+fn a_cluster_grows_and_shrinks_under_writes() {
+    // Key by key, and as whole slots with the commands of each engine.
+    check(&[(Engine::Redis, "6.0"), (Engine::Redis, "8.10"), (Engine::Valkey, "9.1")], 1, grow_and_shrink);
+}
+
+/// Its only server, with all data of the shard, is no longer in the spec.
+#[test]
+fn a_shard_without_replicas_leaves() {
+    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |site, _| {
+        let run = |site: &Site, script: &str| {
+            let output = site.run(&format!("out/catalog/{script} --user admin"));
+            (output.status.code(), said(&output))
+        };
+        site.change(&["a", "b", "c", "d"], 4);
+        site.start_new();
+        run(site, "bootstrap.sh");
+        let (code, printed) = run(site, "move-slots.sh");
+        assert_eq!(code, Some(0), "{}: {printed}", site.server);
+        site.change(&["a", "b", "c"], 3);
+        let (code, printed) = run(site, "move-slots.sh");
+        assert!(code == Some(1) && printed.contains("CLUSTER FORGET"), "{}: {printed}", site.server);
+    });
+}
+
+/// Runs a test with each of these servers, on a cluster with three shards on three hosts.
+fn check(wanted: &[(Engine, &str)], replicas: usize, test: impl Fn(&mut Site, Writer) + Sync) {
+    on_each(&Servers::wanted(wanted), |server| {
+        let root = TempDir::with_prefix("cachewright-cluster-").unwrap();
+        let ports = Port::reserve_row(4, true);
+        let home = format!("127.0.0.1:{}", ports[0].number());
+        let mut site = Site { server, replicas, root, ports, running: BTreeMap::new() };
+        site.change(&["a", "b", "c"], 3);
+        site.start_new();
+        let output = site.run("out/catalog/bootstrap.sh --user admin");
+        assert!(output.status.success(), "{server}: {}", said(&output));
+        test(&mut site, Writer::new(home, "admin", PASSWORD));
+    });
+}

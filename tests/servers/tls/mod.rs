@@ -1,0 +1,41 @@
+//! TLS fleets on real servers: specs with `tls` tables are checked, rendered, started with test certificates,
+//! bootstrapped with their scripts, and compared with the spec.
+
+mod clients;
+mod fleets;
+mod specs;
+
+use std::collections::BTreeSet;
+
+use crate::support::compare;
+use crate::support::running::Running;
+use crate::support::servers::{Engine, Server, Servers};
+use crate::support::site::Site;
+use cachewright::model::Deployment;
+
+/// The oldest and the newest Redis and the newest Valkey with TLS: they differ most.
+fn three_servers_with_tls() -> Vec<&'static Server> {
+    let all: Vec<_> = Servers::with_tls().collect();
+    let of = |engine| all.iter().copied().filter(move |server| server.engine == engine);
+    let chosen = [of(Engine::Redis).next(), of(Engine::Redis).next_back(), of(Engine::Valkey).next_back()];
+    let mut seen = BTreeSet::new();
+    chosen.into_iter().flatten().filter(|server| seen.insert(server.to_string())).collect()
+}
+
+/// Runs a test on all servers in parallel, because most of the time is spent waiting.
+fn on_each(servers: &[&'static Server], test: impl Fn(&'static Server) + Sync) {
+    std::thread::scope(|scope| {
+        for server in servers {
+            scope.spawn(|| test(server));
+        }
+    });
+}
+
+/// CONFIG GET * of every node matches the model.
+#[track_caller]
+fn compare_all(site: &Site, deployment: &Deployment, running: &[Running]) {
+    for (node, running) in deployment.nodes.iter().zip(running) {
+        let compared = compare::config(running, deployment, node, site.passwords.as_ref());
+        assert_eq!(compared.wrong, [""; 0], "{}, {} {}", running.server(), deployment.name.value, node.id);
+    }
+}
