@@ -1,55 +1,52 @@
-//! The lines of `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in `cluster_legacy.c`).
+//! Parses `CLUSTER NODES` (`clusterGenNodeDescription` in cluster.c, since 7.0 in `cluster_legacy.c`).
 
 use crate::model::SlotRange;
 
-/// A node of a cluster, as one of them sees it.
+/// One line of `CLUSTER NODES`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterNode {
-    /// Its ID: 40 hexadecimal digits.
+    /// 40 hexadecimal digits.
     pub id: String,
-    /// Its address as text, without brackets; empty where it is not known.
+    /// Without brackets; empty if unknown.
     pub host: String,
-    /// Its port for clients; TLS where the cluster announces that.
+    /// The client port; the TLS port if the cluster announces that.
     pub port: u16,
     /// `myself`, `master`, `slave`, `fail?`, `fail`, `handshake`, `noaddr`, `nofailover`.
     pub flags: Vec<String>,
-    /// The ID of the primary that it follows.
+    /// The ID of its primary, if it is a replica.
     pub follows: Option<String>,
-    /// The slots that it serves.
     pub slots: Vec<SlotRange>,
-    /// Slots that are on their way.
+    /// Slots that it is migrating or importing.
     pub open: Vec<OpenSlot>,
 }
 
-/// A slot that is being moved; only the node itself tells.
+/// A slot migration in progress. A node reports only its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenSlot {
-    /// The slot.
     pub slot: u16,
-    /// Whether it goes away; otherwise it comes.
+    /// True if the slot is migrating away, false if it is being imported.
     pub leaves: bool,
     /// The ID of the other node.
     pub other: String,
 }
 
 impl ClusterNode {
-    /// Whether a flag is set.
     pub fn is(&self, flag: &str) -> bool {
-        self.flags.iter().any(|own| own == flag)
+        self.flags.iter().any(|set| set == flag)
     }
 
-    /// The node whose shard it belongs to: its primary, or itself.
+    /// The ID of its shard's primary, which may be the node itself.
     pub fn shard(&self) -> &str {
         self.follows.as_deref().unwrap_or(&self.id)
     }
 }
 
-/// Reads all lines. `None` if one of them is something else.
+/// Returns `None` if any line is malformed.
 pub fn cluster_nodes(text: &str) -> Option<Vec<ClusterNode>> {
-    text.lines().filter(|line| !line.trim().is_empty()).map(line).collect()
+    text.lines().filter(|line| !line.trim().is_empty()).map(parse_line).collect()
 }
 
-fn line(line: &str) -> Option<ClusterNode> {
+fn parse_line(line: &str) -> Option<ClusterNode> {
     let mut words = line.split_whitespace();
     let id = words.next()?.to_owned();
     // HOST:PORT@BUS[,HOSTNAME[,AUX=...]]
@@ -64,8 +61,8 @@ fn line(line: &str) -> Option<ClusterNode> {
     let (mut slots, mut open) = (Vec::new(), Vec::new());
     for word in words {
         match word.strip_prefix('[') {
-            Some(moving) => open.push(moving_slot(moving.trim_end_matches(']'))?),
-            None => slots.push(range(word)?),
+            Some(moving) => open.push(parse_migration(moving.trim_end_matches(']'))?),
+            None => slots.push(parse_range(word)?),
         }
     }
     Some(ClusterNode {
@@ -79,13 +76,13 @@ fn line(line: &str) -> Option<ClusterNode> {
     })
 }
 
-fn range(word: &str) -> Option<SlotRange> {
+fn parse_range(word: &str) -> Option<SlotRange> {
     let (first, last) = word.split_once('-').unwrap_or((word, word));
     Some(SlotRange { first: first.parse().ok()?, last: last.parse().ok()? })
 }
 
-/// `SLOT->-ID` leaves, `SLOT-<-ID` comes.
-fn moving_slot(text: &str) -> Option<OpenSlot> {
+/// `SLOT->-ID` is migrating, `SLOT-<-ID` is importing.
+fn parse_migration(text: &str) -> Option<OpenSlot> {
     let leaves = text.contains("->-");
     let (slot, other) = text.split_once(if leaves { "->-" } else { "-<-" })?;
     Some(OpenSlot { slot: slot.parse().ok()?, leaves, other: other.to_owned() })
@@ -96,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_of_all_versions_are_read() {
+    fn parses_the_formats_of_all_versions() {
         let text = "\
 07c37d 127.0.0.1:30004@31004,hostname4 slave e7d1ee 0 1426238317239 4 connected
 e7d1ee [::1]:30001@31001,,tls-port=0,shard-id=69bc myself,master - 0 0 1 connected 0-5460 5462 [5461->-67ed2d] [9-<-67ed2d]

@@ -1,4 +1,4 @@
-//! A connection to a server, with TLS or without. Anything may answer there, so time and size of its answers are limited.
+//! A TCP or TLS connection. The peer is untrusted, so replies are limited in time and size.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,28 +16,26 @@ use tokio_rustls::client::TlsStream;
 use super::tls::{self, Served, TlsClient};
 use super::{Address, Error, Server};
 
-/// The most bytes that a server may answer with: what `CONFIG GET *`, thousands of users and a cluster of a thousand
-/// nodes take, many times over.
-const MOST_BYTES: u64 = 32 << 20;
+/// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
+const MAX_REPLY_BYTES: u64 = 32 << 20;
 
-/// How much of an unknown server's answer is shown.
-const SHOWN: usize = 60;
+/// How much of an unknown server's reply an error quotes.
+const MAX_QUOTED_CHARS: usize = 60;
 
-/// Pause before a server that refused or reset a connection is tried again.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Where a server begins to repeat the arguments of a command that it does not know (`commandCheckExistence`,
-/// server.c). It cuts them, so the whole password need not be there.
-const ECHO: &str = "with args beginning with";
+/// After this text, an "unknown command" error echoes the arguments (`commandCheckExistence`, server.c). They are
+/// truncated, so searching for the whole password would miss it.
+const ARGUMENT_ECHO: &str = "with args beginning with";
 
-/// How long a server may take.
+/// Timeouts and retries for one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// For a connection: all tries and the TLS handshake together.
+    /// Covers all connection attempts and the TLS handshake.
     pub connect: Duration,
-    /// For all answers together.
+    /// Covers all replies to one pipeline.
     pub answer: Duration,
-    /// How often a connection that was refused or reset is tried again within that time.
+    /// Retries after a refused or reset connection, within the connect timeout.
     pub retries: u32,
 }
 
@@ -49,62 +47,58 @@ impl Default for Limits {
 
 type Stream = Box<dyn AsyncStream + Send + Unpin>;
 
-/// A connection to a server.
 pub(super) struct Connection {
     reader: BufReader<Take<ReadHalf<Stream>>>,
     writer: WriteHalf<Stream>,
-    /// How long answers may take.
-    answer: Duration,
-    /// The password that is sent. A server may repeat it, and we must not show it.
+    reply_timeout: Duration,
+    /// Kept so that it can be redacted if the server echoes it.
     password: String,
-    /// The certificate that the server showed.
     pub(super) served: Option<Served>,
 }
 
 impl Connection {
-    /// Connects. Nothing is sent but the TLS handshake, which ends here if the certificate is not trusted.
+    /// Sends nothing but the TLS handshake, and fails if the certificate is not trusted.
     pub(super) async fn open(server: &Server, limits: Limits) -> Result<Self, Error> {
         let deadline = Instant::now() + limits.connect;
         let mut retries = limits.retries;
-        let plain = loop {
+        let tcp = loop {
             match connect(&server.address, deadline).await {
                 Ok(stream) => break stream,
-                Err(error) if may_pass(&error) && retries > 0 => {
+                Err(error) if is_transient(&error) && retries > 0 => {
                     retries -= 1;
-                    sleep(PAUSE).await;
+                    sleep(RETRY_DELAY).await;
                 }
                 Err(error) => return Err(Error::NoConnection(crate::render::tree::reason(&error))),
             }
         };
-        // Questions go out in one piece; nothing is gained by waiting for more.
-        let _ = plain.set_nodelay(true);
+        // Requests are written in one piece, so Nagle's algorithm would only add delay.
+        let _ = tcp.set_nodelay(true);
         let (stream, served): (Stream, _) = match &server.tls {
-            None => (Box::new(plain), None),
+            None => (Box::new(tcp), None),
             Some(client) => {
-                let handshake = handshake(client, &server.address, plain);
+                let handshake = handshake(client, &server.address, tcp);
                 let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::NoAnswer))?;
-                let served = stream.get_ref().1.peer_certificates().and_then(Served::of);
+                let served = stream.get_ref().1.peer_certificates().and_then(Served::from_chain);
                 (Box::new(stream), served)
             }
         };
         let (reader, writer) = split(stream);
         let password = server.login.as_ref().map(|login| String::from_utf8_lossy(&login.password.0));
         Ok(Connection {
-            reader: BufReader::new(reader.take(MOST_BYTES)),
+            reader: BufReader::new(reader.take(MAX_REPLY_BYTES)),
             writer,
-            answer: limits.answer,
+            reply_timeout: limits.answer,
             password: password.unwrap_or_default().into_owned(),
             served,
         })
     }
 
-    /// Sends commands of Redis, all at once, and gives their replies. If they end with an error, the rest is missing.
-    ///
-    /// The redis crate's own connections drop a reply that comes before the first command, and that is how servers
-    /// say that they take no more clients, or none from here.
-    pub(super) async fn ask(&mut self, commands: &Pipeline) -> Vec<Result<Value, Error>> {
+    /// Sends a pipeline and reads replies up to the first connection error. The redis crate's connections are not used
+    /// because they drop a reply that precedes the first command, which is how servers report `maxclients` and
+    /// protected mode.
+    pub(super) async fn query(&mut self, commands: &Pipeline) -> Vec<Result<Value, Error>> {
         let mut replies = Vec::with_capacity(commands.len());
-        let limit = self.answer;
+        let limit = self.reply_timeout;
         let read = timeout(limit, self.read_replies(commands, &mut replies)).await;
         replies.extend(read.unwrap_or(Err(Error::NoAnswer)).err().map(Err));
         replies
@@ -119,83 +113,85 @@ impl Connection {
             return Ok(());
         }
         self.send(&commands.get_packed_pipeline()).await;
-        let begun = self.reader.fill_buf().await?;
-        let line = begun.split(|byte| *byte == b'\n').next().unwrap_or_default();
+        let first_bytes = self.reader.fill_buf().await?;
+        let line = first_bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
         let line = String::from_utf8_lossy(line).into_owned();
         let mut decoder = <_>::default();
         for _ in commands.cmd_iter() {
             let reply = parse_redis_value_async(&mut decoder, &mut self.reader).await;
-            replies.push(Ok(reply.map_err(|error| self.no_reply(&error, &line))?));
+            replies.push(Ok(reply.map_err(|error| self.read_error(&error, &line))?));
         }
         Ok(())
     }
 
-    fn no_reply(&self, error: &RedisError, begun: &str) -> Error {
+    fn read_error(&self, error: &RedisError, first_bytes: &str) -> Error {
         if error.is_connection_dropped() {
-            self.ended()
+            self.eof_error()
         } else if error.is_io_error() {
             Error::Lost(error.to_string())
         } else {
-            self.unknown_server(begun)
+            self.unknown_server(first_bytes)
         }
     }
 
-    /// Sends all of it. A server that refuses a connection closes the connection at once. What it said before can still be
-    /// read, so errors are left to whoever reads.
+    /// Ignores write errors: a server that rejects a client closes the connection at once, and the next read returns
+    /// its reason.
     pub(super) async fn send(&mut self, bytes: &[u8]) {
-        self.reader.get_mut().set_limit(MOST_BYTES);
+        self.reader.get_mut().set_limit(MAX_REPLY_BYTES);
         if self.writer.write_all(bytes).await.is_ok() {
             let _ = self.writer.flush().await;
         }
     }
 
-    /// The next line, without its end.
+    /// Reads a line and strips its line ending.
     pub(super) async fn line(&mut self) -> Result<String, Error> {
         let mut line = Vec::new();
         self.reader.read_until(b'\n', &mut line).await?;
-        let line = line.strip_suffix(b"\n").ok_or_else(|| self.ended())?;
+        let line = line.strip_suffix(b"\n").ok_or_else(|| self.eof_error())?;
         Ok(String::from_utf8_lossy(line).trim_end_matches('\r').to_owned())
     }
 
-    /// Why nothing more comes.
-    fn ended(&self) -> Error {
+    /// End of input means that either the size limit was reached or the server closed the connection.
+    fn eof_error(&self) -> Error {
         if self.reader.get_ref().limit() == 0 {
-            Error::UnknownServer(format!("it answers with more than {} MB", MOST_BYTES >> 20))
+            Error::UnknownServer(format!("it answers with more than {} MB", MAX_REPLY_BYTES >> 20))
         } else {
             Error::Lost("the server closed it".to_owned())
         }
     }
 
-    /// What answers is no server that we know.
     pub(super) fn unknown_server(&self, line: &str) -> Error {
-        let start: String = self.without_password(line).chars().take(SHOWN).collect();
+        let start: String = self.redact_password(line).chars().take(MAX_QUOTED_CHARS).collect();
         Error::UnknownServer(format!("it says `{}`", start.trim_end()))
     }
 
-    /// A server's words without the password. Servers that do not know AUTH (it was renamed, or they are something
-    /// else) repeat what they were sent.
-    pub(super) fn without_password(&self, words: &str) -> String {
-        let words = words.split(ECHO).next().unwrap_or_default().trim_end_matches([' ', ',']);
-        if self.password.is_empty() { words.to_owned() } else { words.replace(&self.password, "•••") }
+    /// Servers that do not know AUTH (it was renamed, or they are not Redis) echo its arguments in their error.
+    pub(super) fn redact_password(&self, message: &str) -> String {
+        let message = message.split(ARGUMENT_ECHO).next().unwrap_or_default().trim_end_matches([' ', ',']);
+        if self.password.is_empty() {
+            message.to_owned()
+        } else {
+            message.replace(&self.password, "•••")
+        }
     }
 }
 
-/// Tries every address of the host; none may take the time of those behind it.
+/// Tries each address of the host, giving each an equal share of the remaining time.
 async fn connect(address: &Address, deadline: Instant) -> io::Result<TcpStream> {
-    let late = |what: &str| io::Error::other(what.to_owned());
+    let timed_out = |what: &str| io::Error::other(what.to_owned());
     let lookup = timeout_at(deadline, lookup_host((address.host.as_str(), address.port))).await;
-    let addresses: Vec<SocketAddr> = lookup.map_err(|_| late("the DNS lookup timed out"))??.collect();
-    let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for (at, one) in addresses.iter().enumerate() {
-        let share = u32::try_from(addresses.len() - at).unwrap_or(u32::MAX);
-        let limit = deadline.saturating_duration_since(Instant::now()) / share;
-        match timeout(limit, TcpStream::connect(one)).await {
+    let addresses: Vec<SocketAddr> = lookup.map_err(|_| timed_out("the DNS lookup timed out"))??.collect();
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    for (index, candidate) in addresses.iter().enumerate() {
+        let remaining = u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
+        let limit = deadline.saturating_duration_since(Instant::now()) / remaining;
+        match timeout(limit, TcpStream::connect(candidate)).await {
             Ok(Ok(stream)) => return Ok(stream),
-            Ok(Err(error)) => last = error,
-            Err(_) => last = late("no answer in time"),
+            Ok(Err(error)) => last_error = error,
+            Err(_) => last_error = timed_out("no answer in time"),
         }
     }
-    Err(last)
+    Err(last_error)
 }
 
 async fn handshake(
@@ -203,27 +199,27 @@ async fn handshake(
     address: &Address,
     stream: TcpStream,
 ) -> Result<TlsStream<TcpStream>, Error> {
-    let name = client.name_of(&address.host)?;
+    let name = client.server_name(&address.host)?;
     let connector = TlsConnector::from(Arc::clone(&client.config));
     connector.connect(name, stream).await.map_err(|error| {
         let reason = crate::render::tree::reason(&error);
-        of_tls(&error).unwrap_or_else(|| Error::Tls(format!("{reason}: does it speak TLS there?")))
+        tls_error(&error).unwrap_or_else(|| Error::Tls(format!("{reason}: does it speak TLS there?")))
     })
 }
 
-/// The error of TLS in an error of its stream.
-fn of_tls(error: &io::Error) -> Option<Error> {
+/// Extracts the TLS error that an I/O error wraps, if any.
+fn tls_error(error: &io::Error) -> Option<Error> {
     error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()).map(tls::error)
 }
 
 impl From<io::Error> for Error {
-    /// Why a connection was closed. With TLS 1.3 servers refuse a client's certificate only after the handshake.
+    /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
     fn from(error: io::Error) -> Self {
-        of_tls(&error).unwrap_or_else(|| Error::Lost(crate::render::tree::reason(&error)))
+        tls_error(&error).unwrap_or_else(|| Error::Lost(crate::render::tree::reason(&error)))
     }
 }
 
-/// A server that is just being restarted.
-fn may_pass(error: &io::Error) -> bool {
+/// Whether the error is typical of a server that is restarting.
+fn is_transient(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset)
 }

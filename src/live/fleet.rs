@@ -1,4 +1,4 @@
-//! Asks the nodes of a model, side by side: how each is reached, with which login, and what it answered.
+//! Works out how to connect to the nodes of a model, and queries them concurrently.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,13 +6,13 @@ use std::path::Path;
 use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 
-use super::ask::Server;
 use super::blocking::runtime;
 use super::connection::Limits;
 use super::memcached::{MemcachedState, observe_memcached};
-use super::observed::{Fields, ServerState, observe_server};
+use super::query::Server;
 use super::route::Route;
 use super::sentinel::{SentinelState, observe_sentinel};
+use super::server_state::{Fields, ServerState, observe_server};
 use super::tls::{Served, TlsClient, TlsSettings};
 use super::{Address, Error, Protocol};
 use crate::diagnostic::At;
@@ -22,16 +22,12 @@ use crate::servers::text::acl::Sensitive;
 use crate::servers::value::Value;
 use crate::spec::TlsSpec;
 
-/// What one node answered.
+/// The observed state of a node.
 #[derive(Debug, Clone)]
 pub enum State {
-    /// A Redis or Valkey server answered.
     Server(Box<ServerState>),
-    /// A sentinel answered.
     Sentinel(Box<SentinelState>),
-    /// A memcached answered.
     Memcached(Box<MemcachedState>),
-    /// It could not be observed: why.
     Unknown(Error),
 }
 
@@ -39,69 +35,66 @@ impl State {
     /// The fields of `INFO`, or memcached's `stats`.
     pub fn fields(&self) -> Option<&Fields> {
         match self {
-            State::Server(answers) => Some(&answers.info),
-            State::Sentinel(answers) => Some(&answers.info),
-            State::Memcached(answers) => Some(&answers.stats),
+            State::Server(state) => Some(&state.info),
+            State::Sentinel(state) => Some(&state.info),
+            State::Memcached(state) => Some(&state.stats),
             State::Unknown(_) => None,
         }
     }
 
-    /// The certificate that was shown.
     pub fn served(&self) -> Option<&Served> {
         match self {
-            State::Server(answers) => answers.served.as_ref(),
-            State::Sentinel(answers) => answers.served.as_ref(),
-            State::Memcached(answers) => answers.served.as_ref(),
+            State::Server(state) => state.served.as_ref(),
+            State::Sentinel(state) => state.served.as_ref(),
+            State::Memcached(state) => state.served.as_ref(),
             State::Unknown(_) => None,
         }
     }
 }
 
-/// How nodes are reached beyond what the spec says.
+/// Connection options that add to or override the spec.
 pub struct Access<'a> {
     /// A login to use instead of the one in the spec.
     pub login: Option<GivenLogin>,
-    /// What was given for TLS; the rest is read from the files that the spec names, where this machine has them.
+    /// TLS settings from the command line. Missing ones are read from the files that the spec names, if they exist
+    /// locally.
     pub tls: TlsSettings,
-    /// The same as options of redis-cli and valkey-cli.
+    /// The same settings as arguments for redis-cli and valkey-cli.
     pub tls_options: Vec<String>,
-    /// Other addresses for some nodes (tunnels, NAT), by the one that the spec comes to: `10.0.1.11:6379`.
+    /// Address overrides for tunnels and NAT, keyed by the address in the spec, such as `10.0.1.11:6379`.
     pub via: BTreeMap<String, Address>,
-    /// No memcached was started with `-N`, so that old ones can be asked for their settings; see
-    /// [`super::observe_memcached`].
+    /// The user guarantees that no memcached runs with `-N`; see [`observe_memcached`].
     pub without_napi_ids: bool,
-    /// Knows the secrets that the spec refers to.
+    /// Resolves the spec's secret references.
     pub secrets: &'a dyn SecretSource,
-    /// Reads a file of this machine, if it can.
+    /// Reads a local file.
     pub read: &'a dyn Fn(&Path) -> Option<Vec<u8>>,
-    /// How long servers may take.
     pub limits: Limits,
-    /// How many servers are asked at a time.
+    /// How many servers are queried at a time.
     pub at_once: usize,
 }
 
-/// A login that was given with the command. A user without a password is looked up in the spec.
+/// A login from the command line. If the password is missing, it is looked up in the spec.
 #[derive(Debug, Clone)]
 pub struct GivenLogin {
-    /// The user; the default user if absent.
+    /// `None` for the default user.
     pub user: Option<String>,
-    /// The password.
     pub password: Option<Sensitive<Vec<u8>>>,
-    /// Whether sentinels get the password, too: theirs is seldom that of the servers.
+    /// Whether to send the password to sentinels too. They usually have a different one.
     pub for_sentinels: bool,
 }
 
-/// Asks every node of a list, and gives their states in its order. `done` is called after each.
+/// Returns the nodes' states in input order. Calls `on_done` as each node finishes.
 pub fn observe<'m>(
     model: &'m Model,
     nodes: &[AnyNode<'m>],
     access: &Access<'_>,
-    done: impl Fn(),
+    on_done: impl Fn(),
 ) -> Vec<(AnyNode<'m>, State)> {
-    let asked = nodes.iter().zip(servers(model, nodes, access));
-    let states = side_by_side(asked, access.at_once, async |(node, server)| {
-        let state = async { state_of(model, node, &server?, access).await }.await;
-        done();
+    let targets = nodes.iter().zip(servers(model, nodes, access));
+    let states = side_by_side(targets, access.at_once, async |(node, server)| {
+        let state = async { observe_node(model, node, &server?, access).await }.await;
+        on_done();
         state
     });
     nodes.iter().copied().zip(states.into_iter().map(|state| state.unwrap_or_else(State::Unknown))).collect()
@@ -109,24 +102,24 @@ pub fn observe<'m>(
 
 /// How to connect to each node, or why that is not possible.
 pub fn servers(model: &Model, nodes: &[AnyNode<'_>], access: &Access<'_>) -> Vec<Result<Server, Error>> {
-    let clients = Clients::new(nodes, access);
+    let clients = TlsClients::new(nodes, access);
     let server = |node: &AnyNode<'_>| {
         if let AnyNode::Memcached(_, node) = node {
-            speaks_ascii(node)?;
+            require_ascii_protocol(node)?;
         }
         let route = Route::to(model, node, access);
         Ok(Server {
             address: route.asked(),
             login: route.login.as_ref().and_then(|source| source.login(access)),
-            // A tunnel has another address than the server that is behind it.
-            tls: clients.of(node)?.map(|client| client.or_named(&route.address.host)),
+            // Verify the certificate against the server's address, not the tunnel's.
+            tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
             renamed: renamed(node.setting("rename-command")),
         })
     };
     nodes.iter().map(server).collect()
 }
 
-/// Does the work for every item, for `at_once` of them at a time. The results are in the order of the items.
+/// Runs `work` on every item with limited concurrency. Results are in input order.
 pub fn side_by_side<I, T>(
     items: impl Iterator<Item = I>,
     at_once: usize,
@@ -136,17 +129,17 @@ pub fn side_by_side<I, T>(
         Ok(runtime) => runtime,
         Err(error) => return items.map(|_| Err(Error::NoConnection(error.to_string()))).collect(),
     };
-    let slots = Semaphore::new(at_once);
+    let permits = Semaphore::new(at_once);
     let results = runtime.block_on(join_all(items.map(async |item| {
-        let _slot = slots.acquire().await;
+        let _permit = permits.acquire().await;
         work(item).await
     })));
-    // A name that is still being looked up would be waited for.
+    // Dropping the runtime would block on pending DNS lookups.
     runtime.shutdown_background();
     results
 }
 
-async fn state_of(
+async fn observe_node(
     model: &Model,
     node: &AnyNode<'_>,
     server: &Server,
@@ -171,8 +164,7 @@ async fn state_of(
     }
 }
 
-/// Whether a memcached answers in the ascii protocol.
-fn speaks_ascii(node: &Node) -> Result<(), Error> {
+fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
     if node.own.get("enable-sasl").is_some() {
         return Err(Error::Unsupported("it only accepts SASL logins, in the binary protocol".to_owned()));
     }
@@ -182,7 +174,7 @@ fn speaks_ascii(node: &Node) -> Result<(), Error> {
     }
 }
 
-/// The address of a node as the spec has it: the TLS port where it has one.
+/// A node's address according to the spec, with its TLS port if it has one.
 pub fn address_of(model: &Model, node: &AnyNode<'_>) -> Address {
     let host = model.host(node.host()).address.value.clone();
     let protocol = if matches!(node, AnyNode::Memcached(..)) { Protocol::Memcached } else { Protocol::Redis };
@@ -191,16 +183,16 @@ pub fn address_of(model: &Model, node: &AnyNode<'_>) -> Address {
 
 /// The options that make redis-cli and valkey-cli connect to a node as we do.
 pub(super) fn tls_options(node: &AnyNode<'_>, access: &Access<'_>) -> Vec<String> {
-    let Some(files) = tls_of(node) else { return Vec::new() };
+    let Some(files) = declared_tls(node) else { return Vec::new() };
     let given = &access.tls_options;
     let mut options = vec!["--tls".to_owned()];
     options.extend(given.iter().cloned());
-    let is_given = |option: &str| given.iter().any(|one| one == option);
-    let own_pair = !is_given("--cert");
+    let is_given = |option: &str| given.iter().any(|arg| arg == option);
+    let use_server_certificate = !is_given("--cert");
     for (option, path, is_wanted) in [
         ("--cacert", files.authorities, !is_given("--cacert")),
-        ("--cert", files.certificate, own_pair),
-        ("--key", files.key, own_pair),
+        ("--cert", files.certificate, use_server_certificate),
+        ("--key", files.key, use_server_certificate),
     ] {
         let path = path.filter(|path| is_wanted && (access.read)(Path::new(path)).is_some());
         options.extend(path.into_iter().flat_map(|path| [option.to_owned(), path.to_owned()]));
@@ -208,7 +200,7 @@ pub(super) fn tls_options(node: &AnyNode<'_>, access: &Access<'_>) -> Vec<String
     options
 }
 
-/// The commands that a node has under other names.
+/// Turns a `rename-command` setting into a map from lowercase original name to new name.
 pub fn renamed(setting: Option<&Setting>) -> BTreeMap<String, String> {
     let Some(setting) = setting else { return BTreeMap::new() };
     let values = match &setting.value {
@@ -224,40 +216,40 @@ pub fn renamed(setting: Option<&Setting>) -> BTreeMap<String, String> {
     pairs.collect()
 }
 
-/// The clients for TLS, one for each group of nodes.
-struct Clients(BTreeMap<String, Result<TlsClient, Error>>);
+/// One TLS client for each deployment or sentinel set.
+struct TlsClients(BTreeMap<String, Result<TlsClient, Error>>);
 
-impl Clients {
+impl TlsClients {
     fn new(nodes: &[AnyNode<'_>], access: &Access<'_>) -> Self {
         let mut clients = BTreeMap::new();
         for node in nodes {
-            let Some(spec) = tls_of(node) else { continue };
-            let make = || TlsClient::new(&settings(spec, access)).map_err(Error::Tls);
+            let Some(spec) = declared_tls(node) else { continue };
+            let make = || TlsClient::new(&merged_tls_settings(spec, access)).map_err(Error::Tls);
             clients.entry(node.group()).or_insert_with(make);
         }
-        Clients(clients)
+        TlsClients(clients)
     }
 
-    fn of(&self, node: &AnyNode<'_>) -> Result<Option<TlsClient>, Error> {
+    fn get(&self, node: &AnyNode<'_>) -> Result<Option<TlsClient>, Error> {
         self.0.get(&node.group()).cloned().transpose()
     }
 }
 
 /// The TLS settings of servers in the spec; files are paths on their host.
 #[derive(Clone, Copy)]
-struct TlsOfSpec<'m> {
+struct DeclaredTls<'m> {
     server_name: Option<&'m str>,
     authorities: Option<&'m str>,
     certificate: Option<&'m str>,
     key: Option<&'m str>,
 }
 
-impl<'m> TlsOfSpec<'m> {
-    fn of(spec: &'m TlsSpec) -> Self {
+impl<'m> DeclaredTls<'m> {
+    fn from_spec(spec: &'m TlsSpec) -> Self {
         fn text(value: Option<&At<String>>) -> Option<&str> {
             value.map(|value| value.value.as_str())
         }
-        TlsOfSpec {
+        DeclaredTls {
             server_name: text(spec.server_name.as_ref()),
             authorities: text(spec.ca_cert_file.as_ref()),
             certificate: text(spec.cert_file.as_ref()),
@@ -265,9 +257,9 @@ impl<'m> TlsOfSpec<'m> {
         }
     }
 
-    fn of_memcached(node: &'m Node) -> Option<Self> {
+    fn from_memcached(node: &'m Node) -> Option<Self> {
         let value = |name| node.own.get(name).and_then(|option| option.text());
-        node.own.get("enable-ssl").map(|_| TlsOfSpec {
+        node.own.get("enable-ssl").map(|_| DeclaredTls {
             server_name: None,
             authorities: value("ssl_ca_cert"),
             certificate: value("ssl_chain_cert"),
@@ -276,23 +268,23 @@ impl<'m> TlsOfSpec<'m> {
     }
 }
 
-/// The TLS settings of a node in the spec, if it speaks TLS.
-fn tls_of<'m>(node: &AnyNode<'m>) -> Option<TlsOfSpec<'m>> {
+/// `None` if the node does not use TLS.
+fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
     match node {
-        AnyNode::Memcached(_, node) => TlsOfSpec::of_memcached(node),
-        AnyNode::Server(..) | AnyNode::Sentinel(..) => node.tls().map(|tls| TlsOfSpec::of(tls)),
+        AnyNode::Memcached(_, node) => DeclaredTls::from_memcached(node),
+        AnyNode::Server(..) | AnyNode::Sentinel(..) => node.tls().map(|tls| DeclaredTls::from_spec(tls)),
     }
 }
 
-/// What was given, and for the rest what the spec says, with the servers' own files if this machine has them.
-fn settings(spec: TlsOfSpec<'_>, access: &Access<'_>) -> TlsSettings {
+/// Command-line settings take precedence; the rest come from the spec's files, if they exist locally.
+fn merged_tls_settings(spec: DeclaredTls<'_>, access: &Access<'_>) -> TlsSettings {
     let given = &access.tls;
     let read = |path: Option<&str>| path.and_then(|path| (access.read)(Path::new(path)));
-    let own_pair = given.certificate.is_none();
+    let use_server_certificate = given.certificate.is_none();
     TlsSettings {
         authorities: given.authorities.clone().or_else(|| read(spec.authorities)),
         certificate: given.certificate.clone().or_else(|| read(spec.certificate)),
-        key: if own_pair { read(spec.key) } else { given.key.clone() },
+        key: if use_server_certificate { read(spec.key) } else { given.key.clone() },
         name: given.name.clone().or_else(|| spec.server_name.map(str::to_owned)),
         ..given.clone()
     }

@@ -1,41 +1,38 @@
-//! Who a server is, as it says itself.
+//! Identifies a server's engine and version.
 
 use std::collections::BTreeMap;
 
 use crate::servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
 
-/// Who a server is, as INFO or `version` says.
+/// Parsed from INFO, or from memcached's `version`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
-    /// The product whose facts hold for it.
+    /// For a fork, the engine that it is compatible with.
     pub engine: Engine,
-    /// The version whose facts hold for it.
     pub version: Version,
-    /// What it is really, where it is neither Redis, Valkey nor memcached: `redict 7.3.6`.
+    /// The name and version of a fork, such as `redict 7.3.6`.
     pub fork: Option<String>,
-    /// It runs as a Sentinel.
     pub sentinel: bool,
 }
 
 impl Identity {
-    /// Its version, with every feature that it may have been built with.
+    /// Assumes that all optional build features are enabled.
     pub fn target(&self) -> Target {
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
         Target::new(self.engine, VersionRange::exactly(self.version), build)
     }
 
-    /// Reads the fields of INFO. Valkey keeps `redis_version` at the version it split off from and says its own in
-    /// `valkey_version`.
-    pub(super) fn of_info(info: &BTreeMap<String, String>) -> Option<Self> {
+    /// Valkey freezes `redis_version` at the version it forked from, and reports its own in `valkey_version`.
+    pub(super) fn from_info(info: &BTreeMap<String, String>) -> Option<Self> {
         let field = |name: &str| info.get(name).map(String::as_str);
-        let (engine, said) = match (field("valkey_version"), field("redis_version")) {
-            (Some(said), _) => (Engine::Valkey, said),
-            (None, said) => (Engine::Redis, said?),
+        let (engine, reported) = match (field("valkey_version"), field("redis_version")) {
+            (Some(reported), _) => (Engine::Valkey, reported),
+            (None, reported) => (Engine::Redis, reported?),
         };
         let mode = field("server_mode").or_else(|| field("redict_mode")).or_else(|| field("redis_mode"));
         Some(Identity {
             engine,
-            version: released(said.parse().ok()?),
+            version: final_release(reported.parse().ok()?),
             fork: field("redict_version").map(|version| format!("redict {version}")),
             sentinel: mode == Some("sentinel"),
         })
@@ -52,9 +49,8 @@ impl std::fmt::Display for Identity {
     }
 }
 
-/// The release that a version stands for: milestones and candidates of N.0.0 count as (N-1).9.2xx (8.0-m01 says
-/// 7.9.224).
-fn released(version: Version) -> Version {
+/// Maps a prerelease of N.0.0 to that release. Prereleases report (N-1).9.2xx: 8.0-m01 reports 7.9.224.
+fn final_release(version: Version) -> Version {
     match version {
         Version { major, minor: 9, patch: 200.. } => Version::new(major.saturating_add(1), 0, 0),
         other => other,
@@ -66,13 +62,13 @@ mod tests {
     use super::*;
 
     fn identity(fields: &[(&str, &str)]) -> Option<Identity> {
-        Identity::of_info(
+        Identity::from_info(
             &fields.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         )
     }
 
     #[test]
-    fn valkey_and_forks_are_told_apart() {
+    fn recognizes_valkey_and_forks() {
         let valkey =
             identity(&[("redis_version", "7.2.4"), ("valkey_version", "8.1.1"), ("server_mode", "sentinel")])
                 .unwrap();

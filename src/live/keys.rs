@@ -7,28 +7,25 @@ use std::time::{Duration, Instant};
 
 use ::redis::{FromRedisValue, Pipeline, Value, from_redis_value};
 
-use super::ask::{Refusal, Server, answer, log_in_and_ask};
 use super::connection::Connection;
+use super::query::{Refusal, Server, classify_reply, log_in_and_query};
 use super::{Error, Limits, ServerState};
 use crate::servers::catalog::Version;
 
-/// The size of a sample.
-const KEYS: usize = 10_000;
+const SAMPLE_SIZE: usize = 10_000;
 /// How many keys of the first sample get their type and encoding.
-const TYPED: usize = 1000;
-/// How many keys are asked for at once. Other clients wait while the server answers.
-const BATCH: usize = 100;
-/// How many characters of a name are kept.
-const NAME: usize = 80;
+const KEYS_WITH_ENCODING: usize = 1000;
+/// Keys per pipeline. Kept small because other clients wait while the server processes it.
+const BATCH_SIZE: usize = 100;
+const MAX_NAME_CHARS: usize = 80;
 
-/// A sampled key.
 #[derive(Debug, Clone, Default)]
 pub struct Key {
     /// The hash of its whole name.
     pub id: u64,
-    /// The start of its name, in the first sample.
+    /// Truncated, and set only in the first sample.
     pub name: String,
-    /// The memory that it takes.
+    /// From `MEMORY USAGE`.
     pub bytes: f64,
     /// Seconds since its last use; under an LFU policy, its logarithmic counter.
     pub usage: f64,
@@ -41,9 +38,7 @@ pub struct Key {
 /// The keys in one slice of database 0.
 #[derive(Debug, Clone)]
 pub struct Sample {
-    /// When it was taken.
     pub at: Instant,
-    /// The keys.
     pub keys: Vec<Key>,
     /// Where the slice ends, in the order of SCAN.
     pub end: u64,
@@ -53,7 +48,7 @@ pub struct Sample {
 pub async fn sample(
     server: &Server,
     state: &ServerState,
-    earlier: Option<&Sample>,
+    previous: Option<&Sample>,
     limits: Limits,
 ) -> Result<Sample, Error> {
     let mut session = Session::open(server, limits).await?;
@@ -63,23 +58,29 @@ pub async fn sample(
     let (mut cursor, mut seen) = (0_u64, BTreeSet::new());
     loop {
         // Small steps near the end, so that the slice ends where it did before.
-        let is_near = earlier.is_some_and(|earlier| earlier.keys.len().abs_diff(seen.len()) < 2 * BATCH);
-        let scan = format!("SCAN {cursor} COUNT {}", if is_near { 10 } else { BATCH });
-        let (next, mut names): (u64, Vec<Vec<u8>>) = session.one(&scan).await?;
-        names.truncate(KEYS);
+        let is_near_end =
+            previous.is_some_and(|previous| previous.keys.len().abs_diff(seen.len()) < 2 * BATCH_SIZE);
+        let scan = format!("SCAN {cursor} COUNT {}", if is_near_end { 10 } else { BATCH_SIZE });
+        let (next, mut names): (u64, Vec<Vec<u8>>) = session.query_one(&scan).await?;
+        names.truncate(SAMPLE_SIZE);
         names.retain(|name| seen.insert(id(name)));
-        let mut keys =
-            session.describe(&names, is_lfu, earlier.is_none() && sample.keys.len() < TYPED).await?;
-        for key in keys.iter_mut().filter(|_| earlier.is_some()) {
+        let mut keys = session
+            .describe(&names, is_lfu, previous.is_none() && sample.keys.len() < KEYS_WITH_ENCODING)
+            .await?;
+        for key in keys.iter_mut().filter(|_| previous.is_some()) {
             key.name = String::new();
         }
         sample.keys.append(&mut keys);
-        (cursor, sample.end) = (next, position(next, by_slot));
-        let spent = sample.at.elapsed();
-        match earlier {
-            None if cursor == 0 || seen.len() >= KEYS || spent > limits.answer / 2 => return Ok(sample),
-            Some(earlier) if sample.end >= earlier.end => return Ok(Sample { end: earlier.end, ..sample }),
-            Some(_) if seen.len() > 3 * KEYS || spent > limits.answer * 2 => {
+        (cursor, sample.end) = (next, scan_position(next, by_slot));
+        let elapsed = sample.at.elapsed();
+        match previous {
+            None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > limits.answer / 2 => {
+                return Ok(sample);
+            }
+            Some(previous) if sample.end >= previous.end => {
+                return Ok(Sample { end: previous.end, ..sample });
+            }
+            Some(_) if seen.len() > 3 * SAMPLE_SIZE || elapsed > limits.answer * 2 => {
                 return Err(Error::Unsupported("the sample grew too large or took too long".to_owned()));
             }
             _ => {}
@@ -89,7 +90,7 @@ pub async fn sample(
 
 /// How far a scan has come. SCAN counts with reversed bits, so this does not depend on the size of the table. From Redis
 /// 7.4 and Valkey 8.0, a cluster node has a table for each slot, and the slot is in the low 14 bits (kvstore.c).
-fn position(cursor: u64, by_slot: bool) -> u64 {
+fn scan_position(cursor: u64, by_slot: bool) -> u64 {
     match cursor {
         0 => u64::MAX,
         _ if by_slot => cursor << 50 | (cursor >> 14).reverse_bits() >> 14,
@@ -101,26 +102,26 @@ fn id(name: &[u8]) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(name)
 }
 
-fn shown(name: &[u8]) -> String {
-    String::from_utf8_lossy(name).chars().take(NAME).collect()
+fn display_name(name: &[u8]) -> String {
+    String::from_utf8_lossy(name).chars().take(MAX_NAME_CHARS).collect()
 }
 
 /// Makes the server track its busiest keys (Redis 8.6). It stops by itself, and refuses if it is tracking already.
 pub async fn start_tracking(server: &Server, time: Duration, limits: Limits) -> Result<(), Error> {
     let start = format!("HOTKEYS START METRICS 1 CPU COUNT 10 DURATION {}", time.as_secs() + 1);
-    Session::open(server, limits).await?.one(&start).await
+    Session::open(server, limits).await?.query_one(&start).await
 }
 
 /// The busiest keys since [`start_tracking`], each with its share of the time that commands took.
 pub async fn tracked(server: &Server, limits: Limits) -> Result<Vec<(String, f64)>, Error> {
-    let reply: Vec<Value> = Session::open(server, limits).await?.one("HOTKEYS GET").await?;
+    let reply: Vec<Value> = Session::open(server, limits).await?.query_one("HOTKEYS GET").await?;
     let keys = reply.into_iter().next().and_then(|fields| {
         let mut fields: BTreeMap<String, Value> = from_redis_value(fields).ok()?;
-        let all: f64 = from_redis_value(fields.remove("all-commands-all-slots-us")?).ok()?;
+        let total_time: f64 = from_redis_value(fields.remove("all-commands-all-slots-us")?).ok()?;
         let keys: Vec<(Vec<u8>, f64)> = from_redis_value(fields.remove("by-cpu-time-us")?).ok()?;
-        Some(keys.iter().map(|(name, time)| (shown(name), time / all.max(1.0))).collect())
+        Some(keys.iter().map(|(name, time)| (display_name(name), time / total_time.max(1.0))).collect())
     });
-    keys.ok_or_else(|| refused("HOTKEYS GET", &Refusal::Nonsense))
+    keys.ok_or_else(|| command_error("HOTKEYS GET", &Refusal::Nonsense))
 }
 
 /// A connection that has logged in.
@@ -132,61 +133,79 @@ struct Session<'s> {
 impl<'s> Session<'s> {
     async fn open(server: &'s Server, limits: Limits) -> Result<Self, Error> {
         let mut connection = Connection::open(server, limits).await?;
-        log_in_and_ask(&mut connection, server, &[]).await?;
+        log_in_and_query(&mut connection, server, &[]).await?;
         Ok(Session { server, connection })
     }
 
-    /// The keys with these names that still exist.
-    async fn describe(&mut self, names: &[Vec<u8>], is_lfu: bool, typed: bool) -> Result<Vec<Key>, Error> {
-        let mut questions =
+    /// Reads the metadata of these keys, skipping those that no longer exist.
+    async fn describe(
+        &mut self,
+        names: &[Vec<u8>],
+        is_lfu: bool,
+        with_encoding: bool,
+    ) -> Result<Vec<Key>, Error> {
+        let mut requests =
             vec![if is_lfu { "OBJECT FREQ" } else { "OBJECT IDLETIME" }, "MEMORY USAGE", "TTL"];
-        if typed {
-            questions.extend(["TYPE", "OBJECT ENCODING"]);
+        if with_encoding {
+            requests.extend(["TYPE", "OBJECT ENCODING"]);
         }
-        let asked = names.iter().flat_map(|name| questions.iter().map(move |words| (*words, Some(name))));
-        let replies = self.ask(&asked.collect::<Vec<_>>()).await?;
+        let batch = names
+            .iter()
+            .flat_map(|name| requests.iter().map(move |command_line| (*command_line, Some(name))));
+        let replies = self.query(&batch.collect::<Vec<_>>()).await?;
         let key = |(name, replies): (&Vec<u8>, &[Value])| {
-            let text = |at: usize| from_redis_value::<String>(replies.get(at)?.clone()).ok();
-            let number =
-                |at| text(at)?.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
+            let text = |index: usize| from_redis_value::<String>(replies.get(index)?.clone()).ok();
+            let number = |index| {
+                text(index)?.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0)
+            };
             let (usage, bytes, ttl) = (number(0)?, number(1)?, number(2));
-            Some(Key { id: id(name), name: shown(name), usage, bytes, ttl, form: text(3).zip(text(4)) })
+            Some(Key {
+                id: id(name),
+                name: display_name(name),
+                usage,
+                bytes,
+                ttl,
+                form: text(3).zip(text(4)),
+            })
         };
-        Ok(names.iter().zip(replies.chunks(questions.len())).filter_map(key).collect())
+        Ok(names.iter().zip(replies.chunks(requests.len())).filter_map(key).collect())
     }
 
-    async fn one<T: FromRedisValue>(&mut self, words: &str) -> Result<T, Error> {
-        let reply = self.ask(&[(words, None)]).await?.pop().and_then(|reply| from_redis_value(reply).ok());
-        reply.ok_or_else(|| refused(words, &Refusal::Nonsense))
+    async fn query_one<T: FromRedisValue>(&mut self, command_line: &str) -> Result<T, Error> {
+        let reply =
+            self.query(&[(command_line, None)]).await?.pop().and_then(|reply| from_redis_value(reply).ok());
+        reply.ok_or_else(|| command_error(command_line, &Refusal::Nonsense))
     }
 
     /// Sends commands, each with its key if it has one.
-    async fn ask(&mut self, questions: &[(&str, Option<&Vec<u8>>)]) -> Result<Vec<Value>, Error> {
+    async fn query(&mut self, requests: &[(&str, Option<&Vec<u8>>)]) -> Result<Vec<Value>, Error> {
         let mut commands = Pipeline::new();
-        for (words, key) in questions {
-            let mut parts = words.split(' ');
+        for (command_line, key) in requests {
+            let mut parts = command_line.split(' ');
             let command = parts.next().and_then(|name| self.server.command(name));
-            let command = command.ok_or_else(|| refused(words, &Refusal::Removed))?;
+            let command = command.ok_or_else(|| command_error(command_line, &Refusal::Removed))?;
             commands.add_command(command).arg(parts.collect::<Vec<_>>()).arg(key);
         }
-        let replies = self.connection.ask(&commands).await.into_iter().zip(questions);
-        let has_moved = |said: &str| said.starts_with("ASK ") || said.starts_with("MOVED ");
-        let values = replies.map(|(reply, (words, _))| match answer(reply?, &self.connection)? {
-            Err(Refusal::Said(said)) if has_moved(&said) => Ok(Value::Nil),
-            reply => reply.map_err(|refusal| refused(words, &refusal)),
-        });
+        let replies = self.connection.query(&commands).await.into_iter().zip(requests);
+        let has_moved = |message: &str| message.starts_with("ASK ") || message.starts_with("MOVED ");
+        let values =
+            replies.map(|(reply, (command_line, _))| match classify_reply(reply?, &self.connection)? {
+                Err(Refusal::Said(message)) if has_moved(&message) => Ok(Value::Nil),
+                reply => reply.map_err(|refusal| command_error(command_line, &refusal)),
+            });
         values.collect()
     }
 }
 
-/// The error for a refused command. If a right is missing, it names the right.
-fn refused(words: &str, refusal: &Refusal) -> Error {
-    let name: Vec<&str> = words.split(' ').take(2).filter(|word| word.parse::<u64>().is_err()).collect();
+/// Names the missing permission, if that is why the command failed.
+fn command_error(command_line: &str, refusal: &Refusal) -> Error {
+    let name: Vec<&str> =
+        command_line.split(' ').take(2).filter(|word| word.parse::<u64>().is_err()).collect();
     match refusal {
-        Refusal::Said(said) if said.starts_with("NOPERM") && said.contains("to access") => {
+        Refusal::Said(message) if message.starts_with("NOPERM") && message.contains("to access") => {
             Error::Forbidden("`~*`".to_owned())
         }
-        Refusal::Said(said) if said.starts_with("NOPERM") => {
+        Refusal::Said(message) if message.starts_with("NOPERM") => {
             Error::Forbidden(format!("`+{}`", name.join("|").to_lowercase()))
         }
         _ => Error::Unsupported(format!("{}: {refusal}", name.join(" "))),

@@ -1,52 +1,47 @@
-//! Which login each node gets: the one that was given, or else the one in the spec.
+//! Chooses each node's login: from the command line, or else from the spec.
 
-use super::ask::Login;
 use super::fleet::Access;
+use super::query::Login;
 use crate::model::{self, AnyNode, Assigned, Deployment, Node, Sentinel, SentinelSet, Setting, User};
 use crate::servers::catalog::sentinel::behaviour;
 use crate::servers::text::acl::Sensitive;
 use crate::spec::SecretRef;
 
-/// The user that a connection has before it logs in.
-const DEFAULT: &str = "default";
+const DEFAULT_USER: &str = "default";
 
 /// The login for a node, without the password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginSource {
-    /// The user; the default user if absent.
+    /// `None` for the default user.
     pub user: Option<String>,
-    /// Where the password is from.
     pub password: PasswordSource,
 }
 
-/// Where a password is from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PasswordSource {
-    /// It was given with the command.
+    /// From `REDISCLI_AUTH`.
     Given,
-    /// The spec says where it is found.
+    /// From a secret reference in the spec.
     Spec(SecretRef),
-    /// The spec says where it is found, and there it is not.
+    /// The spec refers to a secret that is empty or unavailable.
     Missing(SecretRef),
-    /// There is none.
+    /// The spec has no password for the user.
     Nowhere,
 }
 
 impl LoginSource {
-    /// As the spec says, whether or not the secret is at hand.
-    fn of_spec(user: Option<String>, reference: &SecretRef, access: &Access<'_>) -> Self {
-        let known = access.secrets.get(reference).is_some_and(|secret| !secret.0.is_empty());
-        let source = if known { PasswordSource::Spec } else { PasswordSource::Missing };
+    fn from_spec(user: Option<String>, reference: &SecretRef, access: &Access<'_>) -> Self {
+        let is_available = access.secrets.get(reference).is_some_and(|secret| !secret.0.is_empty());
+        let source = if is_available { PasswordSource::Spec } else { PasswordSource::Missing };
         LoginSource { user, password: source(reference.clone()) }
     }
 
-    /// As the observer.
-    fn of_observer(login: &model::Login, access: &Access<'_>) -> Self {
+    fn from_observer(login: &model::Login, access: &Access<'_>) -> Self {
         let user = login.user.as_ref().map(|user| user.value.clone());
-        LoginSource::of_spec(user, &login.password.value, access)
+        LoginSource::from_spec(user, &login.password.value, access)
     }
 
-    /// The login itself, if its password is known.
+    /// Resolves the password; `None` if it is unavailable.
     pub(super) fn login(&self, access: &Access<'_>) -> Option<Login> {
         let password = match &self.password {
             PasswordSource::Given => access.login.as_ref()?.password.clone()?,
@@ -57,35 +52,34 @@ impl LoginSource {
     }
 }
 
-/// Which login a node is sent, if any. There is exactly one: a password that one server rejects is never followed by
-/// another one, which that server has no business knowing.
+/// Chooses at most one login. Retrying with another would reveal a password that is not meant for this server.
 pub(super) fn login(node: &AnyNode<'_>, access: &Access<'_>) -> Option<LoginSource> {
     match node {
-        AnyNode::Server(deployment, node) => Some(at_server(deployment, node, access)),
-        AnyNode::Sentinel(set, node) => at_sentinel(set, node, access),
+        AnyNode::Server(deployment, node) => Some(server_login(deployment, node, access)),
+        AnyNode::Sentinel(set, node) => sentinel_login(set, node, access),
         AnyNode::Memcached(..) => None,
     }
 }
 
-/// The login that was given with the command, else the observer's, else the default user's.
-fn at_server(deployment: &Deployment, node: &Node, access: &Access<'_>) -> LoginSource {
+/// Prefers the command line, then the observer, then the default user.
+fn server_login(deployment: &Deployment, node: &Node, access: &Access<'_>) -> LoginSource {
     let given = access.login.as_ref();
     let user = given.and_then(|given| given.user.clone());
     if given.is_some_and(|given| given.password.is_some()) {
         return LoginSource { user, password: PasswordSource::Given };
     }
     if let (None, Some(observer)) = (&user, &deployment.observer) {
-        return LoginSource::of_observer(observer, access);
+        return LoginSource::from_observer(observer, access);
     }
-    match password_of(deployment, node, user.as_deref().unwrap_or(DEFAULT)) {
-        Some(reference) => LoginSource::of_spec(user, reference, access),
+    match password_of(deployment, node, user.as_deref().unwrap_or(DEFAULT_USER)) {
+        Some(reference) => LoginSource::from_spec(user, reference, access),
         None => LoginSource { user, password: PasswordSource::Nowhere },
     }
 }
 
-/// As at a server, but a password that was given counts only if it was given for sentinels, and `--user` only chooses
-/// between the two users that a set can declare.
-fn at_sentinel(set: &SentinelSet, sentinel: &Sentinel, access: &Access<'_>) -> Option<LoginSource> {
+/// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
+/// choose between the observer and the default user.
+fn sentinel_login(set: &SentinelSet, sentinel: &Sentinel, access: &Access<'_>) -> Option<LoginSource> {
     let given = access.login.as_ref();
     if let Some(given) = given.filter(|given| given.for_sentinels && given.password.is_some()) {
         // Sentinels of 6.0 have a password, but no users.
@@ -94,20 +88,19 @@ fn at_sentinel(set: &SentinelSet, sentinel: &Sentinel, access: &Access<'_>) -> O
         let user = given.user.clone().filter(|_| users);
         return Some(LoginSource { user, password: PasswordSource::Given });
     }
-    let as_default = given.is_some_and(|given| given.user.as_deref() == Some(DEFAULT));
+    let as_default = given.is_some_and(|given| given.user.as_deref() == Some(DEFAULT_USER));
     if let Some(observer) = set.observer.as_ref().filter(|_| !as_default) {
-        return Some(LoginSource::of_observer(observer, access));
+        return Some(LoginSource::from_observer(observer, access));
     }
     let reference = secret(set.setting(sentinel, "requirepass"))?;
-    Some(LoginSource::of_spec(None, reference, access))
+    Some(LoginSource::from_spec(None, reference, access))
 }
 
-/// The password of a server's user.
 fn password_of<'d>(deployment: &'d Deployment, node: &'d Node, name: &str) -> Option<&'d SecretRef> {
     let user = deployment.users.iter().find(|user| user.name.value == name);
     match user.and_then(User::plain_password) {
         Some(password) => Some(password),
-        None => secret(deployment.setting(node, "requirepass").filter(|_| name == DEFAULT)),
+        None => secret(deployment.setting(node, "requirepass").filter(|_| name == DEFAULT_USER)),
     }
 }
 

@@ -1,34 +1,30 @@
-//! What memcached is asked, in its ascii protocol.
+//! Queries memcached over its ASCII protocol.
 
 use std::collections::BTreeMap;
 
 use tokio::time::timeout;
 
-use super::ask::Server;
-use super::blocking::Blocking;
+use super::blocking::BlockingConnection;
 use super::connection::{Connection, Limits};
+use super::query::Server;
 use super::tls::Served;
 use super::{Address, Error, Failure, Identity};
 use crate::servers::catalog::{Engine, Version};
 
-/// The first version whose `stats settings` may be asked for whatever it was started with. Before, it crashes a
-/// memcached that was started with `-N` (observed on 1.6.18 and 1.6.38).
+/// In older versions, `stats settings` crashes a server that was started with `-N` (observed on 1.6.18 and 1.6.38).
 pub const SETTINGS_SAFE_SINCE: Version = Version::new(1, 6, 40);
 
-/// What a memcached reports.
 #[derive(Debug, Clone)]
 pub struct MemcachedState {
-    /// Its engine and version.
     pub identity: Identity,
     /// The rows of `stats`, by name.
     pub stats: BTreeMap<String, String>,
-    /// The rows of `stats settings`, by name; none if it was not asked.
+    /// The output of `stats settings`, if it was requested.
     pub settings: Option<BTreeMap<String, String>>,
-    /// Its certificate.
     pub served: Option<Served>,
 }
 
-/// Asks a memcached everything that can be compared.
+/// Reads the state that `drift` compares.
 ///
 /// Before [`SETTINGS_SAFE_SINCE`], `stats settings` crashes a server that was started with `-N`. No counter shows whether
 /// it was, and the spec may differ from the running server. So old versions are asked for their settings only if the
@@ -40,50 +36,48 @@ pub async fn observe_memcached(
 ) -> Result<MemcachedState, Error> {
     let mut connection = Connection::open(server, limits).await?;
     let served = connection.served.take();
-    let questions = async {
+    let requests = async {
         connection.send(b"version\r\nstats\r\n").await;
         let identity = identity(&mut connection).await?;
-        let stats = rows(&mut connection).await?;
-        let may_ask = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
-        let settings = if may_ask { Some(settings(&mut connection).await?) } else { None };
+        let stats = stat_lines(&mut connection).await?;
+        let is_safe = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
+        let settings = if is_safe { Some(settings(&mut connection).await?) } else { None };
         Ok(MemcachedState { identity, stats, settings, served })
     };
-    timeout(limits.answer, questions).await.unwrap_or(Err(Error::NoAnswer))
+    timeout(limits.answer, requests).await.unwrap_or(Err(Error::NoAnswer))
 }
 
-/// Asks a memcached for its counters, including those of its slabs.
+/// Reads `stats` and `stats slabs`.
 pub(super) async fn counters(server: &Server, limits: Limits) -> Result<MemcachedState, Error> {
     let mut connection = Connection::open(server, limits).await?;
-    let questions = async {
+    let requests = async {
         connection.send(b"version\r\nstats\r\nstats slabs\r\n").await;
         let identity = identity(&mut connection).await?;
-        let mut stats = rows(&mut connection).await?;
-        stats.extend(rows(&mut connection).await?);
+        let mut stats = stat_lines(&mut connection).await?;
+        stats.extend(stat_lines(&mut connection).await?);
         Ok(MemcachedState { identity, stats, settings: None, served: connection.served.take() })
     };
-    timeout(limits.answer, questions).await.unwrap_or(Err(Error::NoAnswer))
+    timeout(limits.answer, requests).await.unwrap_or(Err(Error::NoAnswer))
 }
 
-/// A connection to a memcached, for callers that wait for each answer.
-pub struct MemcachedServer(Blocking);
+/// A synchronous memcached client.
+pub struct MemcachedServer(BlockingConnection);
 
 impl MemcachedServer {
-    /// Connects.
     pub fn connect(address: &Address) -> Result<Self, Failure> {
-        Blocking::open(&Server::at(address)).map(MemcachedServer)
+        BlockingConnection::open(&Server::at(address)).map(MemcachedServer)
     }
 
-    /// Sends a command whose answer is one line; an error is one of the server's words.
+    /// Sends a command that has a one-line reply.
     pub fn command(&mut self, line: &str) -> Result<String, Failure> {
-        let answer = self.0.wait(async |connection| {
+        let reply = self.0.wait(async |connection| {
             connection.send(format!("{line}\r\n").as_bytes()).await;
             connection.line().await
         })?;
-        let is_error = ["ERROR", "CLIENT_ERROR", "SERVER_ERROR"].iter().any(|word| answer.starts_with(word));
-        if is_error { Err(Failure::Refused(answer)) } else { Ok(answer) }
+        let is_error = ["ERROR", "CLIENT_ERROR", "SERVER_ERROR"].iter().any(|word| reply.starts_with(word));
+        if is_error { Err(Failure::Refused(reply)) } else { Ok(reply) }
     }
 
-    /// Its engine and version.
     pub fn identity(&mut self) -> Result<Identity, Failure> {
         self.0.wait(async |connection| {
             connection.send(b"version\r\n").await;
@@ -91,10 +85,7 @@ impl MemcachedServer {
         })
     }
 
-    /// The rows of `stats settings`, by name.
-    ///
-    /// Before [`SETTINGS_SAFE_SINCE`] this crashes a server that was started with `-N`; `started_with_napi_ids` says
-    /// whether it may have been, and it is then not asked: none.
+    /// Reads `stats settings`. Returns `None` instead if that could crash the server: see [`SETTINGS_SAFE_SINCE`].
     pub fn settings(
         &mut self,
         started_with_napi_ids: bool,
@@ -116,24 +107,24 @@ async fn identity(connection: &mut Connection) -> Result<Identity, Error> {
 
 async fn settings(connection: &mut Connection) -> Result<BTreeMap<String, String>, Error> {
     connection.send(b"stats settings\r\n").await;
-    rows(connection).await
+    stat_lines(connection).await
 }
 
-/// Reads the rows of an answer, up to its end.
-async fn rows(connection: &mut Connection) -> Result<BTreeMap<String, String>, Error> {
-    let mut rows = BTreeMap::new();
+/// Reads `STAT` lines up to `END`.
+async fn stat_lines(connection: &mut Connection) -> Result<BTreeMap<String, String>, Error> {
+    let mut stat_lines = BTreeMap::new();
     loop {
         let line = connection.line().await?;
         if line == "END" {
-            return Ok(rows);
+            return Ok(stat_lines);
         }
         let row = line.strip_prefix("STAT ").ok_or_else(|| error(connection, &line))?;
         let (name, value) = row.split_once(' ').unwrap_or((row, ""));
-        rows.insert(name.to_owned(), value.to_owned());
+        stat_lines.insert(name.to_owned(), value.to_owned());
     }
 }
 
-/// What a line means that is no answer.
+/// Classifies an unexpected line.
 fn error(connection: &Connection, line: &str) -> Error {
     if line.starts_with("CLIENT_ERROR unauthenticated") {
         Error::NeedsLogin

@@ -1,7 +1,6 @@
-//! Connections to running servers, and what they report about themselves. What that means for a spec or for the
-//! catalogue is decided elsewhere. Nothing here changes a server by itself.
+//! Connects to running servers and reads their state. It does not interpret that state (`change` and `analyze` do), and
+//! never changes a server on its own.
 
-mod ask;
 mod blocking;
 mod cluster_nodes;
 mod connection;
@@ -12,12 +11,13 @@ mod identity;
 mod keys;
 mod login;
 pub mod memcached;
-mod observed;
-mod question;
+mod query;
 mod reading;
 pub mod redis;
+mod request;
 mod route;
 mod sentinel;
+mod server_state;
 mod tls;
 
 use std::fmt;
@@ -25,7 +25,6 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
-pub use ask::{Login, Refusal, Server};
 pub use cluster_nodes::{ClusterNode, OpenSlot, cluster_nodes};
 pub use connection::Limits;
 pub use discover::{observe_unknown, reported, sentinels_of};
@@ -35,38 +34,36 @@ pub use identity::Identity;
 pub use keys::{Key, Sample, sample, start_tracking, tracked};
 pub use login::{LoginSource, PasswordSource};
 pub use memcached::{MemcachedState, observe_memcached};
-pub use observed::{Fields, ServerState, Settings, observe_server};
-pub use question::Question;
+pub use query::{Login, Refusal, Server};
 pub use reading::{Reading, read};
+pub use request::Question;
 pub use route::Route;
 pub use sentinel::{Around, SentinelState, observe_sentinel};
+pub use server_state::{Fields, ServerState, Settings, observe_server};
 pub use tls::{Served, TlsClient, TlsSettings};
 
-/// How long a server may take for a connection or an answer when `learn` asks it.
+/// The connect and reply timeout of the synchronous clients.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where a server listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
-    /// How it is spoken to.
     pub protocol: Protocol,
     /// A host name or an address, without brackets.
     pub host: String,
-    /// The TCP port.
     pub port: u16,
 }
 
-/// How a server is spoken to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
-    /// As a Redis, a Valkey or a Sentinel.
+    /// RESP: Redis, Valkey and Sentinel.
     Redis,
-    /// As a memcached, in its ascii protocol.
+    /// The ASCII protocol.
     Memcached,
 }
 
 impl Address {
-    /// Whether every address that the host stands for is this machine's own. A name that does not resolve is not.
+    /// Whether the host resolves, and only to loopback addresses.
     pub fn is_loopback(&self) -> bool {
         let addresses = (self.host.as_str(), self.port).to_socket_addrs();
         addresses.is_ok_and(|addresses| {
@@ -86,17 +83,9 @@ impl fmt::Display for Address {
     }
 }
 
-/// The text is no address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("an address is written as `redis://127.0.0.1:6379`, `memcached://127.0.0.1:11211` or `[::1]:6379`")]
 pub struct BadAddress;
-
-impl fmt::Display for BadAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an address is written as `redis://127.0.0.1:6379`, `memcached://127.0.0.1:11211` or `[::1]:6379`")
-    }
-}
-
-impl std::error::Error for BadAddress {}
 
 impl FromStr for Address {
     type Err = BadAddress;
@@ -122,30 +111,17 @@ impl FromStr for Address {
     }
 }
 
-/// Why a server gave no answer that helps.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// An error of the synchronous clients.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
-    /// It answered with an error: its own words, without the leading code `ERR`.
+    /// An error reply, without the generic `ERR` prefix.
+    #[error("the server refuses: {0}")]
     Refused(String),
-    /// There is no connection, or no answer in time: the reason.
+    #[error("lost the connection to the server: {0}")]
     Lost(String),
-    /// It answered with something that is no answer to the question: the question.
+    #[error("could not parse the server's answer to {0}")]
     Nonsense(&'static str),
 }
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Failure::Refused(words) => write!(f, "the server refuses: {words}"),
-            Failure::Lost(reason) => write!(f, "lost the connection to the server: {reason}"),
-            Failure::Nonsense(question) => {
-                write!(f, "could not parse the server's answer to {question}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for Failure {}
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
@@ -158,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read() {
+    fn parses_addresses() {
         let read =
             |text: &str| text.parse::<Address>().map(|address| (address.protocol, address.to_string()));
         assert_eq!(read("127.0.0.1:6379"), Ok((Protocol::Redis, "127.0.0.1:6379".to_owned())));
@@ -170,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn loopback_is_this_machine() {
+    fn recognizes_loopback_addresses() {
         let loopback = |text: &str| text.parse::<Address>().unwrap().is_loopback();
         assert!(loopback("127.0.0.1:1") && loopback("[::1]:1") && loopback("127.8.0.1:1"));
         assert!(!loopback("192.0.2.1:1") && !loopback("[2001:db8::1]:1"));

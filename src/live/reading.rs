@@ -2,17 +2,15 @@
 
 use std::time::Instant;
 
-use super::ask::{Refusal, Server, ask};
-use super::discover::any_sentinel;
-use super::observed::who;
+use super::discover::observe_unknown_sentinel;
+use super::query::{Refusal, Server, query};
+use super::server_state::identify;
 use super::{Error, Limits, Protocol, Question, ServerState, Settings, State, memcached};
 
 /// What a server reported, and when.
 #[derive(Debug, Clone)]
 pub struct Reading {
-    /// When it answered.
     pub at: Instant,
-    /// Its answers.
     pub state: State,
 }
 
@@ -27,19 +25,19 @@ pub async fn read(server: &Server, limits: Limits) -> Result<Reading, Error> {
     if server.address.protocol == Protocol::Memcached {
         return Ok(State::Memcached(Box::new(memcached::counters(server, limits).await?)).into());
     }
-    let mut answers = ask(server, &[Question::Statistics, Question::Settings], limits).await?;
+    let mut replies = query(server, &[Question::Statistics, Question::Settings], limits).await?;
     let at = Instant::now();
-    let (identity, info) = who(answers.fields())?;
+    let (identity, info) = identify(replies.fields())?;
     if identity.sentinel {
-        return Ok(any_sentinel(server, limits).await?.into());
+        return Ok(observe_unknown_sentinel(server, limits).await?.into());
     }
     let (mut cluster_nodes, mut cluster_state) = (None, None);
     if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
-        let mut cluster = ask(server, &[Question::ClusterNodes, Question::ClusterState], limits).await?;
+        let mut cluster = query(server, &[Question::ClusterNodes, Question::ClusterState], limits).await?;
         (cluster_nodes, cluster_state) = (Some(cluster.text()), Some(cluster.fields()));
     }
-    let (settings, users) = (answers.next().map(Settings), Err(Refusal::NotAsked));
+    let (settings, users) = (replies.next().map(Settings), Err(Refusal::NotAsked));
     let state =
-        ServerState { identity, info, settings, users, cluster_nodes, cluster_state, served: answers.served };
+        ServerState { identity, info, settings, users, cluster_nodes, cluster_state, served: replies.served };
     Ok(Reading { at, state: State::Server(Box::new(state)) })
 }

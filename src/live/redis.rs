@@ -1,27 +1,24 @@
-//! A connection to a Redis, Valkey or Sentinel, for callers that wait for each answer.
+//! A synchronous client for Redis, Valkey and Sentinel.
 
 use std::collections::BTreeMap;
 
 use ::redis::{Cmd, Pipeline, Value};
 
-pub use super::ask::Login;
-use super::ask::{Server, fields, log_in_and_ask};
-use super::blocking::Blocking;
+use super::blocking::BlockingConnection;
+pub use super::query::Login;
+use super::query::{Server, fields, log_in_and_query};
 use super::{Address, Error, Failure, Identity};
 
-/// A connection to a server that speaks Redis's protocol.
-pub struct RedisServer(Blocking);
+pub struct RedisServer(BlockingConnection);
 
 impl RedisServer {
-    /// Connects, and logs in if asked to.
     pub fn connect(address: &Address, login: Option<&Login>) -> Result<Self, Failure> {
         let server = Server { login: login.cloned(), ..Server::at(address) };
-        let mut connection = Blocking::open(&server)?;
-        connection.wait(async |connection| log_in_and_ask(connection, &server, &[]).await)?;
+        let mut connection = BlockingConnection::open(&server)?;
+        connection.wait(async |connection| log_in_and_query(connection, &server, &[]).await)?;
         Ok(RedisServer(connection))
     }
 
-    /// Sends a command and waits for its answer.
     pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, Failure> {
         let mut command = Cmd::new();
         for argument in arguments {
@@ -31,31 +28,31 @@ impl RedisServer {
         commands.add_command(command);
         let reply = self
             .0
-            .wait(async |connection| connection.ask(&commands).await.pop().unwrap_or(Err(Error::NoAnswer)));
+            .wait(async |connection| connection.query(&commands).await.pop().unwrap_or(Err(Error::NoAnswer)));
         match reply? {
             Value::ServerError(error) => {
-                let words = error.details().unwrap_or_default();
-                // `ERR` says nothing.
+                let message = error.details().unwrap_or_default();
+                // The generic `ERR` prefix adds no information.
                 let code = Some(error.code()).filter(|code| *code != "ERR");
-                Err(Failure::Refused(code.map_or(words.to_owned(), |code| format!("{code} {words}"))))
+                Err(Failure::Refused(code.map_or(message.to_owned(), |code| format!("{code} {message}"))))
             }
-            answer => Ok(answer),
+            value => Ok(value),
         }
     }
 
-    /// As [`RedisServer::command`], for an answer of texts, however nested; numbers become texts.
+    /// Runs a command and flattens its reply into strings.
     pub fn texts<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Vec<String>, Failure> {
         let mut texts = Vec::new();
         flatten(self.command(arguments)?, &mut texts);
         Ok(texts)
     }
 
-    /// As [`RedisServer::texts`], for an answer of names and values.
+    /// Runs a command whose reply alternates names and values.
     pub fn pairs<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<BTreeMap<String, String>, Failure> {
         let mut texts = self.texts(arguments)?.into_iter();
         let mut pairs = BTreeMap::new();
         while let Some(name) = texts.next() {
-            pairs.insert(name, texts.next().ok_or(Failure::Nonsense("a question for pairs"))?);
+            pairs.insert(name, texts.next().ok_or(Failure::Nonsense("a command that returns pairs"))?);
         }
         Ok(pairs)
     }
@@ -65,9 +62,8 @@ impl RedisServer {
         Ok(fields(&self.texts(&["INFO"])?.concat()))
     }
 
-    /// Who it is.
     pub fn identity(&mut self) -> Result<Identity, Failure> {
-        Identity::of_info(&self.info()?).ok_or(Failure::Nonsense("INFO"))
+        Identity::from_info(&self.info()?).ok_or(Failure::Nonsense("INFO"))
     }
 
     /// The rows of `CONFIG GET` for a pattern, by name.
@@ -84,7 +80,7 @@ fn flatten(value: Value, out: &mut Vec<String>) {
         Value::Okay => out.push("OK".to_owned()),
         Value::Int(number) => out.push(number.to_string()),
         Value::Nil => out.push(String::new()),
-        // Kinds that only clients of RESP3 get.
+        // RESP3 types; this client uses RESP2.
         _ => {}
     }
 }

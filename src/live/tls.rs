@@ -1,4 +1,4 @@
-//! TLS as a client: which authorities we trust, our own certificate, and the one that a server showed.
+//! TLS client configuration and certificate verification.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,20 +12,19 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStor
 
 use super::Error;
 
-/// What a client needs to know for TLS; the texts are PEM. `Debug` shows none of them.
+/// Certificates and keys are PEM. `Debug` omits them.
 #[derive(Clone, Default)]
 pub struct TlsSettings {
-    /// The authorities that are trusted; those of the system if absent.
+    /// Trusted CA certificates; `None` uses the system's.
     pub authorities: Option<Vec<u8>>,
-    /// The certificate to show, with what stands between it and its authority.
+    /// The client certificate, followed by any intermediates.
     pub certificate: Option<Vec<u8>>,
-    /// Its key.
     pub key: Option<Vec<u8>>,
-    /// The name to ask for, which the certificate must be valid for; the host's address if absent.
+    /// The name for SNI and verification; `None` uses the host's address.
     pub name: Option<String>,
-    /// The certificate may be for any name, as long as it is from a trusted authority.
+    /// Skips host name verification, but still requires a trusted CA.
     pub any_name: bool,
-    /// Any certificate will do.
+    /// Skips certificate verification.
     pub insecure: bool,
 }
 
@@ -38,7 +37,7 @@ impl fmt::Debug for TlsSettings {
     }
 }
 
-/// A client that speaks TLS; made once, for any number of servers.
+/// A TLS configuration that can be shared between connections.
 #[derive(Debug, Clone)]
 pub struct TlsClient {
     pub(super) config: Arc<ClientConfig>,
@@ -46,7 +45,6 @@ pub struct TlsClient {
 }
 
 impl TlsClient {
-    /// Makes a client, or says what of its settings cannot be used.
     pub fn new(settings: &TlsSettings) -> Result<Self, String> {
         let provider = Arc::new(ring::default_provider());
         if settings.any_name && settings.authorities.is_none() {
@@ -81,14 +79,13 @@ impl TlsClient {
         Ok(TlsClient { config: Arc::new(config), name: settings.name.clone() })
     }
 
-    /// The same client for a server at this host, whose certificate has to be valid for that unless it was made for a
-    /// name.
-    pub(super) fn or_named(self, host: &str) -> Self {
+    /// Verifies certificates against `host`, unless a name is already set.
+    pub(super) fn with_default_name(self, host: &str) -> Self {
         TlsClient { name: self.name.or_else(|| Some(host.to_owned())), ..self }
     }
 
-    /// The name that the server is asked for; the host that is connected to, if there is no other.
-    pub(super) fn name_of(&self, host: &str) -> Result<ServerName<'static>, Error> {
+    /// The name for SNI and verification.
+    pub(super) fn server_name(&self, host: &str) -> Result<ServerName<'static>, Error> {
         let name = self.name.as_deref().unwrap_or(host);
         ServerName::try_from(name.to_owned())
             .map_err(|_| Error::Tls(format!("`{name}` is not a valid name for TLS")))
@@ -125,42 +122,39 @@ fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, 
     }
 }
 
-/// The certificate that a server showed.
+/// The leaf certificate that a server presented.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Served {
-    /// The certificate, as DER.
     pub der: Vec<u8>,
 }
 
 impl Served {
-    pub(super) fn of(chain: &[CertificateDer<'_>]) -> Option<Self> {
-        chain.first().map(|own| Served { der: own.as_ref().to_vec() })
+    pub(super) fn from_chain(chain: &[CertificateDer<'_>]) -> Option<Self> {
+        chain.first().map(|leaf| Served { der: leaf.as_ref().to_vec() })
     }
 }
 
-/// Why a connection failed.
 pub(super) fn error(error: &rustls::Error) -> Error {
     use rustls::Error::InvalidCertificate;
     match error {
         InvalidCertificate(CertificateError::NotValidForNameContext { expected, presented }) => {
-            let names = presented.iter().map(|name| bare(name).to_owned()).collect();
+            let names = presented.iter().map(|name| strip_name_type(name).to_owned()).collect();
             Error::OtherName { expected: expected.to_str().into_owned(), names }
         }
         other => Error::Tls(reason(other)),
     }
 }
 
-/// A name of a certificate without its kind: rustls writes `DnsName("cache.example.org")` and `IpAddress(10.0.1.11)`.
-fn bare(name: &str) -> &str {
+/// rustls formats names as `DnsName("cache.example.org")` and `IpAddress(10.0.1.11)`.
+fn strip_name_type(name: &str) -> &str {
     let inner = name.split_once('(').and_then(|(_, rest)| rest.strip_suffix(')'));
     inner.unwrap_or(name).trim_matches('"')
 }
 
-/// What went wrong, for people.
 fn reason(error: &rustls::Error) -> String {
     use rustls::Error::InvalidCertificate;
     match error {
-        // A bad signature is another authority of the same name: one that was made anew.
+        // A bad signature usually means that the CA was recreated with the same name.
         InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             "its certificate authority is not trusted: name the right one with --cacert".to_owned()
         }
@@ -177,11 +171,11 @@ fn reason(error: &rustls::Error) -> String {
     }
 }
 
-/// Checks the authority of a certificate, and its name.
+/// The standard verifier, with support for `--insecure` and `--no-verify-name`.
 #[derive(Debug)]
 struct Verifier {
     provider: Arc<CryptoProvider>,
-    /// Knows the authorities; none if any certificate will do, as long as its key is the server's.
+    /// `None` with `--insecure`. Handshake signatures are verified even then.
     authorities: Option<Arc<WebPkiServerVerifier>>,
     any_name: bool,
 }
@@ -190,14 +184,14 @@ impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let Some(authorities) = &self.authorities else { return Ok(ServerCertVerified::assertion()) };
-        match authorities.verify_server_cert(certificate, between, name, ocsp, now) {
-            // The name is looked at last: everything else was right.
+        match authorities.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+            // rustls checks the name last, so all other checks have passed.
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.any_name => Ok(ServerCertVerified::assertion()),
@@ -211,8 +205,8 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let known = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, certificate, signed, known)
+        let algorithms = &self.provider.signature_verification_algorithms;
+        rustls::crypto::verify_tls12_signature(message, certificate, signed, algorithms)
     }
 
     fn verify_tls13_signature(
@@ -221,8 +215,8 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let known = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signed, known)
+        let algorithms = &self.provider.signature_verification_algorithms;
+        rustls::crypto::verify_tls13_signature(message, certificate, signed, algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

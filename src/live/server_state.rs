@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::ask::{Refusal, Server, ask};
 use super::connection::Limits;
-use super::question::Question;
+use super::query::{Refusal, Server, query};
+use super::request::Question;
 use super::tls::Served;
 use super::{Error, Identity};
 use crate::servers::text::acl::Sensitive;
@@ -16,19 +16,17 @@ pub type Fields = BTreeMap<String, String>;
 /// What a Redis or Valkey server reports.
 #[derive(Debug, Clone)]
 pub struct ServerState {
-    /// Who it is.
     pub identity: Identity,
     /// `INFO`.
     pub info: Fields,
-    /// Settings by name, as `CONFIG GET` prints them. May hold passwords: never to be shown as it is.
+    /// May contain passwords, so never print it unredacted.
     pub settings: Result<Settings, Refusal>,
     /// Users, each as a line of an ACL file.
     pub users: Result<Sensitive<Vec<Vec<u8>>>, Refusal>,
-    /// `CLUSTER NODES`, where it was asked for.
+    /// `CLUSTER NODES`, if it was requested.
     pub cluster_nodes: Option<Result<String, Refusal>>,
-    /// `CLUSTER INFO`, where it was asked for.
+    /// `CLUSTER INFO`, if it was requested.
     pub cluster_state: Option<Result<Fields, Refusal>>,
-    /// The certificate that it showed.
     pub served: Option<Served>,
 }
 
@@ -37,19 +35,17 @@ pub struct ServerState {
 pub struct Settings(pub(super) BTreeMap<String, Vec<u8>>);
 
 impl Settings {
-    /// The names that the server listed.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
-    /// The value of one, where the server has it.
     pub fn get(&self, name: &str) -> Option<&[u8]> {
         self.0.get(name).map(Vec::as_slice)
     }
 }
 
 impl<N: Into<String>> FromIterator<(N, Vec<u8>)> for Settings {
-    /// Of several values for a name the last one counts.
+    /// The last value for a name wins.
     fn from_iter<I: IntoIterator<Item = (N, Vec<u8>)>>(pairs: I) -> Self {
         Settings(pairs.into_iter().map(|(name, value)| (name.into(), value)).collect())
     }
@@ -61,38 +57,37 @@ impl fmt::Debug for Settings {
     }
 }
 
-/// Asks a server everything that can be compared: `hidden` are the settings that it shows by name only, and it is
-/// asked about its cluster if it should be in one.
+/// Reads the state that `drift` compares. `hidden` lists the settings that `CONFIG GET *` omits.
 pub async fn observe_server(
     server: &Server,
     hidden: &[&'static str],
     in_cluster: bool,
     limits: Limits,
 ) -> Result<ServerState, Error> {
-    let mut questions = vec![Question::Info, Question::Users, Question::Settings];
-    questions.extend(hidden.iter().copied().map(Question::Setting));
+    let mut requests = vec![Question::Info, Question::Users, Question::Settings];
+    requests.extend(hidden.iter().copied().map(Question::Setting));
     if in_cluster {
-        questions.extend([Question::ClusterNodes, Question::ClusterState]);
+        requests.extend([Question::ClusterNodes, Question::ClusterState]);
     }
-    let mut answers = ask(server, &questions, limits).await?;
-    let (identity, info) = who(answers.fields())?;
-    let users = answers.next().map(Sensitive);
-    let mut settings = answers.next().map(Settings);
+    let mut replies = query(server, &requests, limits).await?;
+    let (identity, info) = identify(replies.fields())?;
+    let users = replies.next().map(Sensitive);
+    let mut settings = replies.next().map(Settings);
     for _ in hidden {
-        // Versions that do not have it answer with nothing; an error is the same as that for all settings.
-        if let (Ok(settings), Ok(Settings(more))) = (&mut settings, answers.next().map(Settings)) {
+        // A version without the setting replies with an empty list. Any error is already recorded in `settings`.
+        if let (Ok(settings), Ok(Settings(more))) = (&mut settings, replies.next().map(Settings)) {
             settings.0.extend(more);
         }
     }
-    let cluster_nodes = in_cluster.then(|| answers.text());
-    let cluster_state = in_cluster.then(|| answers.fields());
-    Ok(ServerState { identity, info, settings, users, cluster_nodes, cluster_state, served: answers.served })
+    let cluster_nodes = in_cluster.then(|| replies.text());
+    let cluster_state = in_cluster.then(|| replies.fields());
+    Ok(ServerState { identity, info, settings, users, cluster_nodes, cluster_state, served: replies.served })
 }
 
-/// Who answered. A server that does not say is none that can be compared.
-pub(super) fn who(info: Result<Fields, Refusal>) -> Result<(Identity, Fields), Error> {
+/// Identifies the server from its INFO reply. Without that, nothing can be compared.
+pub(super) fn identify(info: Result<Fields, Refusal>) -> Result<(Identity, Fields), Error> {
     match info {
-        Ok(fields) => match Identity::of_info(&fields) {
+        Ok(fields) => match Identity::from_info(&fields) {
             Some(identity) => Ok((identity, fields)),
             None => Err(Error::UnknownServer("its INFO names no version of Redis or Valkey".to_owned())),
         },
@@ -106,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_are_found_by_name_and_not_shown() {
+    fn debug_output_omits_setting_values() {
         let pairs = [("save", "900 1"), ("requirepass", "old"), ("dir", ""), ("requirepass", "hunter2")];
         let settings: Settings = pairs.into_iter().map(|(name, value)| (name, value.into())).collect();
         assert_eq!(settings.get("requirepass"), Some(b"hunter2".as_slice()));
