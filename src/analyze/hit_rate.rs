@@ -1,19 +1,29 @@
-//! What more or less memory would do to the hit rate. docs/hit-rate.md explains the method.
+//! Predicts the hit rate with more or less memory. docs/hit-rate.md explains the method.
 
-use super::metrics::{ENOUGH_READS, Metrics};
-use super::node::{Node, Role, number, part};
-use super::replay::{Policy, replay};
+use super::metrics::{MIN_READS, Metrics};
+use super::node::{Node, Role, number, subfield};
+use super::replay::{EvictionPolicy, replay};
 use crate::live::{Key, Sample};
 
-/// The sizes to predict, as factors of `maxmemory`, each with its uncertainty in points after one sample and after many.
-/// `benches/hit_rate.rs` measures them.
+/// The sizes to predict: (multiple of `maxmemory`, uncertainty with one sample, uncertainty with many). Uncertainties
+/// are percentage points, measured by `benches/hit_rate.rs`.
 const SIZES: [(f64, f64, f64); 4] = [(0.5, 3.0, 2.0), (0.75, 1.0, 1.0), (1.5, 3.0, 1.0), (2.0, 5.0, 1.0)];
 /// The uncertainty for LFU.
 const LFU_ERROR: f64 = 2.0;
 /// Idle times are whole seconds, which is too coarse for keys that live shorter than this.
-const SHORTEST: f64 = 20.0;
-/// For how many survival times keys must be watched, so that a larger cache fills up.
-const WATCHED: f64 = 4.0;
+const MIN_SURVIVAL_SECONDS: f64 = 20.0;
+/// A larger simulated cache needs this many survival times to fill up.
+const MIN_SURVIVAL_TIMES_OBSERVED: f64 = 4.0;
+/// The fraction of `maxmemory` above which a cache counts as full.
+pub(super) const FULL: f64 = 0.9;
+/// The fraction of keys that must be evictable and in database 0 for a sample to represent the cache.
+const NEARLY_ALL: f64 = 0.95;
+const MIN_SAMPLED_KEYS: usize = 1000;
+/// In a steady cache-aside load, each miss replaces one key. This is the accepted relative deviation.
+const TURNOVER_TOLERANCE: f64 = 0.2;
+const CONNECTION_BUFFER_BYTES: f64 = 100_000.0;
+/// Must stay below the smallest size that `slope` evaluates, or that size would hold no keys.
+const MAX_OVERHEAD_FRACTION: f64 = 0.3;
 
 /// A predicted hit rate.
 #[derive(Debug, Clone, Copy)]
@@ -24,7 +34,7 @@ pub struct Estimate {
     pub lfu: bool,
     /// The hit rate in percent.
     pub hit_rate: f64,
-    /// Its uncertainty in points.
+    /// In percentage points.
     pub error: f64,
 }
 
@@ -39,20 +49,19 @@ pub struct Prediction {
     pub survival: f64,
     /// Whether keys were watched for long enough. If not, the estimates for more memory are guesses.
     pub watched: bool,
-    /// The estimates.
     pub estimates: Vec<Estimate>,
     /// Reads per second.
     reads: f64,
 }
 
 impl Prediction {
-    /// For how many minutes to watch, with some room for a changing load.
+    /// How long to measure for a reliable prediction, with a margin for changing load.
     pub fn minutes_needed(&self) -> f64 {
-        (1.5 * WATCHED * self.survival / 60.0).ceil()
+        (1.5 * MIN_SURVIVAL_TIMES_OBSERVED * self.survival / 60.0).ceil()
     }
 
     /// The prediction for two primaries together, weighted by their reads.
-    fn and(self, other: Prediction) -> Prediction {
+    fn merge(self, other: Prediction) -> Prediction {
         let reads = self.reads + other.reads;
         let mean = |a: f64, b: f64| (a * self.reads + b * other.reads) / reads;
         let both = |(a, b): (Estimate, Estimate)| Estimate {
@@ -74,18 +83,18 @@ impl Prediction {
 /// The prediction for the primaries among some nodes, or why we cannot tell.
 pub(super) fn predict(nodes: &[Node<'_>]) -> Option<Result<Prediction, String>> {
     let primaries = nodes.iter().filter(|node| node.role() == Role::Primary);
-    let each = primaries.map(|node| Cache::of(node).map(|cache| cache.predict()));
-    each.reduce(|a, b| match (a, b) {
-        (Ok(a), Ok(b)) => Ok(a.and(b)),
+    let predictions = primaries.map(|node| LruCache::new(node).map(|cache| cache.predict()));
+    predictions.reduce(|a, b| match (a, b) {
+        (Ok(a), Ok(b)) => Ok(a.merge(b)),
         (Err(a), Err(b)) if a == b => Err(a),
-        (Err(why), _) | (_, Err(why)) => {
-            Err(format!("on some primaries, {}", why.trim_start_matches("on some primaries, ")))
+        (Err(reason), _) | (_, Err(reason)) => {
+            Err(format!("on some primaries, {}", reason.trim_start_matches("on some primaries, ")))
         }
     })
 }
 
 /// How long a key survives without being read: the 90th percentile of idle times.
-pub fn survival(sample: &Sample) -> f64 {
+pub(super) fn survival(sample: &Sample) -> f64 {
     by_age(sample).get(sample.keys.len() * 9 / 10).map_or(0.0, |key| key.usage)
 }
 
@@ -96,67 +105,68 @@ fn by_age(sample: &Sample) -> Vec<&Key> {
 }
 
 /// A full LRU cache that is filled after each miss.
-struct Cache<'s> {
+struct LruCache<'s> {
     /// At least one sample.
     samples: &'s [Sample],
     keys: f64,
     limit: f64,
     /// The memory that the server needs without any keys.
-    base: f64,
+    overhead: f64,
     /// The time between the readings.
     seconds: f64,
-    /// Reads per second, and the shares of them that miss, and that follow an expiry.
+    /// Reads per second. `miss_ratio` and `expired` are fractions of this.
     reads: f64,
-    missed: f64,
+    miss_ratio: f64,
     expired: f64,
 }
 
-impl<'s> Cache<'s> {
+impl<'s> LruCache<'s> {
     /// The cache of a node, or why the method does not apply to it.
-    fn of(node: &'s Node<'_>) -> Result<Self, String> {
-        let require = |holds: bool, why: &str| if holds { Ok(()) } else { Err(why.to_owned()) };
-        let metrics = Metrics::of(node, &[]);
+    fn new(node: &'s Node<'_>) -> Result<Self, String> {
+        let require = |condition: bool, reason: &str| if condition { Ok(()) } else { Err(reason.to_owned()) };
+        let metrics = Metrics::new(node, &[]);
         let (evicted, expired) = (metrics.evictions.unwrap_or(0.0), metrics.expirations.unwrap_or(0.0));
         require(evicted > 0.0, "nothing is being evicted")?;
         let ((keys, expiring), policy) = (node.keys(), node.policy());
         require(policy.ends_with("-lru"), &format!("it needs an LRU policy, not {policy}"))?;
         require(
-            policy == "allkeys-lru" || expiring >= 0.95 * keys,
+            policy == "allkeys-lru" || expiring >= NEARLY_ALL * keys,
             "some keys have no TTL and are never evicted",
         )?;
-        let in_first = node.text("db0").and_then(|line| part::<f64>(line, "keys")).unwrap_or(0.0);
-        require(in_first >= 0.95 * keys, "there are keys outside database 0")?;
+        let keys_in_db0 = node.field("db0").and_then(|line| subfield::<f64>(line, "keys")).unwrap_or(0.0);
+        require(keys_in_db0 >= NEARLY_ALL * keys, "there are keys outside database 0")?;
         let (hits, misses) = metrics.recent.unwrap_or_default();
-        require(hits + misses >= ENOUGH_READS, "there were fewer than 1,000 reads; try `--for 60s`")?;
+        require(hits + misses >= MIN_READS, "there were fewer than 1,000 reads; try `--for 60s`")?;
         let seconds = node.seconds();
-        // The buffers of a connection, also of ours, take the place of some keys for a moment.
-        let displaced = 100_000.0 * keys / metrics.used.unwrap_or(f64::MAX);
-        let is_filled = ((evicted + expired) * seconds - misses).abs() <= 0.2 * misses + displaced;
+        // Connection buffers, including ours, cause a few evictions of their own.
+        let displaced = CONNECTION_BUFFER_BYTES * keys / metrics.used.unwrap_or(f64::MAX);
+        let is_cache_aside =
+            ((evicted + expired) * seconds - misses).abs() <= TURNOVER_TOLERANCE * misses + displaced;
         require(
-            is_filled,
+            is_cache_aside,
             "evictions and expirations do not match the misses, as they would in a steady cache-aside load",
         )?;
         let was_full = number(&node.first, "used_memory")
             .zip(metrics.limit)
-            .is_some_and(|(used, limit)| used > 0.9 * limit);
+            .is_some_and(|(used, limit)| used > FULL * limit);
         require(was_full, "it was still filling up")?;
         let samples = node.samples.as_deref().unwrap_or_default();
         let last = samples.last().ok_or("no keys were sampled")?;
-        require(last.keys.len() >= 1000, "the sample has fewer than 1,000 keys")?;
-        require(survival(last) >= SHORTEST, "unread keys survive less than 20 seconds")?;
+        require(last.keys.len() >= MIN_SAMPLED_KEYS, "the sample has fewer than 1,000 keys")?;
+        require(survival(last) >= MIN_SURVIVAL_SECONDS, "unread keys survive less than 20 seconds")?;
         let fixed = ["used_memory_startup", "mem_replication_backlog"];
-        let (base, limit) =
+        let (overhead, limit) =
             (fixed.iter().filter_map(|name| node.number(name)).sum(), metrics.limit.unwrap_or(0.0));
-        require(base < 0.3 * limit, "the server itself takes too much of `maxmemory`")?;
+        require(overhead < MAX_OVERHEAD_FRACTION * limit, "the server itself takes too much of `maxmemory`")?;
         let reads = (hits + misses) / seconds;
-        Ok(Cache {
+        Ok(LruCache {
             samples,
             keys,
             limit,
-            base,
+            overhead,
             seconds,
             reads,
-            missed: misses / (hits + misses),
+            miss_ratio: misses / (hits + misses),
             expired: expired / reads,
         })
     }
@@ -164,54 +174,61 @@ impl<'s> Cache<'s> {
     fn predict(&self) -> Prediction {
         let (first, last) = (&self.samples[0], &self.samples[self.samples.len() - 1]);
         let survival = survival(last);
-        let watched = last.at.duration_since(first.at).as_secs_f64() >= WATCHED * survival;
+        let watched =
+            last.at.duration_since(first.at).as_secs_f64() >= MIN_SURVIVAL_TIMES_OBSERVED * survival;
         // The measured hit rate is itself uncertain if there were few reads.
-        let chance = 200.0 * (self.missed * (1.0 - self.missed) / (self.reads * self.seconds)).sqrt();
-        let estimate = |factor, lfu, missed: f64, error: f64| Estimate {
+        let sampling_error =
+            200.0 * (self.miss_ratio * (1.0 - self.miss_ratio) / (self.reads * self.seconds)).sqrt();
+        let estimate = |factor, lfu, miss_ratio: f64, error: f64| Estimate {
             factor,
             lfu,
-            hit_rate: 100.0 * (1.0 - missed).clamp(0.0, 1.0),
-            error: error.hypot(chance),
+            hit_rate: 100.0 * (1.0 - miss_ratio).clamp(0.0, 1.0),
+            error: error.hypot(sampling_error),
         };
         let estimates = if watched {
             // Samples miss some reads. The known misses of the real cache correct for that.
-            let scale = self.missed / replay(self.samples, 1.0, Policy::Lru).max(1.0);
-            let missed = |factor, policy| scale * replay(self.samples, self.room(factor), policy);
-            let sizes =
-                SIZES.map(|(factor, _, error)| estimate(factor, false, missed(factor, Policy::Lru), error));
-            sizes.into_iter().chain([estimate(1.0, true, missed(1.0, Policy::Lfu), LFU_ERROR)]).collect()
+            let scale = self.miss_ratio / replay(self.samples, 1.0, EvictionPolicy::Lru).max(1.0);
+            let miss_ratio =
+                |factor, policy| scale * replay(self.samples, self.capacity_factor(factor), policy);
+            let sizes = SIZES.map(|(factor, _, error)| {
+                estimate(factor, false, miss_ratio(factor, EvictionPolicy::Lru), error)
+            });
+            sizes
+                .into_iter()
+                .chain([estimate(1.0, true, miss_ratio(1.0, EvictionPolicy::Lfu), LFU_ERROR)])
+                .collect()
         } else {
             let slope = self.slope(last);
-            let missed = |factor| self.missed - slope * self.room(factor).ln();
-            SIZES.map(|(factor, error, _)| estimate(factor, false, missed(factor), error)).into()
+            let miss_ratio = |factor| self.miss_ratio - slope * self.capacity_factor(factor).ln();
+            SIZES.map(|(factor, error, _)| estimate(factor, false, miss_ratio(factor), error)).into()
         };
-        let hit_rate = 100.0 * (1.0 - self.missed);
+        let hit_rate = 100.0 * (1.0 - self.miss_ratio);
         Prediction { hit_rate, memory: self.limit, survival, watched, estimates, reads: self.reads }
     }
 
-    /// The room for keys with a factor of the memory, as a factor of the current room.
-    fn room(&self, factor: f64) -> f64 {
-        (factor * self.limit - self.base) / (self.limit - self.base)
+    /// Converts a multiple of `maxmemory` to a multiple of the space available for keys.
+    fn capacity_factor(&self, factor: f64) -> f64 {
+        (factor * self.limit - self.overhead) / (self.limit - self.overhead)
     }
 
-    /// How the hit rate grows with the logarithm of the room. A smaller cache would evict keys at a lower age, and would
+    /// How the hit rate grows with the logarithm of the capacity. A smaller cache would evict keys at a lower age, and would
     /// miss once for each key that reaches that age here. Only sizes around one half count: the server's LRU is not exact,
     /// and evicts some older keys early.
     fn slope(&self, sample: &Sample) -> f64 {
         let keys = by_age(sample);
         let bytes: f64 = keys.iter().map(|key| key.bytes).sum();
         let slopes = [0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.65].map(|factor| {
-            let mut left = bytes * self.room(factor);
+            let mut remaining = bytes * self.capacity_factor(factor);
             let oldest = keys.iter().find(|key| {
-                left -= key.bytes;
-                left <= 0.0
+                remaining -= key.bytes;
+                remaining <= 0.0
             });
             let age = oldest.map_or(0.0, |key| key.usage);
             let width = (age / 4.0).round().max(2.0);
             let near = keys.iter().filter(|key| (key.usage - age).abs() <= width).count() as f64;
             let per_second = near / (2.0 * width + 1.0) * self.keys / keys.len() as f64;
-            let missed = per_second / self.reads + self.expired * factor;
-            (missed - self.missed) / -self.room(factor).ln()
+            let miss_ratio = per_second / self.reads + self.expired * factor;
+            (miss_ratio - self.miss_ratio) / -self.capacity_factor(factor).ln()
         });
         (slopes.iter().sum::<f64>() / slopes.len() as f64).max(0.0)
     }
@@ -258,35 +275,35 @@ mod tests {
 
     #[test]
     fn estimates_match_caches_of_these_sizes() {
-        let (missed, samples) = simulate(KEYS);
-        let truths = SIZES.map(|(factor, ..)| 100.0 * (1.0 - simulate(factor * KEYS).0));
+        let (miss_ratio, samples) = simulate(KEYS);
+        let actual_rates = SIZES.map(|(factor, ..)| 100.0 * (1.0 - simulate(factor * KEYS).0));
         for (samples, watched) in [(&samples[..1], false), (&samples[..], true)] {
             let reads = READS.into();
-            let cache = Cache {
+            let cache = LruCache {
                 samples,
                 keys: KEYS,
                 limit: KEYS,
-                base: 0.0,
+                overhead: 0.0,
                 seconds: 300.0,
                 reads,
-                missed,
+                miss_ratio,
                 expired: 0.0,
             };
             let prediction = cache.predict();
             assert_eq!(prediction.watched, watched);
-            for (estimate, truth) in prediction.estimates.iter().zip(truths) {
-                assert!((estimate.hit_rate - truth).abs() <= estimate.error, "{estimate:?}, but {truth}");
+            for (estimate, actual) in prediction.estimates.iter().zip(actual_rates) {
+                assert!((estimate.hit_rate - actual).abs() <= estimate.error, "{estimate:?}, but {actual}");
             }
         }
     }
 
     #[test]
-    fn primaries_count_by_their_reads() {
+    fn primaries_are_weighted_by_reads() {
         let primary = |hit_rate, reads| {
             let estimates = vec![Estimate { factor: 2.0, lfu: false, hit_rate, error: 1.0 }];
             Prediction { hit_rate, memory: 1.0, survival: 30.0, watched: true, estimates, reads }
         };
-        let both = primary(90.0, 3000.0).and(primary(50.0, 1000.0));
+        let both = primary(90.0, 3000.0).merge(primary(50.0, 1000.0));
         assert_eq!((both.hit_rate, both.estimates[0].hit_rate, both.memory), (80.0, 80.0, 2.0));
     }
 }

@@ -1,48 +1,43 @@
-//! The numbers of a node or a deployment.
+//! The metrics of a node or a deployment.
 
 use super::NodeAnalysis;
 use super::node::{Node, Role, hits, misses, operations};
 
 /// With fewer reads between two readings, their hit rate is mostly chance.
-pub(super) const ENOUGH_READS: f64 = 1000.0;
+pub(super) const MIN_READS: f64 = 1000.0;
 
-/// The numbers of a node or a deployment. Sizes are in bytes, rates per second. What cannot be computed is `None`.
+/// The metrics of a node or a deployment. Sizes are in bytes, rates per second. What cannot be computed is `None`.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Metrics {
     /// Hits and misses between the readings.
     pub(super) recent: Option<(f64, f64)>,
     /// Hits and misses since the start.
-    ever: Option<(f64, f64)>,
+    since_start: Option<(f64, f64)>,
     /// The rate of commands.
     pub operations: Option<f64>,
     /// The rate of evicted keys.
     pub evictions: Option<f64>,
     /// The rate of expired keys.
     pub expirations: Option<f64>,
-    /// The memory in use.
     pub used: Option<f64>,
-    /// The most memory that was in use.
     pub peak: Option<f64>,
-    /// The limit of memory.
     pub limit: Option<f64>,
-    /// Connected clients.
     pub clients: Option<f64>,
     /// Clients that wait in a blocking command.
     pub blocked: Option<f64>,
-    /// The limit of clients.
     pub max_clients: Option<f64>,
     /// How many seconds a replica is behind; for a primary, its slowest replica.
     pub lag: Option<f64>,
 }
 
 impl Metrics {
-    pub(super) fn of(node: &Node<'_>, group: &[Node<'_>]) -> Self {
+    pub(super) fn new(node: &Node<'_>, group: &[Node<'_>]) -> Self {
         let has_keys = node.role() != Role::Sentinel;
         // memcached finds expired items when they are read, reused or crawled.
         let reclaimed = ["get_expired", "reclaimed", "crawler_reclaimed"].iter().map(|name| node.rate(name));
         Metrics {
             recent: node.growth(hits).zip(node.growth(misses)),
-            ever: hits(&node.last).zip(misses(&node.last)),
+            since_start: hits(&node.last).zip(misses(&node.last)),
             operations: node.growth(operations).map(|count| count / node.seconds()),
             evictions: node.rate("evicted_keys").or(node.rate("evictions")).filter(|_| has_keys),
             expirations: node.rate("expired_keys").or(reclaimed.sum()).filter(|_| has_keys),
@@ -59,38 +54,42 @@ impl Metrics {
     /// The sum of the nodes that answered. Replicas hold the same data again, so only their clients count.
     pub(super) fn total(nodes: &[NodeAnalysis<'_>]) -> Self {
         let without = |roles: &[Role]| -> Vec<Metrics> {
-            nodes.iter().filter(|one| !roles.contains(&one.node.role())).map(|one| one.metrics).collect()
+            nodes
+                .iter()
+                .filter(|analysis| !roles.contains(&analysis.node.role()))
+                .map(|analysis| analysis.metrics)
+                .collect()
         };
         let (all, data) = (without(&[Role::Unknown]), without(&[Role::Unknown, Role::Replica]));
         let data = if data.is_empty() { &all } else { &data };
-        let sum = |nodes: &[Metrics], part: fn(&Metrics) -> Option<f64>| {
-            nodes.iter().map(part).reduce(|a, b| Some(a? + b?)).flatten()
+        let sum = |nodes: &[Metrics], metric: fn(&Metrics) -> Option<f64>| {
+            nodes.iter().map(metric).reduce(|a, b| Some(a? + b?)).flatten()
         };
         let add = |a: (f64, f64), b: (f64, f64)| (a.0 + b.0, a.1 + b.1);
         Metrics {
-            recent: all.iter().filter_map(|one| one.recent).reduce(add),
-            ever: all.iter().filter_map(|one| one.ever).reduce(add),
-            operations: sum(&all, |one| one.operations),
-            evictions: sum(data, |one| one.evictions),
-            expirations: sum(data, |one| one.expirations),
-            used: sum(data, |one| one.used),
-            peak: sum(data, |one| one.peak),
-            limit: sum(data, |one| one.limit),
-            clients: sum(&all, |one| one.clients),
-            blocked: sum(&all, |one| one.blocked),
-            max_clients: sum(&all, |one| one.max_clients),
-            lag: all.iter().filter_map(|one| one.lag).reduce(f64::max),
+            recent: all.iter().filter_map(|node| node.recent).reduce(add),
+            since_start: all.iter().filter_map(|node| node.since_start).reduce(add),
+            operations: sum(&all, |node| node.operations),
+            evictions: sum(data, |node| node.evictions),
+            expirations: sum(data, |node| node.expirations),
+            used: sum(data, |node| node.used),
+            peak: sum(data, |node| node.peak),
+            limit: sum(data, |node| node.limit),
+            clients: sum(&all, |node| node.clients),
+            blocked: sum(&all, |node| node.blocked),
+            max_clients: sum(&all, |node| node.max_clients),
+            lag: all.iter().filter_map(|node| node.lag).reduce(f64::max),
         }
     }
 
     /// Whether the hit rate is that since the start, because there were too few reads between the readings.
     pub fn is_since_start(&self) -> bool {
-        self.recent.is_none_or(|(hits, misses)| hits + misses < ENOUGH_READS)
+        self.recent.is_none_or(|(hits, misses)| hits + misses < MIN_READS)
     }
 
     /// The hit rate in percent.
     pub fn hit_rate(&self) -> Option<f64> {
-        let (hits, misses) = if self.is_since_start() { self.ever? } else { self.recent? };
+        let (hits, misses) = if self.is_since_start() { self.since_start? } else { self.recent? };
         (hits + misses > 0.0).then(|| 100.0 * hits / (hits + misses))
     }
 }
@@ -99,11 +98,14 @@ fn lag(node: &Node<'_>, group: &[Node<'_>]) -> Option<f64> {
     let Some(primary) = group.iter().find(|other| node.follows(other)) else {
         return node.replicas().map(|(.., lag)| lag).reduce(f64::max);
     };
-    let own = &node.route.address;
-    primary.replicas().find(|(host, port, _)| *host == own.host && *port == own.port).map(|(.., lag)| lag)
+    let address = &node.route.address;
+    primary
+        .replicas()
+        .find(|(host, port, _)| *host == address.host && *port == address.port)
+        .map(|(.., lag)| lag)
 }
 
-/// A number of bytes for people: `3.2GB`, `4GB`.
+/// Formats a byte count: `3.2GB`, `4GB`.
 pub fn size(bytes: f64) -> String {
     let units =
         [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)].map(|(name, power)| (name, 2_f64.powi(power)));

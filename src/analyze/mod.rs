@@ -1,5 +1,5 @@
-//! Whether running servers are healthy: their numbers, what is wrong now, what should change, and what more memory would
-//! buy. Nothing here asks servers or prints.
+//! Evaluates measurements of running servers: metrics, problems, recommendations and hit rate predictions. It does not
+//! query servers (`pipeline::measure` does) or print.
 
 #![allow(clippy::cast_precision_loss, reason = "counts of keys and nodes are far below 2^53")]
 
@@ -8,52 +8,66 @@ mod metrics;
 mod node;
 mod replay;
 mod rules;
+pub(crate) mod sampling;
 
-pub use hit_rate::{Estimate, Prediction, survival};
+pub use hit_rate::{Estimate, Prediction};
 pub use metrics::{Metrics, size};
 pub use node::{Node, Role};
-pub use rules::{Finding, Level, RULES, Rule};
+pub use rules::{category, is_problem};
+
+use crate::check::lint_level;
+use crate::diagnostic::{Diagnostic, Level, Rule};
+use crate::model::Model;
+use crate::spec::Date;
+use rules::NodeCheck;
 
 /// The results for a deployment, a set of sentinels, or a server without a spec.
 #[derive(Debug)]
 pub struct Analysis<'a> {
-    /// Its name.
     pub name: &'a str,
-    /// The numbers of all its nodes together.
+    /// Totals over all nodes.
     pub metrics: Metrics,
     /// The hit rate with more or less memory, or why we cannot tell. `None` if it has no primary.
     pub prediction: Option<Result<Prediction, String>>,
-    /// Its nodes.
     pub nodes: Vec<NodeAnalysis<'a>>,
 }
 
-/// The results for one node.
 #[derive(Debug)]
 pub struct NodeAnalysis<'a> {
-    /// What was measured.
     pub node: &'a Node<'a>,
-    /// Its numbers.
     pub metrics: Metrics,
-    /// What the rules found, worst first.
-    pub findings: Vec<(&'static Rule, Finding)>,
+    /// The rules that ran, with their levels after `[lints]`.
+    pub rules: Vec<(&'static Rule, Level)>,
+    /// Most severe first.
+    pub diagnostics: Vec<Diagnostic>,
 }
 
-impl NodeAnalysis<'_> {
-    /// The findings about what is wrong now.
-    pub fn problems(&self) -> impl Iterator<Item = &(&'static Rule, Finding)> {
-        self.findings.iter().filter(|(rule, _)| rule.level.is_problem())
+impl<'a> NodeAnalysis<'a> {
+    fn new(node: &'a Node<'a>, peers: &[Node<'_>], model: Option<&Model>, today: Date) -> Self {
+        let (mut rules, mut diagnostics) = (Vec::new(), Vec::new());
+        for check in inventory::iter::<NodeCheck> {
+            let level = match model.zip(node.declared) {
+                Some((model, declared)) => lint_level(model, today, check.rule, declared.owner()),
+                None => Some(check.rule.level),
+            };
+            let Some(level) = level else { continue };
+            rules.push((check.rule, level));
+            diagnostics.extend((check.run)(node, peers).map(|diagnostic| Diagnostic { level, ..diagnostic }));
+        }
+        rules.sort_unstable();
+        diagnostics.sort_by_key(|diagnostic| (diagnostic.level, diagnostic.rule));
+        NodeAnalysis { node, metrics: Metrics::new(node, peers), rules, diagnostics }
+    }
+
+    pub fn worst_problem(&self) -> Option<&Diagnostic> {
+        self.diagnostics.iter().find(|diagnostic| is_problem(diagnostic.rule, diagnostic.level))
     }
 }
 
-/// Analyzes nodes. Those of a deployment must be next to each other.
-pub fn analyze<'a>(nodes: &'a [Node<'a>]) -> Vec<Analysis<'a>> {
+/// Runs the rules at the levels that the model's `[lints]` sets. The nodes of a deployment must be consecutive.
+pub fn analyze<'a>(nodes: &'a [Node<'a>], model: Option<&Model>, today: Date) -> Vec<Analysis<'a>> {
     let analysis = |group: &'a [Node<'a>]| {
-        let one = |node| NodeAnalysis {
-            node,
-            metrics: Metrics::of(node, group),
-            findings: rules::run(node, group),
-        };
-        let nodes: Vec<NodeAnalysis<'a>> = group.iter().map(one).collect();
+        let nodes: Vec<_> = group.iter().map(|node| NodeAnalysis::new(node, group, model, today)).collect();
         Analysis {
             name: &group[0].group,
             metrics: Metrics::total(&nodes),

@@ -2,66 +2,57 @@
 
 use time::OffsetDateTime;
 
-use crate::diagnostic::Span;
+use crate::diagnostic::{Diagnostic, Place, Rule, Syntax};
 use crate::live::{Error, Key, Reading, Refusal, Route, Sample, ServerState, State};
 use crate::model::{AnyNode, Deployment, Running};
+
+/// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
+const MIN_EVICTABLE_FRACTION: f64 = 0.1;
+/// Bytes per second. Below this, dividing the replication offset by the rate gives no useful lag.
+const MIN_WRITE_RATE: f64 = 1e5;
 
 /// Two readings of a node, and what else was measured between them.
 #[derive(Debug)]
 pub struct Node<'m> {
     /// The name of its deployment.
     pub group: String,
-    /// Its own name.
     pub name: String,
     /// The node in the spec, if there is one.
     pub declared: Option<AnyNode<'m>>,
-    /// How it was reached.
     pub route: Route,
-    /// The first reading.
     pub first: Reading,
-    /// The last reading.
     pub last: Reading,
     /// The date and time of the readings.
     pub now: OffsetDateTime,
     /// Samples of the same slice of its keys, oldest first.
     pub samples: Result<Vec<Sample>, Error>,
-    /// What HOTKEYS found: keys and their share of the time.
+    /// Key names from HOTKEYS, each with its share of the CPU time.
     pub tracked: Result<Vec<(String, f64)>, Error>,
 }
 
-/// What a node is right now.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The role that a node reports, which may differ from the spec.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, strum::Display, serde::Serialize)]
+#[strum(serialize_all = "lowercase")]
+#[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// A Redis or Valkey that accepts writes.
     Primary,
-    /// A copy of a primary.
     Replica,
-    /// A sentinel.
     Sentinel,
-    /// A memcached.
     Memcached,
-    /// It could not be checked.
+    /// The node could not be checked.
+    #[default]
     Unknown,
 }
 
-impl Role {
-    /// Its name in reports.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Role::Primary => "primary",
-            Role::Replica => "replica",
-            Role::Sentinel => "sentinel",
-            Role::Memcached => "memcached",
-            Role::Unknown => "unknown",
-        }
-    }
-}
-
 impl Node<'_> {
-    /// What it is right now.
+    /// `deployment/node`, or the address if there is no spec.
+    pub fn full_name(&self) -> String {
+        self.declared.map_or_else(|| self.name.clone(), |declared| declared.name())
+    }
+
     pub fn role(&self) -> Role {
         match self.last.state {
-            State::Server(_) if self.is("role", "master") => Role::Primary,
+            State::Server(_) if self.field_is("role", "master") => Role::Primary,
             State::Server(_) => Role::Replica,
             State::Sentinel(_) => Role::Sentinel,
             State::Memcached(_) => Role::Memcached,
@@ -79,12 +70,12 @@ impl Node<'_> {
         matches!(self.error(), Some(Error::NoConnection(_) | Error::NoAnswer))
     }
 
-    /// Its answers, if it is a Redis or a Valkey.
+    /// `None` unless it is a Redis or Valkey server.
     pub fn server(&self) -> Option<&ServerState> {
         if let State::Server(state) = &self.last.state { Some(state) } else { None }
     }
 
-    /// The refused questions without which a problem may go unnoticed, by the name of their right.
+    /// Failed requests that the rules depend on, each with the ACL permission that it needs.
     pub fn unanswered(&self) -> Vec<(&'static str, &Refusal)> {
         let all = match &self.last.state {
             State::Server(state) => vec![
@@ -94,29 +85,28 @@ impl Node<'_> {
             ],
             State::Sentinel(state) => {
                 let mut quorums = state.around.values().filter_map(|around| around.quorum.as_ref().err());
-                let refused = quorums.find(|why| !why.to_string().starts_with("NOQUORUM"));
+                let refused = quorums.find(|error| !error.to_string().starts_with("NOQUORUM"));
                 vec![("sentinel|masters", state.watched.as_ref().err()), ("sentinel|ckquorum", refused)]
             }
             _ => Vec::new(),
         };
-        all.into_iter().filter_map(|(right, refusal)| Some((right, refusal?))).collect()
+        all.into_iter().filter_map(|(permission, refusal)| Some((permission, refusal?))).collect()
     }
 
-    /// Whether every problem would have been found.
+    /// Whether all data needed to detect problems could be read.
     pub fn is_checked(&self) -> bool {
         self.error().is_none() && self.unanswered().is_empty()
     }
 
     /// Whether it is a connected replica of another node.
     pub fn follows(&self, primary: &Node<'_>) -> bool {
-        self.is("master_link_status", "up")
+        self.field_is("master_link_status", "up")
             && primary.role() == Role::Primary
-            && self.text("master_replid") == primary.text("master_replid")
+            && self.field("master_replid") == primary.field("master_replid")
     }
 
-    /// Its eviction policy.
     pub fn policy(&self) -> &str {
-        self.text("maxmemory_policy").unwrap_or_default()
+        self.field("maxmemory_policy").unwrap_or_default()
     }
 
     /// A number in `INFO` or `stats`.
@@ -129,26 +119,41 @@ impl Node<'_> {
         self.last.at.duration_since(self.first.at).as_secs_f64()
     }
 
-    /// Where the spec has a setting, or else the node's deployment.
-    pub fn place(&self, setting: Option<&str>) -> Option<Span> {
-        let declared = self.declared?;
-        let own = setting.and_then(|name| match declared {
-            AnyNode::Server(deployment, node) => Running::of_server(deployment, node).place(name),
-            _ => declared.node().own.get(name)?.origin.span(),
+    /// A diagnostic for this node, located at its deployment in the spec.
+    pub(crate) fn diagnostic(&self, rule: &'static Rule, title: impl Into<String>) -> Diagnostic {
+        let syntax = if self.role() == Role::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+        let place = match self.declared {
+            Some(declared) => Place::Span(declared.declared().span),
+            None => Place::Server { address: self.name.clone(), syntax },
+        };
+        Diagnostic::at(rule, place, title).on_nodes([self.full_name()])
+    }
+
+    /// Like [`Self::diagnostic`], but located at `setting` if the spec sets it.
+    pub(super) fn diagnostic_at(
+        &self,
+        rule: &'static Rule,
+        setting: &str,
+        title: impl Into<String>,
+    ) -> Diagnostic {
+        let span = self.declared.and_then(|declared| match declared {
+            AnyNode::Server(deployment, node) => Running::of_server(deployment, node).place(setting),
+            _ => declared.node().own.get(setting)?.origin.span(),
         });
-        own.or(Some(declared.declared().span))
+        let diagnostic = self.diagnostic(rule, title);
+        Diagnostic { place: span.map_or(diagnostic.place, Place::Span), ..diagnostic }
     }
 
     pub(super) fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
         self.last.state.fields().into_iter().flatten().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
+    pub(super) fn field(&self, name: &str) -> Option<&str> {
         self.last.state.fields()?.get(name).map(String::as_str)
     }
 
-    pub(super) fn is(&self, name: &str, value: &str) -> bool {
-        self.text(name) == Some(value)
+    pub(super) fn field_is(&self, name: &str, value: &str) -> bool {
+        self.field(name) == Some(value)
     }
 
     pub(super) fn setting(&self, name: &str) -> Option<&str> {
@@ -157,7 +162,7 @@ impl Node<'_> {
 
     /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
     pub(super) fn growth(&self, counter: impl Fn(&Reading) -> Option<f64>) -> Option<f64> {
-        let same_run = self.first.state.fields()?.get("run_id").map(String::as_str) == self.text("run_id");
+        let same_run = self.first.state.fields()?.get("run_id").map(String::as_str) == self.field("run_id");
         Some(counter(&self.last)? - counter(&self.first)?).filter(|growth| same_run && *growth >= 0.0)
     }
 
@@ -185,7 +190,7 @@ impl Node<'_> {
     /// The number of keys in all databases, and of those with a TTL.
     pub fn keys(&self) -> (f64, f64) {
         let databases = || self.fields().filter(|(name, _)| name.starts_with("db"));
-        let sum = |name| databases().filter_map(|(_, line)| part::<f64>(line, name)).sum();
+        let sum = |name| databases().filter_map(|(_, line)| subfield::<f64>(line, name)).sum();
         (sum("keys"), sum("expires"))
     }
 
@@ -193,23 +198,24 @@ impl Node<'_> {
     pub(super) fn can_evict(&self) -> bool {
         let (keys, expiring) = self.keys();
         self.policy().starts_with("allkeys")
-            || (self.policy().starts_with("volatile") && expiring >= 0.1 * keys)
+            || (self.policy().starts_with("volatile") && expiring >= MIN_EVICTABLE_FRACTION * keys)
     }
 
     /// The keys of the first sample.
-    pub(super) fn sampled(&self) -> &[Key] {
+    pub(super) fn sampled_keys(&self) -> &[Key] {
         self.samples.iter().flatten().next().map_or(&[], |sample| &sample.keys)
     }
 
     /// Its connected replicas: address, port, and seconds behind.
     pub(super) fn replicas(&self) -> impl Iterator<Item = (String, u16, f64)> {
-        let lines = (0..).map_while(|number| self.text(&format!("slave{number}")));
+        let lines = (0..).map_while(|number| self.field(&format!("slave{number}")));
         lines.filter(|line| line.contains("state=online")).filter_map(|line| {
             // `lag` only says when the replica last answered. One that answers can still be far behind.
-            let behind = self.number("master_repl_offset")? - part::<f64>(line, "offset")?;
-            let writes = self.rate("master_repl_offset").filter(|rate| *rate > 1e5);
-            let lag = part::<f64>(line, "lag")?.max(writes.map_or(0.0, |rate| (behind / rate).floor()));
-            Some((part(line, "ip")?, part(line, "port")?, lag))
+            let behind = self.number("master_repl_offset")? - subfield::<f64>(line, "offset")?;
+            let write_rate = self.rate("master_repl_offset").filter(|rate| *rate > MIN_WRITE_RATE);
+            let lag =
+                subfield::<f64>(line, "lag")?.max(write_rate.map_or(0.0, |rate| (behind / rate).floor()));
+            Some((subfield(line, "ip")?, subfield(line, "port")?, lag))
         })
     }
 
@@ -228,28 +234,28 @@ pub(super) fn number(reading: &Reading, name: &str) -> Option<f64> {
 }
 
 /// A value in a line such as `keys=10,expires=3`.
-pub(super) fn part<T: std::str::FromStr>(line: &str, name: &str) -> Option<T> {
-    line.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
+pub(super) fn subfield<T: std::str::FromStr>(line: &str, name: &str) -> Option<T> {
+    line.split(',').find_map(|subfield| subfield.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
 }
 
 /// How often a command ran, with all its subcommands.
 fn calls(reading: &Reading, command: &str) -> f64 {
-    let is_it =
+    let matches =
         |name: &str| name.strip_prefix("cmdstat_").and_then(|name| name.split('|').next()) == Some(command);
-    let lines = reading.state.fields().into_iter().flatten().filter(|(name, _)| is_it(name));
-    lines.filter_map(|(_, line)| part::<f64>(line, "calls")).sum()
+    let lines = reading.state.fields().into_iter().flatten().filter(|(name, _)| matches(name));
+    lines.filter_map(|(_, line)| subfield::<f64>(line, "calls")).sum()
 }
 
-/// How often samples ran OBJECT, and TTL or TYPE. Applications do not use OBJECT, and samples send one of the others with
-/// each.
-fn sampling(reading: &Reading) -> (f64, f64) {
+/// Estimates how many OBJECT calls, and how many TTL or TYPE calls, came from key sampling. Applications rarely use
+/// OBJECT, and sampling sends one TTL or TYPE for each.
+fn sampling_calls(reading: &Reading) -> (f64, f64) {
     let objects = calls(reading, "object");
     (objects, (calls(reading, "ttl") + calls(reading, "type")).min(objects))
 }
 
 /// The hits of clients, without those of samples: OBJECT, TTL and TYPE count as hits, MEMORY USAGE does not.
 pub(super) fn hits(reading: &Reading) -> Option<f64> {
-    let (objects, others) = sampling(reading);
+    let (objects, others) = sampling_calls(reading);
     let all = number(reading, "keyspace_hits").or(number(reading, "get_hits"))?;
     Some((all - objects - others).max(0.0))
 }
@@ -262,10 +268,12 @@ pub(super) fn misses(reading: &Reading) -> Option<f64> {
 pub(super) fn operations(reading: &Reading) -> Option<f64> {
     match reading.state {
         State::Server(_) => {
-            let ours =
+            let monitoring =
                 ["auth", "cluster", "config", "info", "memory", "object"].map(|name| calls(reading, name));
             Some(
-                number(reading, "total_commands_processed")? - ours.iter().sum::<f64>() - sampling(reading).1,
+                number(reading, "total_commands_processed")?
+                    - monitoring.iter().sum::<f64>()
+                    - sampling_calls(reading).1,
             )
         }
         _ => ["cmd_get", "cmd_set", "cmd_touch"].iter().map(|name| number(reading, name)).sum(),

@@ -10,6 +10,7 @@ mod group;
 mod hazards;
 mod memcached;
 mod plan;
+pub(crate) mod rules;
 mod secrets;
 mod sentinel;
 mod server;
@@ -20,8 +21,8 @@ mod types;
 mod users;
 mod versions;
 
-pub use baseline::{Accepted, Baseline, Problem, Remark};
-pub use diff::{Diff, NewFinding, NodeDiff, Rendered, Summary, diff};
+pub use baseline::{Accepted, Baseline};
+pub use diff::{Diff, NodeDiff, Rendered, Summary, UpgradeDiagnostics, diff};
 pub use files::Copies;
 pub use secrets::Secrets;
 pub use serving::refused_writes;

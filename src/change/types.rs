@@ -8,8 +8,6 @@ use crate::spec::SecretRef;
 /// What a difference is about. Reports are in this order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Subject {
-    /// A finding of this rule.
-    Rule(String),
     /// Whether there is a server at all.
     Server,
     /// The engine or the version of the server.
@@ -52,7 +50,6 @@ impl Subject {
         match self {
             Subject::Password(_) => "password",
             Subject::Default(_) => "default",
-            Subject::Rule(_) => "rule",
             Subject::Data => "data",
             Subject::Server => "server",
             Subject::Topology => "topology",
@@ -83,8 +80,7 @@ impl Subject {
             | Subject::Cluster
             | Subject::Certificate
             | Subject::Files => None,
-            Subject::Rule(name)
-            | Subject::Default(name)
+            Subject::Default(name)
             | Subject::File(name)
             | Subject::Password(name)
             | Subject::Slots(name)
@@ -101,7 +97,7 @@ impl fmt::Display for Subject {
         match self {
             Subject::Setting(name) if name == "*" => f.write_str("all settings"),
             Subject::User(name) if name == "*" => f.write_str("all users"),
-            Subject::Setting(name) | Subject::File(name) | Subject::Rule(name) => f.write_str(name),
+            Subject::Setting(name) | Subject::File(name) => f.write_str(name),
             Subject::Default(name) => write!(f, "default {name}"),
             Subject::Slots(slots) => write!(f, "slots {slots}"),
             Subject::UnknownNode(address) => write!(f, "node at {address}"),

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::check::is_allowed;
-use crate::diagnostic::{Owner, counted};
+use super::rules::NOT_CHECKED;
+use crate::check::lint_level;
+use crate::check::rules::exposed_version;
+use crate::diagnostic::{Diagnostic, Level, Rule, counted};
 use crate::live::{ServerState, State};
 use crate::model::{AnyNode, Model};
 use crate::servers::catalog::vulnerability::exposure;
@@ -11,7 +13,7 @@ use crate::servers::catalog::{Engine, Target, Version, directive, supported};
 use crate::spec::Date;
 
 /// A warning for each version with serious known security holes, and for each with settings that the catalogue lacks.
-pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> Vec<String> {
+pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> Vec<Diagnostic> {
     let mut running: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, State)>> = BTreeMap::new();
     for one @ (_, states) in states {
         let identity = match states {
@@ -25,20 +27,23 @@ pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> 
             running.entry((identity.engine, identity.version)).or_default().push(one);
         }
     }
-    let is_allowed = |node: &AnyNode<'_>| {
-        let owner = match node {
-            AnyNode::Sentinel(set, _) => Owner::Sentinels(set.name.value.as_str()),
-            other => Owner::Deployment(other.declared().value.as_str()),
-        };
-        is_allowed(model, today, crate::check::rules::exposed_version::RULE, owner)
-    };
+    let is_allowed =
+        |node: &AnyNode<'_>| lint_level(model, today, exposed_version::RULE, node.owner()).is_none();
     let mut warnings = Vec::new();
     for ((engine, version), states) in running {
         let judged: Vec<_> = states.iter().copied().filter(|(node, _)| !is_allowed(node)).collect();
-        warnings.extend(holes(engine, version, &judged));
-        warnings.extend(not_compared(engine, version, &states));
+        warnings.extend(
+            holes(engine, version, &judged).map(|title| warning(exposed_version::RULE, &judged[0].0, title)),
+        );
+        warnings.extend(
+            not_compared(engine, version, &states).map(|title| warning(NOT_CHECKED, &states[0].0, title)),
+        );
     }
     warnings
+}
+
+fn warning(rule: &'static Rule, node: &AnyNode<'_>, title: String) -> Diagnostic {
+    Diagnostic { level: Level::Warning, ..Diagnostic::new(rule, node.declared().span, title) }
 }
 
 fn holes(engine: Engine, version: Version, states: &[&(AnyNode<'_>, State)]) -> Option<String> {

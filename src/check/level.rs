@@ -32,9 +32,14 @@ pub fn apply_lints(model: &Model, today: Date, findings: &mut Diagnostics) {
     findings.append(unused);
 }
 
-/// Whether `[lints]` silences a rule for a deployment or a set of sentinels.
-pub fn is_allowed(model: &Model, today: Date, code: &'static Rule, owner: Owner<&str>) -> bool {
-    matches!(level_of(model, today, code, Some(owner)), Some((LintLevel::Allow, _)))
+/// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.
+pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<&str>) -> Option<Level> {
+    match level_of(model, today, rule, Some(owner)) {
+        None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
+        Some((LintLevel::Allow, _)) => None,
+        Some((LintLevel::Warn, _)) => Some(Level::Warning),
+        Some((LintLevel::Error, _)) => Some(Level::Error),
+    }
 }
 
 /// Gives a finding its level; whether it stays. Notes the entry of `[lints]` that silences it.

@@ -12,7 +12,7 @@ mod page;
 pub(crate) mod rules;
 mod running;
 
-pub use level::{apply_lints, is_allowed};
+pub use level::{apply_lints, lint_level};
 pub use page::Example;
 
 use crate::diagnostic::{Diagnostics, Rule};

@@ -1,17 +1,23 @@
 //! `cachewright analyze`.
 
-pub(super) mod measure;
 mod url;
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use self::measure::{Scope, Target, measure};
 use super::args::{AccessArgs, ReadingArgs};
-use super::drift::{CheckedSpec, checked};
+use super::drift::{CheckedSpec, access, checked};
 use super::exit::Exit;
+use super::files::today;
 use super::output::Output;
+use super::progress::Progress;
+use super::secrets::Secrets;
 use crate::analyze::analyze;
+use crate::diagnostic::Sources;
+use crate::live::select;
+use crate::model::Model;
+use crate::pipeline::measure::{Endpoint, MeasureOptions, endpoints, measure};
 use crate::report::analyze::{Report, emit};
 use crate::report::drift::{Format, HumanOptions};
 use crate::servers::value::parse_duration;
@@ -66,25 +72,44 @@ pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
     }
 }
 
+pub(super) fn selected_endpoints<'m>(
+    model: &'m Model,
+    selectors: &[String],
+    args: &AccessArgs,
+) -> Result<Vec<Endpoint<'m>>, String> {
+    let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, Secrets::read()?);
+    Ok(endpoints(model, &nodes, &access::access(args, model, &nodes, &secrets)?))
+}
+
 pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mut Output) -> Exit {
     if args.time < Duration::from_millis(100) {
         return output.usage("`--for` must be at least 100ms");
     }
-    let targets = match spec {
-        Some((model, _)) => Target::in_spec(model, &args.selectors, &args.access),
-        None => url::targets(&args.url, &args.access),
+    let endpoints = match spec {
+        Some((model, _)) => selected_endpoints(model, &args.selectors, &args.access),
+        None => url::endpoints(&args.url, &args.access),
     };
-    let targets = match targets {
-        Ok(targets) => targets,
-        Err(why) => return output.usage(&why),
+    let endpoints = match endpoints {
+        Ok(endpoints) => endpoints,
+        Err(message) => return output.usage(&message),
     };
+    let measure_options = MeasureOptions {
+        duration: args.time,
+        sample_keys: !args.watch,
+        hot_keys: args.hot_keys,
+        limits: args.access.limits(),
+        concurrency: args.access.parallel.into(),
+    };
+    let seconds = usize::try_from(args.time.as_secs()).unwrap_or(0).max(1);
+    let no_sources = Sources::default();
     loop {
-        let scope = Scope { time: args.time, keys: !args.watch, hot_keys: args.hot_keys };
-        let nodes = measure(&targets, scope, &args.access);
-        let deployments = analyze(&nodes);
+        let progress = Progress::start("measuring", seconds, !args.watch && std::io::stderr().is_terminal());
+        let nodes = measure(&endpoints, measure_options, || progress.step());
+        progress.end();
+        let deployments = analyze(&nodes, spec.map(|(model, _)| &**model), today());
         let report = Report {
             name: spec.map_or("", |(model, _)| &model.name),
-            sources: spec.map(|(_, sources)| sources),
+            sources: spec.map_or(&no_sources, |(_, sources)| sources),
             deployments: &deployments,
         };
         let options = HumanOptions { color: output.color_out(), width: output.width(), verbose: !args.watch };
@@ -93,13 +118,13 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
             output.clear();
         }
         match args.format {
-            // GitHub must see the commands.
+            // `out` would neutralize the workflow commands.
             Format::Github => output.exact(text),
             _ => output.out(text),
         }
         if !args.watch || output.is_closed() {
-            let exits = report.nodes().map(|one| match one.problems().next() {
-                _ if !one.node.is_checked() => Exit::Unchecked,
+            let exits = report.nodes().map(|analysis| match analysis.worst_problem() {
+                _ if !analysis.node.is_checked() => Exit::Unchecked,
                 Some(_) => Exit::Diagnostics,
                 None => Exit::Clean,
             });

@@ -12,6 +12,7 @@ use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::pipeline::Compiled;
 use crate::pipeline::example;
 use crate::pipeline::fix::Fixed;
+use crate::report::ci::{self, CiFormat, Suite};
 use crate::report::json::Report;
 use crate::report::{self, Options};
 use crate::servers::catalog::Release;
@@ -103,6 +104,10 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     let secrets: Vec<Vec<Span>> = checked.compiled.iter().map(Compiled::secrets).collect();
     let reports: Vec<Report<'_>> = checked.compiled.iter().zip(&secrets).map(report_of).collect();
     let names: Vec<Cow<'_, str>> = specs.iter().map(|path| path.to_string_lossy()).collect();
+    let render_ci = |format| {
+        let suites = names.iter().zip(&reports).map(|(name, report)| Suite::from_report(name, report));
+        ci::render(format, "check", suites, |_, level| deny || level == Level::Error)
+    };
     match args.format {
         FormatArg::Human => {
             for (name, (compiled, report)) in names.iter().zip(checked.compiled.iter().zip(&reports)) {
@@ -120,10 +125,10 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             let fixed: Vec<Report<'_>> = checked.fixed.iter().map(fixed_report).collect();
             output.out(report::json::render_all(&reports, &fixed));
         }
-        FormatArg::Junit => output.out(report::junit::render(&names, &reports, deny)),
-        // GitHub must see the commands.
-        FormatArg::Github => output.exact(report::github::render(&reports)),
-        FormatArg::Sarif => output.out(report::sarif::render(&reports)),
+        FormatArg::Junit => output.out(render_ci(CiFormat::Junit)),
+        // `out` would neutralize the workflow commands.
+        FormatArg::Github => output.exact(render_ci(CiFormat::Github)),
+        FormatArg::Sarif => output.out(render_ci(CiFormat::Sarif)),
     }
     checked.compiled.iter().map(|compiled| exit_of(compiled, deny)).fold(Exit::Clean, Exit::and)
 }

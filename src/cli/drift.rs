@@ -2,7 +2,6 @@
 
 pub(super) mod access;
 mod baseline;
-pub(super) mod select;
 mod via;
 
 use std::io::IsTerminal;
@@ -16,11 +15,12 @@ use super::files::{compile_spec, today};
 use super::output::Output;
 use super::progress::Progress;
 use super::secrets::Secrets;
-use crate::change::{self, Context, Copies, NodeReport, Tally};
+use crate::change::Tally;
 use crate::check::Checked;
 use crate::diagnostic::Sources;
-use crate::live::{self, Access, Route};
-use crate::model::{AnyNode, Model};
+use crate::live::select;
+use crate::model::Model;
+use crate::pipeline::drift::{DriftOptions, detect};
 use crate::report::drift::{AppliedBaseline, Format, HumanOptions, Report};
 use crate::report::{self, Options};
 
@@ -115,30 +115,35 @@ fn compare(
         return Err(Stop::Usage(format!("there is no folder {}", folder.display())));
     }
     let baseline = baseline::read(args, output)?;
-    let routes: Vec<Route> = selected.iter().map(|node| Route::to(model, node, &access)).collect();
     let asked_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-    let (mut nodes, warnings) = ask(model, &selected, &access, args.files.as_deref());
-    let remarks =
-        baseline.as_ref().map(|(_, baseline)| baseline.apply(model, &mut nodes, today())).unwrap_or_default();
+    let drift_options = DriftOptions {
+        copies_dir: args.files.as_deref(),
+        baseline: baseline.as_ref().map(|(_, baseline)| baseline),
+        today: today(),
+    };
+    let progress = Progress::start("checking servers", selected.len(), std::io::stderr().is_terminal());
+    let drift = detect(model, &selected, &access, drift_options, || progress.step());
+    progress.end();
     let deny_moved = args.deny.is_some();
     let report = Report {
         model,
         sources,
-        nodes: &nodes,
-        routes: &routes,
+        nodes: &drift.nodes,
+        routes: &drift.routes,
+        version_warnings: &drift.version_warnings,
         baseline: baseline.as_ref().map(|(name, baseline)| AppliedBaseline {
             name,
             sources: &baseline.sources,
-            remarks: &remarks,
+            diagnostics: &drift.baseline_warnings,
         }),
         deny_moved,
         asked_at,
     };
     let options = HumanOptions { color: output.color_out(), width: output.width(), verbose: args.verbose };
-    let tally = Tally::of(&nodes, deny_moved);
+    let tally = Tally::of(&drift.nodes, deny_moved);
     if let Some(path) = &args.write_baseline {
         output.out(report::drift::unobserved(&report, options));
-        baseline::write(path, baseline.as_ref().map(|(_, baseline)| baseline), &report, output)?;
+        baseline::write(path, drift_options.baseline, &report, output)?;
         return Ok(if tally.unknown() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
     let text = report::drift::emit(&report, args.format, options);
@@ -147,33 +152,8 @@ fn compare(
         Format::Github => output.exact(text),
         _ => output.out(text),
     }
-    if let Some(baseline) = report.baseline {
-        output.err(baseline::remarks(&baseline));
-    }
-    for warning in warnings {
-        output.err(format!("warning: {warning}\n"));
-    }
+    output.err(report::drift::warnings(&report));
     Ok(exit(&tally))
-}
-
-/// Asks the nodes and compares them with the spec. Also returns warnings about their versions. `files` is the folder with
-/// copies of the hosts' files.
-fn ask<'m>(
-    model: &'m Checked<Model>,
-    nodes: &[AnyNode<'m>],
-    access: &Access<'_>,
-    files: Option<&Path>,
-) -> (Vec<NodeReport<'m>>, Vec<String>) {
-    let progress = Progress::start("checking servers", nodes.len(), std::io::stderr().is_terminal());
-    let states = live::observe(model, nodes, access, || progress.step());
-    progress.end();
-    let copy = |host: &str, path: &str| {
-        let folder = files?.join(host);
-        std::fs::read(folder.join(path.trim_start_matches('/'))).ok()
-    };
-    let copies = files.is_some().then_some(&copy as Copies<'_>);
-    let context = Context { secrets: access.secrets, copies, now: time::OffsetDateTime::now_utc() };
-    (change::compare(model, &states, &context), change::warnings(model, today(), &states))
 }
 
 fn exit(tally: &Tally) -> Exit {

@@ -2,7 +2,6 @@
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::analyze;
 use crate::diagnostic::{Rule, nearest};
 use crate::pipeline::example;
 use crate::servers::errors;
@@ -18,9 +17,6 @@ pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
     let Some(name) = &args.rule else {
         let summary = |page: &'static str| page.lines().nth(2).unwrap_or_default().trim_end_matches('.');
         let mut table = example::list();
-        for rule in analyze::RULES {
-            table.row([rule.name, "analyze", rule.level.name(), summary(rule.page)]);
-        }
         for (name, page) in errors::PAGES {
             table.row([name, "errors", "", summary(page)]);
         }
@@ -28,9 +24,7 @@ pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
         output.out(text);
         return Exit::Clean;
     };
-    let of_check = Rule::all().map(|rule| (rule.name, rule.page));
-    let of_analyze = analyze::RULES.iter().map(|rule| (rule.name, rule.page));
-    let pages = of_check.chain(of_analyze).chain(errors::PAGES.iter().copied());
+    let pages = Rule::all().map(|rule| (rule.name, rule.page)).chain(errors::PAGES.iter().copied());
     match pages.clone().find(|(known, _)| known == name).or_else(|| errors::find(name)) {
         Some((_, page)) => {
             output.out(page);

@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::analyze::measure::{Scope, Target, measure};
+use super::analyze::selected_endpoints;
 use super::args::{AccessArgs, ReadingArgs};
 use super::drift::checked;
 use super::exit::Exit;
+use super::files::today;
 use super::output::Output;
 use crate::analyze::analyze;
+use crate::pipeline::measure::{MeasureOptions, measure};
 use crate::report::graph::{Format, draw};
 
 #[derive(Debug, clap::Args)]
@@ -37,12 +39,18 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
         Ok(spec) => spec,
         Err(exit) => return exit,
     };
-    let scope = Scope { time: Duration::from_secs(1), keys: false, hot_keys: false };
-    let nodes = match args.live.then(|| Target::in_spec(&model, &[], &args.access)) {
-        Some(Ok(targets)) => measure(&targets, scope, &args.access),
+    let options = MeasureOptions {
+        duration: Duration::from_secs(1),
+        sample_keys: false,
+        hot_keys: false,
+        limits: args.access.limits(),
+        concurrency: args.access.parallel.into(),
+    };
+    let nodes = match args.live.then(|| selected_endpoints(&model, &[], &args.access)) {
+        Some(Ok(endpoints)) => measure(&endpoints, options, || ()),
         Some(Err(why)) => return output.usage(&why),
         None => Vec::new(),
     };
-    output.out(draw(&model, &analyze(&nodes), args.format));
+    output.out(draw(&model, &analyze(&nodes, Some(&model), today()), args.format));
     Exit::Clean
 }

@@ -8,12 +8,12 @@ use super::diff::{ChangesArgs, Side, print};
 use super::exit::Exit;
 use super::files::{Editable, is_stdin, rewrite, today};
 use super::output::Output;
-use crate::change::{Diff, NewFinding, Rendered, diff};
+use crate::change::{Diff, Rendered, UpgradeDiagnostics, diff};
 use crate::import::Files;
 use crate::pipeline::existing::check_existing;
 use crate::pipeline::fix::Outcome;
 use crate::pipeline::import::import;
-use crate::pipeline::upgrade::{edits, new_findings, only_in_files};
+use crate::pipeline::upgrade::{edits, new_diagnostics, only_in_files};
 use crate::servers::catalog::{Engine, Release, VersionRange};
 
 #[derive(Debug, clap::Args)]
@@ -68,7 +68,7 @@ pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
         return output.usage("cannot edit the spec: set `version` by hand, and use `cachewright diff`");
     };
     let findings = if spec.existing.is_empty() {
-        new_findings(&edited.old.findings, &edited.new, edited.without_refused.is_none())
+        new_diagnostics(&edited.old.findings, &edited.new)
     } else {
         spec.existing.iter().flat_map(|files| findings_in(files, args)).collect()
     };
@@ -88,8 +88,7 @@ pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
         only_in_files(&mut diff, &spec.existing);
         diff
     };
-    let name = if spec.existing.is_empty() { &*new.model.name } else { &args.spec.to_string_lossy() };
-    diff.add_findings(findings, name);
+    diff.diagnostics = findings;
     let exit = print(&diff, &new, &args.changes, output);
     if args.write {
         if let Err(why) = rewrite(&texts) {
@@ -126,15 +125,18 @@ fn editable(args: &UpgradeArgs) -> Result<Editable, String> {
 }
 
 /// What `check` says about configuration files only for the new version.
-fn findings_in(files: &Files, args: &UpgradeArgs) -> Vec<NewFinding> {
+fn findings_in(files: &Files, args: &UpgradeArgs) -> Vec<UpgradeDiagnostics> {
     let Some(now) = args.release.or(files.release) else { return Vec::new() };
     let (engine, versions) = args.to;
     let then = Release { engine: engine.unwrap_or(now.engine), versions };
     let check = |release| check_existing(files, Some(release), today());
     let new = Outcome { compiled: vec![check(then)], ..Outcome::default() };
-    let mut findings = new_findings(&check(now).findings, &new, false);
-    for finding in &mut findings {
-        finding.owner = None;
+    let mut findings = new_diagnostics(&check(now).findings, &new);
+    for batch in &mut findings {
+        batch.diagnostics.retain_mut(|diagnostic| {
+            diagnostic.owner = None;
+            true
+        });
     }
     findings
 }

@@ -61,7 +61,7 @@ impl From<String> for Literal {
 }
 
 /// How an input writes settings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Syntax {
     /// `hz = 10`
     #[default]

@@ -51,6 +51,8 @@ pub enum Place {
     },
     /// A whole file, or something without lines, by its name.
     Named(String),
+    /// A running server that no file describes, with the syntax for suggestions about it.
+    Server { address: String, syntax: Syntax },
 }
 
 /// Another place that helps to explain a finding.
@@ -126,6 +128,8 @@ pub struct Diagnostic {
     pub title: String,
     /// Where.
     pub place: Place,
+    /// The affected nodes, as `deployment/node` or by address. Empty if it is only about a file.
+    pub nodes: Vec<String>,
     /// A few words about the place.
     pub label: Option<String>,
     /// Other places that help to explain it.
@@ -155,6 +159,7 @@ impl Diagnostic {
             level: rule.level,
             title: title.into(),
             place,
+            nodes: Vec::new(),
             label: None,
             related: Vec::new(),
             help: Vec::new(),
@@ -162,6 +167,20 @@ impl Diagnostic {
             fix: None,
             owner: None,
             cause: None,
+        }
+    }
+
+    #[must_use]
+    pub fn on_nodes(mut self, nodes: impl IntoIterator<Item = String>) -> Self {
+        self.nodes.extend(nodes);
+        self
+    }
+
+    /// The syntax in which to print its suggestions.
+    pub fn syntax(&self, sources: &Sources) -> Syntax {
+        match self.place {
+            Place::Server { syntax, .. } => syntax,
+            _ => sources.syntax(self.span()),
         }
     }
 
@@ -255,7 +274,7 @@ impl Diagnostic {
     pub fn span(&self) -> Option<Span> {
         match self.place {
             Place::Span(span) => Some(span),
-            Place::Output { .. } | Place::Named(_) => None,
+            Place::Output { .. } | Place::Named(_) | Place::Server { .. } => None,
         }
     }
 

@@ -51,6 +51,11 @@ impl Rule {
         SORTED.iter().copied()
     }
 
+    /// The rules that `check` can report. Their pages have example specs.
+    pub fn offline() -> impl Iterator<Item = &'static Rule> + Clone {
+        Rule::all().filter(|rule| rule.needs != Needs::Measurements)
+    }
+
     pub fn from_name(name: &str) -> Option<&'static Rule> {
         Rule::all().find(|rule| rule.name == name)
     }
@@ -95,7 +100,8 @@ impl fmt::Debug for Rule {
 /// When a rule is on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Enabled {
-    /// `[lints]` cannot change it: the spec does not compile, or a server would not start.
+    /// `[lints]` cannot change it: the spec does not compile, a server would not start, or it is the result of a
+    /// comparison.
     Always,
     /// On, unless `[lints]` allows it.
     ByDefault,
@@ -114,7 +120,7 @@ pub enum Needs {
     Runtime,
     /// What only a spec has, such as `purpose`, keyspaces, profiles and templates.
     Spec,
-    /// Data from running servers.
+    /// The state of running servers: measured, or for `diff`, predicted from the old spec.
     Measurements,
 }
 
@@ -148,6 +154,14 @@ pub enum RuleGroup {
     Templates,
     /// Lint levels.
     Lints,
+    /// What `analyze` finds broken on running servers.
+    Health,
+    /// What `analyze` recommends.
+    Tuning,
+    /// The results of `drift`.
+    Drift,
+    /// The results of `diff` and `upgrade`.
+    Diff,
 }
 
 impl RuleGroup {

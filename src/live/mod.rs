@@ -16,6 +16,7 @@ mod reading;
 pub mod redis;
 mod request;
 mod route;
+pub(crate) mod select;
 mod sentinel;
 mod server_state;
 mod tls;

@@ -1,6 +1,6 @@
 //! A server of any kind, for code that handles all of them.
 
-use crate::diagnostic::At;
+use crate::diagnostic::{At, Owner};
 use crate::spec::TlsSpec;
 
 use super::settings::Setting;
@@ -35,6 +35,14 @@ impl<'m> AnyNode<'m> {
             AnyNode::Server(deployment, _) => deployment.name.value.clone(),
             AnyNode::Sentinel(set, _) => SentinelSet::folder(&set.name.value),
             AnyNode::Memcached(deployment, _) => deployment.name.value.clone(),
+        }
+    }
+
+    /// The deployment or sentinel set whose `lints` apply to it.
+    pub fn owner(&self) -> Owner<&str> {
+        match self {
+            AnyNode::Sentinel(set, _) => Owner::Sentinels(&set.name.value),
+            _ => Owner::Deployment(&self.declared().value),
         }
     }
 

@@ -62,10 +62,10 @@ pub fn messages(example: &Example) -> String {
 /// The rule's level, as shown in lists.
 pub fn level(rule: &Rule) -> &'static str {
     match (rule.enabled, rule.level) {
-        (Enabled::Always, _) => "error, always",
-        (Enabled::ByDefault, Level::Error) => "error",
-        (Enabled::ByDefault, _) => "warn",
+        (Enabled::Always, Level::Error) => "error, always",
         (Enabled::OptIn, _) => "allow",
+        (_, Level::Warning) => "warn",
+        (_, level) => level.name(),
     }
 }
 

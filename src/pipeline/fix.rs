@@ -435,7 +435,7 @@ mod tests {
     #[test]
     fn an_example_with_a_certain_fix_has_no_finding_afterwards() {
         let mut seen = 0;
-        for rule in Rule::all() {
+        for rule in Rule::offline() {
             let example = rule.failing();
             let mut files = of_example(&example);
             let sure = example
@@ -456,7 +456,7 @@ mod tests {
 
     #[test]
     fn passing_examples_do_not_change() {
-        for rule in Rule::all() {
+        for rule in Rule::offline() {
             assert!(run(&["shop.toml"], &mut of_example(&rule.passing())).texts.is_empty());
         }
     }

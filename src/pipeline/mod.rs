@@ -1,10 +1,12 @@
 //! All steps from the path of a spec to a checked model: load, decode, lower, check, apply lint levels, sort the
 //! findings. The caller reads the files.
 
+pub(crate) mod drift;
 pub mod example;
 pub mod existing;
 pub mod fix;
 pub mod import;
+pub(crate) mod measure;
 pub mod upgrade;
 
 use std::collections::BTreeMap;

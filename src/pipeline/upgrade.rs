@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::change::{Action, Change, Diff, NewFinding, Subject};
-use crate::diagnostic::{Diagnostics, Edit, Redaction, Span, listed};
+use crate::change::{Action, Change, Diff, Subject, UpgradeDiagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, listed};
 use crate::import::{Files, Kind, PLACES};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
 use crate::pipeline::existing::as_directives;
-use crate::pipeline::fix::{self, Outcome, is_template, kind};
+use crate::pipeline::fix::{Outcome, is_template, kind};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported};
 use crate::spec::edits::{declared, root_table};
 
@@ -119,32 +119,22 @@ fn watched(model: &Model, name: &str) -> bool {
     deployment.is_some_and(|one| matches!(one.topology, Topology::Sentinel { .. }))
 }
 
-/// What is found only after an upgrade: first what stops servers, then other remarks, and what was fixed.
-pub fn new_findings(old: &Diagnostics, new: &Outcome, has_places: bool) -> Vec<NewFinding> {
-    let known: BTreeSet<fix::Kind> = old.iter().map(kind).collect();
-    let left = new.compiled.iter().map(|one| (&one.findings, &one.sources, one.secrets(), false));
-    let fixed = new.fixed.iter().map(|one| (&one.findings, &one.sources, one.secrets.clone(), true));
-    let mut found = Vec::new();
-    for (findings, sources, secrets, is_fixed) in left.chain(fixed) {
-        let redaction = Redaction::new(sources, &secrets);
-        for finding in findings.iter().filter(|finding| !known.contains(&kind(finding))) {
-            let text: Vec<&str> = std::iter::once(&finding.title)
-                .chain(finding.help.iter().map(|help| &help.text))
-                .map(String::as_str)
-                .collect();
-            found.push(NewFinding {
-                rule: finding.rule.name,
-                level: finding.level,
-                text: redaction.message(&text.join("; ")).into_owned(),
-                owner: finding.owner.clone(),
-                // Other texts have other places.
-                span: finding.span().filter(|_| !is_fixed && has_places),
-                is_fixed,
-            });
-        }
-    }
-    found.sort_by_key(|finding| (finding.is_fixed, finding.level));
-    found
+/// The diagnostics that appear only after an upgrade, including those that it fixes.
+pub fn new_diagnostics(old: &Diagnostics, new: &Outcome) -> Vec<UpgradeDiagnostics> {
+    let known: BTreeSet<_> = old.iter().map(kind).collect();
+    let remaining = new.compiled.iter().map(|spec| (&spec.findings, &spec.sources, spec.secrets(), false));
+    let fixed = new.fixed.iter().map(|spec| (&spec.findings, &spec.sources, spec.secrets.clone(), true));
+    let batches = remaining.chain(fixed).map(|(diagnostics, sources, secrets, is_fixed)| {
+        let new = diagnostics.iter().filter(|diagnostic| !known.contains(&kind(diagnostic)));
+        let diagnostics = new.map(|diagnostic| Diagnostic {
+            level: if is_fixed { Level::Info } else { diagnostic.level },
+            // The edits refer to the upgraded text, which is not the file on disk.
+            fix: None,
+            ..diagnostic.clone()
+        });
+        UpgradeDiagnostics { diagnostics: diagnostics.collect(), sources: sources.clone(), secrets, is_fixed }
+    });
+    batches.filter(|batch| !batch.diagnostics.is_empty()).collect()
 }
 
 /// Keeps what the configuration files are about, with advice in their syntax. The spec that was made from them also has

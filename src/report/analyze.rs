@@ -1,17 +1,16 @@
 //! Reports of `analyze`, in the formats of `drift`. One file per format.
 
-mod github;
 mod human;
 mod json;
-mod junit;
 mod prometheus;
 
+use super::ci::{self, CiFormat, Suite};
 use super::drift::advice::advice;
 use super::drift::{Format, HumanOptions};
-use crate::analyze::{Analysis, Finding, Node, NodeAnalysis};
-use crate::diagnostic::Sources;
+use crate::analyze::{Analysis, Node, NodeAnalysis, is_problem};
+use crate::change::rules::NOT_CHECKED;
+use crate::diagnostic::{Diagnostic, Level, Rule, Sources};
 use crate::live::Error;
-use crate::pipeline::existing::as_directives;
 
 /// What a report is about.
 #[derive(Debug, Clone, Copy)]
@@ -19,7 +18,7 @@ pub struct Report<'a> {
     /// The name of the spec; empty without one.
     pub name: &'a str,
     /// The texts of the spec.
-    pub sources: Option<&'a Sources>,
+    pub sources: &'a Sources,
     /// The results.
     pub deployments: &'a [Analysis<'a>],
 }
@@ -29,8 +28,9 @@ pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> Strin
     match format {
         Format::Human => human::render(report, options),
         Format::Json => json::render(report),
-        Format::Junit => junit::render(report),
-        Format::Github => github::render(report),
+        Format::Junit => render_ci(report, CiFormat::Junit),
+        Format::Github => render_ci(report, CiFormat::Github),
+        Format::Sarif => render_ci(report, CiFormat::Sarif),
         Format::Prometheus => prometheus::render(report),
     }
 }
@@ -41,24 +41,60 @@ impl<'a> Report<'a> {
         self.deployments.iter().flat_map(|deployment| &deployment.nodes)
     }
 
-    /// The file and the line of a setting, or else of the node's deployment.
-    fn place(&self, node: &Node<'_>, setting: Option<&str>) -> Option<(&'a str, usize)> {
-        let place = self.sources?.locate(node.place(setting)?);
-        Some((place.file, place.at.line))
+    fn file_and_line(&self, diagnostic: &Diagnostic) -> Option<(&'a str, usize)> {
+        let location = self.sources.locate(diagnostic.span()?);
+        Some((location.file, location.at.line))
     }
 
-    /// What to do: with the line of the spec, or in the syntax of redis.conf if there is no spec.
-    fn action(&self, node: &Node<'_>, finding: &Finding) -> String {
-        match self.place(node, finding.setting.as_deref()) {
-            Some((file, line)) if finding.setting.is_some() => format!("{} ({file}:{line})", finding.action),
-            Some(_) => finding.action.clone(),
-            None => as_directives(&finding.action),
+    /// A diagnostic's help, followed by the line to edit if it is about a setting.
+    fn action(&self, node: &Node<'_>, diagnostic: &Diagnostic) -> String {
+        let syntax = diagnostic.syntax(self.sources);
+        let help = diagnostic
+            .help
+            .iter()
+            .map(|help| super::help::render(help, syntax))
+            .collect::<Vec<_>>()
+            .join("; ");
+        let is_about_setting = diagnostic.help.iter().any(|help| !help.suggestions.is_empty())
+            || diagnostic.span() != node.declared.map(|declared| declared.declared().span);
+        match self.file_and_line(diagnostic) {
+            Some((file, line)) if is_about_setting => format!("{help} ({file}:{line})"),
+            _ => help,
         }
     }
 }
 
-fn full_name(node: &Node<'_>) -> String {
-    node.declared.map_or_else(|| node.name.clone(), |declared| declared.name())
+/// The name of a level in the JSON report, Prometheus labels and graphs.
+pub(super) fn priority(rule: &Rule, level: Level) -> &'static str {
+    match level {
+        Level::Error => "critical",
+        Level::Warning if is_problem(rule, level) => "warning",
+        Level::Warning => "high",
+        Level::Info => "medium",
+        Level::Hint => "low",
+    }
+}
+
+fn render_ci(report: &Report<'_>, format: CiFormat) -> String {
+    let suites = report.deployments.iter().map(|deployment| {
+        let diagnostics = deployment
+            .nodes
+            .iter()
+            .flat_map(|analysis| analysis.diagnostics.iter().cloned().chain(unchecked(analysis.node)));
+        let nodes = deployment.nodes.iter().map(|analysis| analysis.node.full_name()).collect();
+        Suite { nodes, ..Suite::new(deployment.name, diagnostics, report.sources) }
+    });
+    ci::render(format, "analyze", suites, is_problem)
+}
+
+/// Diagnostics for everything that could not be read from a node.
+fn unchecked(node: &Node<'_>) -> Vec<Diagnostic> {
+    let error = failure(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
+    let level = if node.is_checked() { Level::Info } else { Level::Error };
+    let missing = not_measured(node)
+        .into_iter()
+        .map(|title| Diagnostic { level, ..node.diagnostic(NOT_CHECKED, title) });
+    error.into_iter().chain(missing).collect()
 }
 
 /// Why a node could not be checked, and what to do.

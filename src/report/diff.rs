@@ -1,16 +1,19 @@
 //! Reports of `diff`: what an edit of the spec changes on the servers. One file per format.
 
-mod github;
+mod diagnostics;
 mod human;
 mod json;
-mod junit;
 mod markdown;
 #[cfg(test)]
 mod tests;
 
-use crate::change::{Action, Change, Diff, Side, Subject, Summary};
-use crate::diagnostic::{Sources, counted};
-use crate::model::Model;
+use std::collections::BTreeMap;
+
+use super::ci::CiFormat;
+use super::messages::{self, Message};
+use crate::change::{Action, Change, Diff, Side, Subject, Summary, UpgradeDiagnostics};
+use crate::diagnostic::{Owner, Sources, counted};
+use crate::model::{Model, SentinelSet};
 
 use super::drift::same::{blocks, groups};
 
@@ -27,6 +30,8 @@ pub enum Format {
     Junit,
     /// Annotations for GitHub workflows, at the lines of the new spec
     Github,
+    /// SARIF 2.1.0, for code scanning
+    Sarif,
 }
 
 /// What a report is about.
@@ -46,8 +51,11 @@ pub fn emit(report: &Report<'_>, format: Format, color: bool) -> String {
         Format::Human => human::render(report, color),
         Format::Markdown => markdown::render(report),
         Format::Json => json::render(report),
-        Format::Junit => junit::render(report),
-        Format::Github => github::render(report),
+        Format::Junit => diagnostics::render(report, CiFormat::Junit),
+        Format::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        Format::Github => {
+            diagnostics::render(report, CiFormat::Github) + &summary(report.diff.summary()) + "\n"
+        }
     }
 }
 
@@ -58,29 +66,71 @@ struct Part<'a> {
     changes: Vec<&'a Change>,
 }
 
-/// The changes of each deployment, with nodes that have the same ones together.
-fn parts<'a>(diff: &'a Diff<'_>) -> Vec<(String, Vec<Part<'a>>)> {
-    let mut all: Vec<(String, Vec<Part<'a>>)> = Vec::new();
-    for (name, places) in groups(diff.nodes.iter().map(|one| one.node.group())) {
-        let blocks = blocks(|at| diff.nodes[at].changes.as_slice(), &places, |_| true).into_iter();
-        let part = blocks.map(|block| Part {
-            nodes: block.nodes.iter().map(|at| diff.nodes[*at].node.id().to_string()).collect(),
-            changes: block.differences,
-        });
-        all.push((name, part.collect()));
+/// A diagnostic that `check` reports only after an upgrade.
+struct UpgradeMessage {
+    message: Message,
+    is_fixed: bool,
+}
+
+impl UpgradeMessage {
+    fn label(&self) -> &'static str {
+        if self.is_fixed { "fixed" } else { self.message.level.name() }
+    }
+
+    /// The title and the help on one line.
+    fn text(&self) -> String {
+        let fields = &self.message.fields;
+        [std::slice::from_ref(&fields.message), &fields.help].concat().join("; ")
+    }
+}
+
+/// Everything that is reported for one deployment.
+#[derive(Default)]
+struct Section<'a> {
+    /// Most severe first.
+    messages: Vec<UpgradeMessage>,
+    parts: Vec<Part<'a>>,
+}
+
+/// Groups the diff by deployment, and within one by the nodes that have the same changes.
+fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, Section<'a>> {
+    let diff = report.diff;
+    let mut sections: BTreeMap<String, Section<'a>> = BTreeMap::new();
+    for (name, message) in upgrade_messages(diff) {
+        sections.entry(name).or_default().messages.push(message);
     }
     for (name, change) in &diff.deployments {
-        let at = all.iter().position(|(other, _)| other == name).unwrap_or_else(|| {
-            all.push((name.clone(), Vec::new()));
-            all.len() - 1
-        });
-        let parts = &mut all[at].1;
-        match parts.first_mut().filter(|part| part.nodes.is_empty()) {
+        let parts = &mut sections.entry(name.clone()).or_default().parts;
+        match parts.first_mut() {
             Some(part) => part.changes.push(change),
-            None => parts.insert(0, Part { nodes: Vec::new(), changes: vec![change] }),
+            None => parts.push(Part { nodes: Vec::new(), changes: vec![change] }),
         }
     }
-    all.sort_by(|a, b| a.0.cmp(&b.0));
+    for (name, indexes) in groups(diff.nodes.iter().map(|changed| changed.node.group())) {
+        let blocks = blocks(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
+        sections.entry(name).or_default().parts.extend(blocks.into_iter().map(|block| Part {
+            nodes: block.nodes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
+            changes: block.differences,
+        }));
+    }
+    sections
+}
+
+/// Each message with the name of its deployment, or else of its file.
+fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
+    let mut all = Vec::new();
+    for UpgradeDiagnostics { diagnostics, sources, secrets, is_fixed } in &diff.diagnostics {
+        let report = super::json::Report { findings: diagnostics, sources, redact: secrets };
+        for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
+            let name = match &diagnostic.owner {
+                Some(Owner::Deployment(name)) => name.clone(),
+                Some(Owner::Sentinels(name)) => SentinelSet::folder(name),
+                None => message.fields.file.clone(),
+            };
+            all.push((name, UpgradeMessage { message, is_fixed: *is_fixed }));
+        }
+    }
+    all.sort_by_key(|(_, upgrade)| upgrade.message.level);
     all
 }
 
@@ -89,7 +139,6 @@ fn cost(change: &Change) -> String {
     match (&change.subject, &change.action) {
         (Subject::Server, Some(Action::AfterCheck { .. })) => "check first".to_owned(),
         (Subject::File(_), None) => "next start".to_owned(),
-        (Subject::Rule(_), Some(Action::AfterCheck { .. })) => "fix it first".to_owned(),
         (_, None) => String::new(),
         (_, Some(Action::Commands(_))) => "live".to_owned(),
         (_, Some(Action::AfterCheck { commands, .. })) if !commands.is_empty() => {
@@ -116,7 +165,7 @@ fn values(change: &Change) -> String {
         (Subject::Server, Side::Absent, _) => "new".to_owned(),
         (Subject::Server, _, Side::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
-        (Subject::Data | Subject::Rule(_), ..)
+        (Subject::Data, ..)
         | (Subject::File(_) | Subject::User(_), Side::Unknown, _)
         | (Subject::Files, Side::Absent, _) => new.to_string(),
         (Subject::Files, _, Side::Absent) => format!("{old} no longer rendered"),

@@ -1,24 +1,21 @@
 //! Reports of `drift`: how running servers differ from the spec. One file per format.
 
 pub(super) mod advice;
+mod diagnostics;
 mod fix;
-pub(super) mod github;
 mod human;
 mod json;
-mod junit;
 pub(super) mod prometheus;
 pub(super) mod rows;
 pub(super) mod same;
 #[cfg(test)]
 mod tests;
 
-use crate::change::{Change, Class, NodeReport, Remark, Side, Standing, Subject, Tally};
-use crate::diagnostic::Sources;
+use super::ci::CiFormat;
+use crate::change::{Change, Class, NodeReport, Side, Standing, Subject, Tally};
+use crate::diagnostic::{Diagnostic, Sources};
 use crate::live::Route;
 use crate::model::Model;
-use crate::report::visible::{visible, visible_line};
-
-use fix::Fix;
 
 /// The formats of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -31,6 +28,8 @@ pub enum Format {
     Junit,
     /// Annotations for GitHub workflows, at the lines of the spec
     Github,
+    /// SARIF 2.1.0, for code scanning
+    Sarif,
     /// Metrics for the textfile collector of the Prometheus node exporter
     Prometheus,
 }
@@ -46,7 +45,8 @@ pub struct Report<'a> {
     pub nodes: &'a [NodeReport<'a>],
     /// How each node was reached, in the same order.
     pub routes: &'a [Route],
-    /// The baseline that was applied.
+    /// Warnings about the running versions, which do not count as drift.
+    pub version_warnings: &'a [Diagnostic],
     pub baseline: Option<AppliedBaseline<'a>>,
     /// Whether expected changes count as drift.
     pub deny_moved: bool,
@@ -62,7 +62,7 @@ pub struct AppliedBaseline<'a> {
     /// Its text.
     pub sources: &'a Sources,
     /// Problems with its entries.
-    pub remarks: &'a [Remark],
+    pub diagnostics: &'a [Diagnostic],
 }
 
 /// How to print a report for people.
@@ -81,8 +81,9 @@ pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> Strin
     match format {
         Format::Human => human::render(report, options),
         Format::Json => json::render(report),
-        Format::Junit => junit::render(report),
-        Format::Github => github::render(report),
+        Format::Junit => diagnostics::render(report, CiFormat::Junit),
+        Format::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        Format::Github => diagnostics::render(report, CiFormat::Github) + &human::last_line(report),
         Format::Prometheus => prometheus::render(report),
     }
 }
@@ -121,23 +122,15 @@ fn live(difference: &Change) -> String {
     if next { format!("{} (at the next start)", difference.live) } else { difference.live.to_string() }
 }
 
-/// A difference in one line, and below it the fix for the nodes that have it.
-fn line_and_fix(report: &Report<'_>, nodes: &[usize], difference: &Change) -> String {
-    let line = line(difference);
-    match Fix::of(report, nodes, difference) {
-        Some(fix) => format!("{line}\nfix: {}", visible(&fix.text())),
-        None => line,
-    }
-}
-
-/// A difference in one line.
-fn line(difference: &Change) -> String {
-    let subject = &difference.subject;
-    let what = match difference.class {
-        Class::Unreadable => None,
-        _ => Some(format!("wanted {}, live {}", wanted(difference), live(difference))),
-    };
-    let standing = difference.standing.map(|standing| standing.to_string());
-    let parts: Vec<String> = what.into_iter().chain(difference.note.clone()).chain(standing).collect();
-    visible_line(&format!("{subject}: {}", parts.join("; "))).into_owned()
+/// A line for each warning about the baseline or a server version.
+pub fn warnings(report: &Report<'_>) -> String {
+    let baseline = report.baseline.iter().flat_map(|baseline| {
+        baseline.diagnostics.iter().filter_map(|diagnostic| {
+            let location = baseline.sources.locate(diagnostic.span()?);
+            Some(format!("warning: {}:{}: {}\n", location.file, location.at.line, diagnostic.title))
+        })
+    });
+    baseline
+        .chain(report.version_warnings.iter().map(|diagnostic| format!("warning: {}\n", diagnostic.title)))
+        .collect()
 }

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use minijinja::value::Serde;
 use serde::Serialize;
 
+use super::analyze::priority;
 use super::table::truncate;
-use crate::analyze::{Analysis, NodeAnalysis};
+use crate::analyze::{Analysis, NodeAnalysis, Role};
 use crate::live::cluster_nodes;
 use crate::model::{AnyNode, HostId, Model, Slots};
 use crate::render::environment;
@@ -48,7 +49,7 @@ struct Node {
     deployment: String,
     shard: Option<u16>,
     port: u16,
-    role: &'static str,
+    role: Role,
     /// Its slots, or what it watches.
     detail: String,
     /// `healthy`, `warning`, `critical`, or empty if it was not asked.
@@ -94,7 +95,8 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     for (at, node) in all.iter().enumerate() {
         let AnyNode::Sentinel(set, _) = node else { continue };
         let names: Vec<&str> = model.watches(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
-        let is_watched = |node: &Node| node.role == "primary" && names.contains(&node.deployment.as_str());
+        let is_watched =
+            |node: &Node| node.role == Role::Primary && names.contains(&node.deployment.as_str());
         nodes[at].watches = (0..nodes.len()).filter(|other| is_watched(&nodes[*other])).collect();
         nodes[at].detail = format!("watches {}", names.join(", "));
     }
@@ -122,13 +124,13 @@ fn declared(at: usize, node: &AnyNode<'_>) -> Node {
     let plain = Node { deployment: node.group(), port: node.node().port, ..Node::default() };
     let deployment = match node {
         AnyNode::Server(deployment, _) => deployment,
-        AnyNode::Sentinel(..) => return Node { role: "sentinel", ..plain },
-        AnyNode::Memcached(..) => return Node { role: "memcached", ..plain },
+        AnyNode::Sentinel(..) => return Node { role: Role::Sentinel, ..plain },
+        AnyNode::Memcached(..) => return Node { role: Role::Memcached, ..plain },
     };
     let own = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
     let (primary, shard) = deployment.topology.place(own);
     Node {
-        role: if primary == own { "primary" } else { "replica" },
+        role: if primary == own { Role::Primary } else { Role::Replica },
         follows: (primary != own).then(|| at - own + primary),
         shard: shard.map(|shard| shard.id.0),
         detail: shard
@@ -141,10 +143,10 @@ fn declared(at: usize, node: &AnyNode<'_>) -> Node {
 
 /// Replaces what the spec says by what the server reports.
 fn update(node: &mut Node, one: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
-    node.role = one.node.role().name();
+    node.role = one.node.role();
     node.follows = all.iter().position(|other| one.node.follows(other.node));
-    (node.health, node.problem) = match (one.problems().next(), one.node.error()) {
-        (Some((rule, _)), _) => (rule.level.name(), rule.name),
+    (node.health, node.problem) = match (one.worst_problem(), one.node.error()) {
+        (Some(problem), _) => (priority(problem.rule, problem.level), problem.rule.name),
         (None, Some(error)) => (if one.node.is_down() { "critical" } else { "warning" }, error.kind().name()),
         (None, None) if one.node.is_checked() => ("healthy", ""),
         (None, None) => ("warning", "not fully checked"),

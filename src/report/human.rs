@@ -56,7 +56,7 @@ pub fn summary(findings: &Diagnostics, sources: &Sources) -> String {
         .map(|finding| match &finding.place {
             Place::Span(span) => sources.get(span.source).name.as_str(),
             Place::Output { path, .. } => path,
-            Place::Named(name) => name,
+            Place::Named(name) | Place::Server { address: name, .. } => name,
         })
         .collect();
     let rules: BTreeSet<&str> = findings.iter().map(|finding| finding.rule.name).collect();
@@ -103,8 +103,8 @@ pub fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
 
 /// The line below the reports of several specs. A finding in a layer that they share counts once.
 pub fn total_line(reports: &[Report<'_>]) -> String {
-    let messages = messages::of_all(reports);
-    let errors = messages.iter().filter(|message| message.finding.level == Level::Error.name()).count();
+    let messages = messages::unique(reports.iter().flat_map(messages::resolve));
+    let errors = messages.iter().filter(|message| message.level == Level::Error).count();
     let counts = Counts { errors, warnings: messages.len() - errors };
     let bad = reports.iter().filter(|report| !report.findings.is_empty()).count();
     let place = if bad == 0 { String::new() } else { format!(" in {bad} of them") };
@@ -139,7 +139,7 @@ impl<'a> Writer<'a> {
         finding
             .help
             .iter()
-            .map(|help| self.safe(&super::help::render(help, self.sources.syntax(finding.span()))))
+            .map(|help| self.safe(&super::help::render(help, finding.syntax(self.sources))))
             .chain(fix)
             .collect()
     }
@@ -158,7 +158,7 @@ impl<'a> Writer<'a> {
             Place::Output { path, line } => {
                 group = group.element(Origin::path(headers.add(format!("{}:{line}", self.safe_line(path)))));
             }
-            Place::Named(name) => {
+            Place::Named(name) | Place::Server { address: name, .. } => {
                 group = group.element(Origin::path(headers.add(self.safe_line(name))));
             }
         }

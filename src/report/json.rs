@@ -92,9 +92,9 @@ struct SummaryJson {
 
 #[derive(Serialize)]
 pub(super) struct FindingJson {
-    pub(super) rule: &'static str,
-    pub(super) level: &'static str,
-    message: String,
+    rule: &'static str,
+    level: &'static str,
+    pub(super) message: String,
     place: PlaceKind,
     pub(super) file: String,
     pub(super) line: Option<usize>,
@@ -103,7 +103,7 @@ pub(super) struct FindingJson {
     pub(super) end_column: Option<usize>,
     label: Option<String>,
     pub(super) related: Vec<RelatedJson>,
-    help: Vec<String>,
+    pub(super) help: Vec<String>,
     notes: Vec<String>,
     fix: Option<FixJson>,
     certainty: Option<&'static str>,
@@ -169,7 +169,7 @@ impl Reader<'_> {
             help: finding
                 .help
                 .iter()
-                .map(|help| self.text(&super::help::render(help, self.sources.syntax(finding.span()))))
+                .map(|help| self.text(&super::help::render(help, finding.syntax(self.sources))))
                 .collect(),
             notes: finding.notes.iter().map(|note| self.text(note)).collect(),
             fix: None,
@@ -195,7 +195,7 @@ impl Reader<'_> {
                 json.file = self.text(path);
                 json.line = Some(*line);
             }
-            Place::Named(name) => json.file = self.text(name),
+            Place::Named(name) | Place::Server { address: name, .. } => json.file = self.text(name),
         }
         json
     }

@@ -1,33 +1,82 @@
-//! Findings for tools that show a text at a line: [`github`](super::github), [`junit`](super::junit) and
-//! [`sarif`](super::sarif) write the same texts and places.
+//! Diagnostics with their spans resolved and their secrets redacted, for formats that show no source excerpt.
 
 use std::collections::BTreeSet;
 
 use super::json::{self, FindingJson, Report};
 use super::{Options, human};
+use crate::diagnostic::{Level, Place, Rule};
 
-/// One finding.
+const MAX_LISTED_NODES: usize = 5;
+
 pub(super) struct Message {
-    /// Its rule and places. Secrets are hidden.
-    pub(super) finding: FindingJson,
-    /// What is wrong, and below that what to do. Secrets are hidden and control characters replaced.
+    pub(super) rule: &'static Rule,
+    pub(super) level: Level,
+    pub(super) nodes: Vec<String>,
+    /// False for a server that was analyzed without a spec.
+    pub(super) has_file: bool,
+    pub(super) fields: FindingJson,
+    /// The title, then a line for each help and note.
     pub(super) text: String,
 }
 
-/// The findings of one spec.
-pub(super) fn of(report: &Report<'_>) -> Vec<Message> {
-    let options = Options { color: false, redact: report.redact };
-    let texts = human::plain(report.findings, report.sources, &options);
-    let message = |(finding, text)| Message { finding, text };
-    json::findings(report).into_iter().zip(texts).map(message).collect()
+impl Message {
+    pub(super) fn text_with_nodes(&self) -> String {
+        if self.nodes.is_empty() {
+            self.text.clone()
+        } else {
+            format!("{}: {}", list_nodes(&self.nodes), self.text)
+        }
+    }
 }
 
-/// The findings of several specs. Those in a layer that they share appear once.
-pub(super) fn of_all(reports: &[Report<'_>]) -> Vec<Message> {
-    let mut seen = BTreeSet::new();
-    let mut messages: Vec<Message> = reports.iter().flat_map(of).collect();
-    messages.retain(|Message { finding, text }| {
-        seen.insert((finding.rule, finding.file.clone(), finding.line, finding.column, text.clone()))
+/// One message for each diagnostic, in the same order.
+pub(super) fn resolve(report: &Report<'_>) -> Vec<Message> {
+    let options = Options { color: false, redact: report.redact };
+    let texts = human::plain(report.findings, report.sources, &options);
+    let parts = report.findings.iter().zip(json::findings(report)).zip(texts);
+    let messages = parts.map(|((diagnostic, fields), text)| Message {
+        rule: diagnostic.rule,
+        level: diagnostic.level,
+        nodes: diagnostic.nodes.clone(),
+        has_file: !matches!(diagnostic.place, Place::Server { .. }),
+        fields,
+        text,
     });
-    messages
+    messages.collect()
+}
+
+/// Removes duplicates, which occur when several specs extend the same layer.
+pub(super) fn unique(messages: impl Iterator<Item = Message>) -> Vec<Message> {
+    let mut seen = BTreeSet::new();
+    let is_new = |Message { rule, level, nodes, fields, text, .. }: &Message| {
+        seen.insert((
+            *rule,
+            *level,
+            nodes.clone(),
+            fields.file.clone(),
+            fields.line,
+            fields.column,
+            text.clone(),
+        ))
+    };
+    messages.filter(is_new).collect()
+}
+
+pub(super) fn list_nodes(nodes: &[String]) -> String {
+    match nodes.split_at(nodes.len().min(MAX_LISTED_NODES)) {
+        (listed, []) => listed.join(", "),
+        (listed, rest) => format!("{} and {} more", listed.join(", "), rest.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_node_lists_are_abbreviated() {
+        let nodes: Vec<String> = (0..7).map(|number| format!("n{number}")).collect();
+        assert_eq!(list_nodes(&nodes), "n0, n1, n2, n3, n4 and 2 more");
+        assert_eq!(list_nodes(&nodes[..2]), "n0, n1");
+    }
 }

@@ -1,20 +1,18 @@
-//! Turns results into text: findings for people ([`human`]) and programs ([`json`], [`github`], [`junit`], [`sarif`]),
-//! drift, diffs and tables. Nothing here decides what is wrong, does I/O, or shows a secret that it knows.
+//! Formats results as text: for terminals ([`human`]), as [`json`], and for CI systems. Nothing here decides what is
+//! wrong, does I/O, or prints a known secret.
 
 pub mod analyze;
 pub mod catalog;
+pub(crate) mod ci;
 pub mod diff;
 pub mod drift;
 mod excerpt;
-pub mod github;
 pub mod graph;
 pub(crate) mod help;
 pub mod human;
 pub mod json;
-pub mod junit;
 mod messages;
 pub mod reference;
-pub mod sarif;
 pub mod table;
 mod visible;
 

@@ -349,7 +349,7 @@ fn texts_of_specs_and_servers_contain_no_commands() {
         }
     });
     std::fs::write(&path, format!("{SOUND}port = {port}\n")).unwrap();
-    for form in ["human", "json", "junit", "github", "prometheus"] {
+    for form in ["human", "json", "junit", "github", "sarif", "prometheus"] {
         let run = finish(program().arg("drift").arg(&path).args(["--format", form]));
         assert_eq!(run.code, Some(3), "{}", run.all());
         contains_no_commands(&run, form);

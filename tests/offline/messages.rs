@@ -10,15 +10,15 @@ use cachewright::pipeline::example::messages;
 fn messages_read_well() {
     let mut page = String::new();
     let mut shown = 0;
-    for group in RuleGroup::iter() {
+    for group in RuleGroup::iter().filter(|group| Rule::offline().any(|rule| rule.group == *group)) {
         writeln!(page, "\n================ {} ================\n", group.name()).unwrap();
-        for rule in Rule::all().filter(|rule| rule.group == group) {
+        for rule in Rule::offline().filter(|rule| rule.group == group) {
             let text = messages(&rule.failing());
             assert!(text.contains(&format!("[{}]", rule.name)), "{}", rule.name);
             writeln!(page, "{text}").unwrap();
             shown += 1;
         }
     }
-    assert_eq!(shown, Rule::all().count());
+    assert_eq!(shown, Rule::offline().count());
     insta::assert_snapshot!(page);
 }

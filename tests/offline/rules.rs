@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use cachewright::diagnostic::{Enabled, Level, Rule, RuleGroup};
+use cachewright::diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
 use cachewright::pipeline::example::{level, messages};
 
 #[test]
@@ -39,7 +39,11 @@ fn pages_match_the_program() {
 fn page(rule: &Rule) -> String {
     let name = rule.name;
     let level = match (rule.enabled, rule.level) {
-        (Enabled::Always, _) => "Always an error",
+        (Enabled::Always, Level::Error) if rule.needs != Needs::Measurements => "Always an error",
+        (Enabled::Always, level) => &format!("Level {}, which `[lints]` cannot change", level.name()),
+        (Enabled::ByDefault, level @ (Level::Info | Level::Hint)) => {
+            &format!("Level {}, unless `[lints]` says otherwise", level.name())
+        }
         (Enabled::ByDefault, Level::Error) => "An error, unless `[lints]` says otherwise",
         (Enabled::ByDefault, _) => "A warning, unless `[lints]` says otherwise",
         (Enabled::OptIn, _) => "Off, until `[lints]` asks for it",
@@ -50,6 +54,9 @@ fn page(rule: &Rule) -> String {
         title == format!("# {name}") && old.starts_with('*'),
         "{name}: title, summary, *level and group*"
     );
+    if rule.needs == Needs::Measurements {
+        return format!("{title}\n\n{summary}\n\n*{level}; group {}.*\n\n{rest}", rule.group.name());
+    }
     let (before, after) = rest.rsplit_once("```text\n").expect(name);
     let (_, after) = after.split_once("```\n").expect(name);
     format!(

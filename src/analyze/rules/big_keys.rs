@@ -1,20 +1,23 @@
-//! The rule `big-keys`.
+//! Detects sampled keys that are large enough to delay other clients.
 
-use super::{Finding, MB, Rule, rule};
+use super::{MB, rule};
 use crate::analyze::{Node, size};
-use crate::diagnostic::counted;
+use crate::diagnostic::{Diagnostic, counted};
 
-pub(super) static RULE: Rule = rule!("big-keys", Medium, "keys", run);
+rule!("big-keys", group: Tuning, level: Info, category: "keys");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let big = || node.sampled().iter().filter(|key| key.bytes >= MB);
+/// Sending a value of this size takes about 8 ms on a gigabit link.
+const BIG_KEY_BYTES: f64 = MB;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let big = || node.sampled_keys().iter().filter(|key| key.bytes >= BIG_KEY_BYTES);
     let largest = big().max_by(|a, b| a.bytes.total_cmp(&b.bytes))?;
-    let issue = format!(
+    let title = format!(
         "{} of 1MB or more among {} sampled, up to {} (`{}`): other clients wait while one is read or freed",
         counted(big().count(), "key"),
-        node.sampled().len(),
+        node.sampled_keys().len(),
         size(largest.bytes),
         largest.name
     );
-    Some(Finding::new(issue, "split them, or read them in parts"))
+    Some(node.diagnostic(RULE, title).help("split them, or read them in parts"))
 }

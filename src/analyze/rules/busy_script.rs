@@ -1,12 +1,13 @@
-//! The rule `busy-script`.
+//! Detects a script or function that has run for so long that the server replies `BUSY`.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("busy-script", Critical, "availability", run);
+rule!("busy-script", group: Health, level: Error, category: "availability");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let action = "`SCRIPT KILL` or `FUNCTION KILL` stops it, unless it has written data; \
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let help = "`SCRIPT KILL` or `FUNCTION KILL` stops it, unless it has written data; \
                   see `cachewright explain BUSY`";
-    (node.error()?.code()? == "BUSY").then(|| Finding::new("a script blocks all clients", action))
+    (node.error()?.code()? == "BUSY").then(|| node.diagnostic(RULE, "a script blocks all clients").help(help))
 }

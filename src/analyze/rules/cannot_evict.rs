@@ -1,16 +1,22 @@
-//! The rule `cannot-evict`.
+//! Detects a nearly full primary whose eviction policy cannot free memory.
 
-use super::{Finding, Rule, megabytes, rule};
+use super::{megabytes, rule};
 use crate::analyze::{Node, Role};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("cannot-evict", High, "memory", run);
+rule!("cannot-evict", group: Tuning, level: Warning, category: "memory");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Fraction of `maxmemory`. Leaves time to act before writes fail.
+const NEARLY_FULL: f64 = 0.8;
+/// The suggested limit, as a multiple of the memory in use.
+const HEADROOM: f64 = 1.5;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (used, limit) = node.memory()?;
-    if node.role() != Role::Primary || used < 0.8 * limit || node.can_evict() {
+    if node.role() != Role::Primary || used < NEARLY_FULL * limit || node.can_evict() {
         return None;
     }
-    let issue = format!(
+    let title = format!(
         "{:.0}% of `maxmemory` is in use, and {} cannot make room: writes fail when it is full",
         100.0 * used / limit,
         node.policy()
@@ -20,12 +26,19 @@ fn run(node: &Node<'_>) -> Option<Finding> {
         .and_then(|declared| declared.setting("maxmemory-policy"))
         .map(|policy| policy.value.to_string());
     Some(if let Some(policy) = declared.filter(|policy| policy != node.policy()) {
-        Finding::new(issue, format!("the spec says {policy}: `cachewright drift` shows how to get there"))
-            .at("maxmemory-policy")
+        node.diagnostic_at(RULE, "maxmemory-policy", title)
+            .help(format!("the spec says {policy}: `cachewright drift` shows how to get there"))
     } else if node.is_cache() {
-        Finding::new(issue, "let this cache evict any key").write("maxmemory-policy", "\"allkeys-lru\"")
+        node.diagnostic_at(RULE, "maxmemory-policy", title).suggest(
+            "let this cache evict any key",
+            "maxmemory-policy",
+            "allkeys-lru",
+        )
     } else {
-        Finding::new(issue, "raise the limit if the hosts have the memory")
-            .write("maxmemory", megabytes(1.5 * used))
+        node.diagnostic_at(RULE, "maxmemory", title).suggest(
+            "raise the limit if the hosts have the memory",
+            "maxmemory",
+            format!("{}mb", megabytes(HEADROOM * used)),
+        )
     })
 }

@@ -1,18 +1,20 @@
-//! The rule `certificate-expiring`.
+//! Detects a TLS certificate that expires soon, with the same threshold as `drift`.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
 use crate::change::certificate::{SOON, valid_until};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("certificate-expiring", Warning, "security", run);
+rule!("certificate-expiring", group: Health, level: Warning, category: "security");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let until = valid_until(&node.last.state.served()?.der)?;
     ((until - node.now).whole_days() < SOON).then(|| {
-        Finding::new(
+        node.diagnostic_at(
+            RULE,
+            "tls-cert-file",
             format!("its certificate is valid until {}: after that, clients cannot connect", until.date()),
-            "renew it, and make the server reload it",
         )
-        .at("tls-cert-file")
+        .help("renew it, and make the server reload it")
     })
 }

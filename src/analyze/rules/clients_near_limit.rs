@@ -1,20 +1,25 @@
-//! The rule `clients-near-limit`.
+//! Detects a server close to its connection limit. Cluster bus connections count towards it.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::{Node, Role};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("clients-near-limit", Warning, "connections", run);
+rule!("clients-near-limit", group: Health, level: Warning, category: "connections");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let action = "find out which clients hold the connections; see `cachewright explain max-clients`";
+/// Fraction of the limit. One burst of reconnects can use up the rest.
+const NEARLY_FULL: f64 = 0.9;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let help = "find out which clients hold the connections; see `cachewright explain max-clients`";
     let (clients, limit) =
         (node.clients()? + node.number("cluster_connections").unwrap_or(0.0), node.max_clients()?);
     let setting = if node.role() == Role::Memcached { "conn-limit" } else { "maxclients" };
-    (clients >= 0.9 * limit).then(|| {
-        Finding::new(
+    (clients >= NEARLY_FULL * limit).then(|| {
+        node.diagnostic_at(
+            RULE,
+            setting,
             format!("{clients} of {limit} connections are in use: new clients will be refused"),
-            action,
         )
-        .at(setting)
+        .help(help)
     })
 }

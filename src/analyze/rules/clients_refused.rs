@@ -1,15 +1,14 @@
-//! The rule `clients-refused`.
+//! Detects a server that rejected our own connection because of its connection limit.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("clients-refused", Critical, "connections", run);
+rule!("clients-refused", group: Health, level: Error, category: "connections");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     (node.error()?.code()? == "max-clients").then(|| {
-        Finding::new(
-            "all connections are in use, and new clients are refused",
-            "`ss -tn` on its host shows who holds them; see `cachewright explain max-clients`",
-        )
+        node.diagnostic(RULE, "all connections are in use, and new clients are refused")
+            .help("`ss -tn` on its host shows who holds them; see `cachewright explain max-clients`")
     })
 }

@@ -1,15 +1,18 @@
-//! The rule `cluster-down`.
+//! Detects a cluster that is down or has slots without a working primary.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 use crate::live::cluster_nodes;
 
-pub(super) static RULE: Rule = rule!("cluster-down", Critical, "availability", run);
+rule!("cluster-down", group: Health, level: Error, category: "availability");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+const SLOT_COUNT: u32 = 16_384;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let cluster = node.server()?.cluster_state.as_ref()?.as_ref().ok()?;
-    let lost = 16_384_u32.saturating_sub(cluster.get("cluster_slots_ok")?.parse().ok()?);
-    let issue = match (cluster.get("cluster_state")?.as_str(), lost) {
+    let lost = SLOT_COUNT.saturating_sub(cluster.get("cluster_slots_ok")?.parse().ok()?);
+    let title = match (cluster.get("cluster_state")?.as_str(), lost) {
         ("ok", 0) => return None,
         ("ok", _) => format!("{lost} slots have no working primary, so their keys are unavailable"),
         (_, 0) => "the cluster is down and refuses commands".to_owned(),
@@ -21,5 +24,5 @@ fn run(node: &Node<'_>) -> Option<Finding> {
     let mut failed: Vec<String> = failed.map(|other| format!("{}:{}", other.host, other.port)).collect();
     failed.sort();
     let start = if failed.is_empty() { String::new() } else { format!("bring back {}; ", failed.join(", ")) };
-    Some(Finding::new(issue, start + "see `cachewright explain CLUSTERDOWN`"))
+    Some(node.diagnostic(RULE, title).help(start + "see `cachewright explain CLUSTERDOWN`"))
 }

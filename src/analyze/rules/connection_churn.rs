@@ -1,18 +1,25 @@
-//! The rule `connection-churn`.
+//! Detects clients that open a new connection for every few commands.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
 use crate::analyze::node::operations;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("connection-churn", Medium, "connections", run);
+rule!("connection-churn", group: Tuning, level: Info, category: "connections");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Well above what health checks and cron jobs cause.
+const MIN_CONNECTIONS_PER_SECOND: f64 = 50.0;
+/// With at least this many, clients probably reuse their connections.
+const POOLED_COMMANDS_PER_CONNECTION: f64 = 20.0;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let opened = node.rate("total_connections_received").or(node.rate("total_connections"))?;
     let commands = node.growth(operations)? / node.seconds();
-    (opened >= 50.0 && commands < 20.0 * opened).then(|| {
-        Finding::new(
+    (opened >= MIN_CONNECTIONS_PER_SECOND && commands < POOLED_COMMANDS_PER_CONNECTION * opened).then(|| {
+        node.diagnostic(
+            RULE,
             format!("clients open {opened:.0} connections per second, which costs more than their commands"),
-            "use a connection pool or persistent connections",
         )
+        .help("use a connection pool or persistent connections")
     })
 }

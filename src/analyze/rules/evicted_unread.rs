@@ -1,18 +1,30 @@
-//! The rule `evicted-unread`.
+//! Detects a memcached that evicts most items before anyone reads them.
 
-use super::{Finding, MB, Rule, rule};
+use super::{megabytes, rule};
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("evicted-unread", Medium, "memory", run);
+rule!("evicted-unread", group: Tuning, level: Info, category: "memory");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// With fewer evictions, the ratio is noise.
+const MIN_EVICTIONS: f64 = 1000.0;
+const MAX_UNREAD_FRACTION: f64 = 0.5;
+/// The suggested limit, as a multiple of the current one.
+const GROWTH: f64 = 1.5;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (evicted, unread) = (node.number("evictions")?, node.number("evicted_unfetched")?);
-    let more = (1.5 * node.number("limit_maxbytes")? / MB).ceil();
-    (evicted >= 1000.0 && unread > evicted / 2.0).then(|| {
-        Finding::new(
+    let new_limit = megabytes(GROWTH * node.number("limit_maxbytes")?);
+    (evicted >= MIN_EVICTIONS && unread > MAX_UNREAD_FRACTION * evicted).then(|| {
+        node.diagnostic_at(
+            RULE,
+            "memory-limit",
             format!("{:.0}% of the evicted items were never read", 100.0 * unread / evicted),
-            "stop caching what is not read again, or add memory if the hosts have it",
         )
-        .write("memory-limit", more)
+        .suggest(
+            "stop caching what is not read again, or add memory if the hosts have it",
+            "memory-limit",
+            new_limit,
+        )
     })
 }

@@ -1,19 +1,26 @@
-//! The rule `fragmented-memory`.
+//! Detects a resident set much larger than the data, unless active defragmentation is already on.
 
-use super::{Finding, MB, Rule, rule};
+use super::{MB, rule};
 use crate::analyze::{Node, size};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("fragmented-memory", Medium, "memory", run);
+rule!("fragmented-memory", group: Tuning, level: Info, category: "memory");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let (held, used) = (node.number("used_memory_rss")?, node.number("used_memory")?);
-    (held >= 1.5 * used && held - used >= 100.0 * MB && node.setting("activedefrag") != Some("yes")).then(
-        || {
-            // No field says whether a build can defragment, and one that cannot does not start with the setting.
-            let action = "try `CONFIG SET activedefrag yes`; \
-                      only if the server accepts it, write `activedefrag = true`";
-            Finding::new(format!("the process holds {} for {} of data", size(held), size(used)), action)
-                .at("activedefrag")
-        },
-    )
+/// Resident memory divided by used memory. Some allocator overhead is normal.
+const MIN_RATIO: f64 = 1.5;
+/// The default of `active-defrag-ignore-bytes`. Nearly empty servers always have a high ratio.
+const MIN_WASTED_BYTES: f64 = 100.0 * MB;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let (resident, used) = (node.number("used_memory_rss")?, node.number("used_memory")?);
+    if resident < MIN_RATIO * used
+        || resident - used < MIN_WASTED_BYTES
+        || node.setting("activedefrag") == Some("yes")
+    {
+        return None;
+    }
+    let title = format!("the process holds {} for {} of data", size(resident), size(used));
+    // INFO does not show whether a build supports defragmentation, and one that does not fails to start with it.
+    let help = "try `CONFIG SET activedefrag yes`; only if the server accepts it, make it permanent";
+    Some(node.diagnostic_at(RULE, "activedefrag", title).suggest(help, "activedefrag", true))
 }

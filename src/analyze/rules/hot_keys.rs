@@ -1,30 +1,45 @@
-//! The rule `hot-keys`.
+//! Detects a key that gets a large share of the traffic, from HOTKEYS or from sampled LFU counters.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
 use crate::analyze::node::operations;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("hot-keys", Medium, "keys", run);
+rule!("hot-keys", group: Tuning, level: Info, category: "keys");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let action = "keep it in the application's memory for a moment, or read it from replicas";
-    let is_busy = node.growth(operations).is_some_and(|commands| commands >= 100.0);
-    if let Some((name, share)) = node.tracked.iter().flatten().find(|(_, share)| is_busy && *share >= 0.2) {
-        return Some(Finding::new(
-            format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share),
-            action,
-        ));
+/// On an idle server, any key has a large share.
+const MIN_COMMANDS: f64 = 100.0;
+const HOT_CPU_SHARE: f64 = 0.2;
+/// About 50,000 recent reads with the default `lfu-log-factor`.
+const HOT_LFU_COUNTER: f64 = 100.0;
+/// Excludes servers on which all keys are busy.
+const HOT_MEDIAN_MULTIPLE: f64 = 4.0;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let help = "keep it in the application's memory for a moment, or read it from replicas";
+    let is_busy = node.growth(operations).is_some_and(|commands| commands >= MIN_COMMANDS);
+    if let Some((name, share)) =
+        node.tracked.iter().flatten().find(|(_, share)| is_busy && *share >= HOT_CPU_SHARE)
+    {
+        return Some(
+            node.diagnostic(
+                RULE,
+                format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share),
+            )
+            .help(help),
+        );
     }
-    let mut keys: Vec<_> = node.sampled().iter().filter(|_| node.policy().ends_with("lfu")).collect();
+    let mut keys: Vec<_> = node.sampled_keys().iter().filter(|_| node.policy().ends_with("lfu")).collect();
     keys.sort_by(|a, b| a.usage.total_cmp(&b.usage));
     let (hottest, median) = (keys.last()?, keys[(keys.len() - 1) / 2].usage);
-    (hottest.usage >= (4.0 * median).max(100.0)).then(|| {
-        Finding::new(
+    (hottest.usage >= (HOT_MEDIAN_MULTIPLE * median).max(HOT_LFU_COUNTER)).then(|| {
+        node.diagnostic(
+            RULE,
             format!(
                 "`{}` is used far more than other keys: its LFU counter is {}, the median {median}",
                 hottest.name, hottest.usage
             ),
-            action,
         )
+        .help(help)
     })
 }

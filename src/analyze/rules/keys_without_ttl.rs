@@ -1,20 +1,27 @@
-//! The rule `keys-without-ttl`.
+//! Detects a cache in which many keys never expire.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::{Node, Role};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("keys-without-ttl", Low, "keys", run);
+rule!("keys-without-ttl", group: Tuning, level: Hint, category: "keys");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// In a nearly empty cache, a few permanent keys would dominate the ratio.
+const MIN_KEYS: f64 = 1000.0;
+const EXPECTED_TTL_FRACTION: f64 = 0.75;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (keys, expiring) = node.keys();
     let is_cache = node.is_cache() || node.policy().starts_with("allkeys");
-    (node.role() == Role::Primary && is_cache && keys >= 1000.0 && expiring <= 0.75 * keys).then(|| {
-        Finding::new(
-            format!(
-                "{:.0}% of its keys have no TTL: a stale value can stay forever",
-                100.0 * (1.0 - expiring / keys)
-            ),
-            "set a TTL where the application writes them",
-        )
-    })
+    (node.role() == Role::Primary && is_cache && keys >= MIN_KEYS && expiring <= EXPECTED_TTL_FRACTION * keys)
+        .then(|| {
+            node.diagnostic(
+                RULE,
+                format!(
+                    "{:.0}% of its keys have no TTL: a stale value can stay forever",
+                    100.0 * (1.0 - expiring / keys)
+                ),
+            )
+            .help("set a TTL where the application writes them")
+        })
 }

@@ -1,18 +1,21 @@
-//! The rule `no-primary`.
+//! Detects a deployment in which every node is either down or a disconnected replica.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("no-primary", Critical, "availability", with peers run);
+rule!("no-primary", group: Health, level: Error, category: "availability", check: check_with_peers);
 
-fn run(node: &Node<'_>, all: &[Node<'_>]) -> Option<Finding> {
-    let is_whole = node.deployment().is_some_and(|set| set.primaries() == 1 && set.nodes.len() == all.len());
-    let is_cut_off = |one: &Node<'_>| one.is("master_link_status", "down");
-    let primary = format!("{}:{}", node.text("master_host")?, node.text("master_port")?);
-    (is_whole && all.iter().all(|one| is_cut_off(one) || one.is_down())).then(|| {
-        Finding::new(
+fn check_with_peers(node: &Node<'_>, peers: &[Node<'_>]) -> Option<Diagnostic> {
+    let all_nodes_measured =
+        node.deployment().is_some_and(|set| set.primaries() == 1 && set.nodes.len() == peers.len());
+    let is_disconnected = |peer: &Node<'_>| peer.field_is("master_link_status", "down");
+    let primary = format!("{}:{}", node.field("master_host")?, node.field("master_port")?);
+    (all_nodes_measured && peers.iter().all(|peer| is_disconnected(peer) || peer.is_down())).then(|| {
+        node.diagnostic(
+            RULE,
             format!("the primary {primary} is gone, and no replica has taken over: all writes fail"),
-            "start it through its `start.sh`, which protects the data of the replicas",
         )
+        .help("start it through its `start.sh`, which protects the data of the replicas")
     })
 }

@@ -1,18 +1,22 @@
-//! The rule `no-quorum`.
+//! Detects a sentinel that reaches too few other sentinels to authorize a failover.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 use crate::live::State;
 
-pub(super) static RULE: Rule = rule!("no-quorum", Warning, "availability", run);
+rule!("no-quorum", group: Health, level: Warning, category: "availability");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let State::Sentinel(state) = &node.last.state else { return None };
     let (name, _) = state.around.iter().find(|(_, around)| {
-        around.quorum.as_ref().is_err_and(|why| why.to_string().starts_with("NOQUORUM"))
+        around.quorum.as_ref().is_err_and(|reason| reason.to_string().starts_with("NOQUORUM"))
     })?;
-    Some(Finding::new(
-        format!("it reaches too few sentinels: if the primary of `{name}` fails, there is no failover"),
-        "start the missing sentinels, or repair the network between them",
-    ))
+    Some(
+        node.diagnostic(
+            RULE,
+            format!("it reaches too few sentinels: if the primary of `{name}` fails, there is no failover"),
+        )
+        .help("start the missing sentinels, or repair the network between them"),
+    )
 }

@@ -1,24 +1,23 @@
-//! The rule `no-replica`.
+//! Detects a primary without an online replica, if the spec declares replicas or other shards have them.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::{Node, Role};
+use crate::diagnostic::Diagnostic;
 use crate::live::cluster_nodes;
 use crate::model::Deployment;
 
-pub(super) static RULE: Rule = rule!("no-replica", Warning, "replication", run);
+rule!("no-replica", group: Health, level: Warning, category: "replication");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     if node.role() != Role::Primary || node.replicas().next().is_some() {
         return None;
     }
-    let should_have = node.deployment().map(Deployment::has_replicas).or_else(|| {
+    let expects_replicas = node.deployment().map(Deployment::has_replicas).or_else(|| {
         let cluster = cluster_nodes(node.server()?.cluster_nodes.as_ref()?.as_ref().ok()?)?;
         Some(cluster.iter().any(|other| other.follows.is_some()))
     })?;
-    should_have.then(|| {
-        Finding::new(
-            "it has no working replica: if it fails, nothing takes over",
-            "check that its replicas run, and their logs",
-        )
+    expects_replicas.then(|| {
+        node.diagnostic(RULE, "it has no working replica: if it fails, nothing takes over")
+            .help("check that its replicas run, and their logs")
     })
 }

@@ -1,33 +1,53 @@
-//! The rule `outgrown-encoding`.
+//! Detects hashes and sorted sets that are slightly too large for the compact listpack encoding.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("outgrown-encoding", Low, "memory", run);
+rule!("outgrown-encoding", group: Tuning, level: Hint, category: "memory");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Size relative to the largest compact key. Larger keys would not fit a doubled limit either.
+const JUST_OUTGROWN: std::ops::Range<f64> = 2.0..16.0;
+const MIN_KEYS: usize = 10;
+/// With more, the outgrown keys are outliers.
+const MAX_COMPACT_PER_OUTGROWN: usize = 20;
+/// Listpacks are searched linearly, so higher limits cost CPU time.
+const MAX_LIMIT_TO_DOUBLE: u32 = 512;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let kinds =
         [("hash", "hashes", "hash-max-ziplist-entries"), ("zset", "sorted sets", "zset-max-ziplist-entries")];
     kinds.into_iter().find_map(|(kind, plural, old_name)| {
         let sizes = |encodings: [&'static str; 2]| {
-            let is_it = move |form: &(String, String)| form.0 == kind && encodings.contains(&form.1.as_str());
-            node.sampled().iter().filter(move |key| key.form.as_ref().is_some_and(is_it)).map(|key| key.bytes)
+            let matches =
+                move |form: &(String, String)| form.0 == kind && encodings.contains(&form.1.as_str());
+            node.sampled_keys()
+                .iter()
+                .filter(move |key| key.form.as_ref().is_some_and(matches))
+                .map(|key| key.bytes)
         };
         let compact = || sizes(["listpack", "ziplist"]);
         let largest = compact().reduce(f64::max)?;
-        let outgrown =
-            sizes(["hashtable", "skiplist"]).filter(|bytes| (2.0..16.0).contains(&(bytes / largest))).count();
+        let outgrown = sizes(["hashtable", "skiplist"])
+            .filter(|bytes| JUST_OUTGROWN.contains(&(bytes / largest)))
+            .count();
         let names = [old_name.replace("ziplist", "listpack"), old_name.to_owned()];
         let (name, limit) =
             names.iter().find_map(|name| Some((name, node.setting(name)?.parse::<u32>().ok()?)))?;
-        (outgrown >= 10 && 20 * outgrown >= compact().count() && limit <= 512).then(|| {
-            let issue = format!(
-                "{outgrown} sampled {plural} have just outgrown the compact encoding \
+        (outgrown >= MIN_KEYS
+            && MAX_COMPACT_PER_OUTGROWN * outgrown >= compact().count()
+            && limit <= MAX_LIMIT_TO_DOUBLE)
+            .then(|| {
+                let title = format!(
+                    "{outgrown} sampled {plural} have just outgrown the compact encoding \
                  and take at least twice the memory; {} may follow",
-                compact().count()
-            );
-            Finding::new(issue, format!("if they have more than {limit} elements, raise the limit"))
-                .write(name, 2 * limit)
-        })
+                    compact().count()
+                );
+                node.diagnostic_at(RULE, name, title).suggest(
+                    format!("if they have more than {limit} elements, raise the limit"),
+                    name,
+                    i128::from(2 * limit),
+                )
+            })
     })
 }

@@ -1,18 +1,26 @@
-//! The rule `primary-down`.
+//! Detects a primary that a sentinel has marked as down (`s_down`).
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 use crate::live::State;
 
-pub(super) static RULE: Rule = rule!("primary-down", Critical, "availability", run);
+rule!("primary-down", group: Health, level: Error, category: "availability");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let State::Sentinel(state) = &node.last.state else { return None };
     let mut watched = state.watched.iter().flatten();
     let (name, fields) =
         watched.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;
-    Some(Finding::new(
-        format!("the primary of `{name}`, {}:{}, does not answer", fields.get("ip")?, fields.get("port")?),
-        "a failover needs enough sentinels and a replica; the sentinel's log says what is missing",
-    ))
+    Some(
+        node.diagnostic(
+            RULE,
+            format!(
+                "the primary of `{name}`, {}:{}, does not answer",
+                fields.get("ip")?,
+                fields.get("port")?
+            ),
+        )
+        .help("a failover needs enough sentinels and a replica; the sentinel's log says what is missing"),
+    )
 }

@@ -1,16 +1,21 @@
-//! The rule `replica-lagging`.
+//! Detects a primary whose slowest replica is several seconds behind.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("replica-lagging", Warning, "replication", run);
+rule!("replica-lagging", group: Health, level: Warning, category: "replication");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Replicas acknowledge once per second, so a second or two is normal.
+const MIN_LAG_SECONDS: f64 = 5.0;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (host, port, lag) = node.replicas().max_by(|a, b| a.2.total_cmp(&b.2))?;
-    (lag >= 5.0).then(|| {
-        Finding::new(
+    (lag >= MIN_LAG_SECONDS).then(|| {
+        node.diagnostic(
+            RULE,
             format!("its replica {host}:{port} is {lag}s behind: a failover would lose these writes"),
-            "check the replica's CPU, disk and network, and whether it runs slow commands",
         )
+        .help("check the replica's CPU, disk and network, and whether it runs slow commands")
     })
 }

@@ -1,19 +1,21 @@
-//! The rule `save-failed`.
+//! Detects a failed snapshot, AOF write or AOF rewrite.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("save-failed", Warning, "persistence", run);
+rule!("save-failed", group: Health, level: Warning, category: "persistence");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let statuses = [
         ("aof_last_write_status", "write to its append-only file"),
         ("rdb_last_bgsave_status", "snapshot"),
         ("aof_last_bgrewrite_status", "rewrite of its append-only file"),
     ];
-    let (_, what) = statuses.iter().find(|(field, _)| node.is(field, "err"))?;
-    Some(Finding::new(
-        format!("the last {what} failed: a restart can lose data"),
-        "do not restart it; check its log, and the free space and permissions of its data folder",
-    ))
+    let (_, what) = statuses.iter().find(|(field, _)| node.field_is(field, "err"))?;
+    Some(
+        node.diagnostic(RULE, format!("the last {what} failed: a restart can lose data")).help(
+            "do not restart it; check its log, and the free space and permissions of its data directory",
+        ),
+    )
 }

@@ -1,16 +1,18 @@
-//! The rule `several-primaries`.
+//! Detects split brain: several primaries in a deployment that should have one.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::{Node, Role};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("several-primaries", Critical, "availability", with peers run);
+rule!("several-primaries", group: Health, level: Error, category: "availability", check: check_with_peers);
 
-fn run(node: &Node<'_>, all: &[Node<'_>]) -> Option<Finding> {
-    let primaries = all.iter().filter(|one| one.role() == Role::Primary).count();
+fn check_with_peers(node: &Node<'_>, peers: &[Node<'_>]) -> Option<Diagnostic> {
+    let primaries = peers.iter().filter(|peer| peer.role() == Role::Primary).count();
     (node.role() == Role::Primary && primaries > 1 && node.deployment()?.primaries() == 1).then(|| {
-        Finding::new(
+        node.diagnostic(
+            RULE,
             format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost"),
-            "send clients to the one that the sentinels name or the replicas follow; back up the others",
         )
+        .help("send clients to the one that the sentinels name or the replicas follow; back up the others")
     })
 }

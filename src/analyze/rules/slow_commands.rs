@@ -1,31 +1,39 @@
-//! The rule `slow-commands`.
+//! Detects slow commands in `INFO commandstats`, and reports the one with the most total time.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
-use crate::analyze::node::part;
+use crate::analyze::node::subfield;
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("slow-commands", Medium, "performance", run);
+rule!("slow-commands", group: Tuning, level: Info, category: "performance");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Ignores one-off commands.
+const MIN_CALLS: f64 = 5.0;
+/// The default of `slowlog-log-slower-than`.
+const SLOW_MICROSECONDS: f64 = 10_000.0;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     // Operators and replicas send these, not applications.
-    const RARE: [&str; 9] =
+    const ADMIN_COMMANDS: [&str; 9] =
         ["bgrewriteaof", "bgsave", "cluster", "config", "info", "migrate", "psync", "save", "sync"];
     let commands = node.fields().filter_map(|(name, line)| {
         let (name, calls, time) =
-            (name.strip_prefix("cmdstat_")?, part::<f64>(line, "calls")?, part::<f64>(line, "usec")?);
-        let is_slow = calls >= 5.0 && time / calls >= 10_000.0 && !RARE.contains(&name.split('|').next()?);
+            (name.strip_prefix("cmdstat_")?, subfield::<f64>(line, "calls")?, subfield::<f64>(line, "usec")?);
+        let is_slow = calls >= MIN_CALLS
+            && time / calls >= SLOW_MICROSECONDS
+            && !ADMIN_COMMANDS.contains(&name.split('|').next()?);
         is_slow.then_some((name, calls, time))
     });
     let (name, calls, time) = commands.max_by(|a, b| a.2.total_cmp(&b.2))?;
-    let action = match name {
+    let help = match name {
         "keys" => "use SCAN instead",
         "del" => "use UNLINK instead",
         _ => "`SLOWLOG GET` shows the calls; split them into smaller ones",
     };
-    let issue = format!(
+    let title = format!(
         "{} blocks all clients for {:.0} ms on average ({calls} calls)",
         name.to_uppercase(),
         time / calls / 1000.0
     );
-    Some(Finding::new(issue, action))
+    Some(node.diagnostic(RULE, title).help(help))
 }

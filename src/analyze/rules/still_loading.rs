@@ -1,19 +1,18 @@
-//! The rule `still-loading`.
+//! Detects a server that rejects commands because it is loading its data.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::Node;
+use crate::diagnostic::Diagnostic;
 use crate::live::Error;
 
-pub(super) static RULE: Rule = rule!("still-loading", Critical, "availability", run);
+rule!("still-loading", group: Health, level: Error, category: "availability");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let is_loading = node.is("loading", "1") || node.error().and_then(Error::code) == Some("LOADING");
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let is_loading = node.field_is("loading", "1") || node.error().and_then(Error::code) == Some("LOADING");
     let done =
         node.number("loading_loaded_perc").map(|done| format!(" ({done:.0}% done)")).unwrap_or_default();
     is_loading.then(|| {
-        Finding::new(
-            format!("it is loading its data{done}, and refuses reads and writes"),
-            "wait: a restart would begin again; see `cachewright explain LOADING`",
-        )
+        node.diagnostic(RULE, format!("it is loading its data{done}, and refuses reads and writes"))
+            .help("wait: a restart would begin again; see `cachewright explain LOADING`")
     })
 }

@@ -1,18 +1,37 @@
-//! The rule `unused-memory`.
+//! Detects a primary whose peak memory use is far below `maxmemory`.
 
-use super::{Finding, MB, Rule, megabytes, rule};
+use super::{MB, megabytes, rule};
 use crate::analyze::{Node, Role, size};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("unused-memory", Low, "memory", run);
+rule!("unused-memory", group: Tuning, level: Hint, category: "memory");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Long enough to include a weekly peak.
+const MIN_UPTIME_DAYS: f64 = 7.0;
+/// Smaller limits are not worth lowering.
+const MIN_LIMIT: f64 = 1024.0 * MB;
+const MAX_PEAK_FRACTION: f64 = 0.25;
+/// The suggested limit, as a multiple of the peak.
+const HEADROOM: f64 = 2.0;
+const MIN_SUGGESTION: f64 = 256.0 * MB;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (peak, days, (_, limit)) =
         (node.number("used_memory_peak")?, node.number("uptime_in_days")?, node.memory()?);
-    (node.role() == Role::Primary && days >= 7.0 && limit >= 1024.0 * MB && peak < limit / 4.0).then(|| {
-        Finding::new(
-            format!("in {days} days, it used at most {} of {}", size(peak), size(limit)),
-            "lower the limit, unless you expect growth or another node with this setting needs more",
-        )
-        .write("maxmemory", megabytes((2.0 * peak).max(256.0 * MB)))
-    })
+    (node.role() == Role::Primary
+        && days >= MIN_UPTIME_DAYS
+        && limit >= MIN_LIMIT
+        && peak < MAX_PEAK_FRACTION * limit)
+        .then(|| {
+            node.diagnostic_at(
+                RULE,
+                "maxmemory",
+                format!("in {days} days, it used at most {} of {}", size(peak), size(limit)),
+            )
+            .suggest(
+                "lower the limit, unless you expect growth or another node with this setting needs more",
+                "maxmemory",
+                format!("{}mb", megabytes((HEADROOM * peak).max(MIN_SUGGESTION))),
+            )
+        })
 }

@@ -1,11 +1,15 @@
-//! The rule `wasted-slabs`.
+//! Detects memcached memory that is lost to chunk rounding, or stuck in slab classes that do not need it.
 
-use super::{Finding, Rule, rule};
+use super::rule;
 use crate::analyze::{Node, size};
+use crate::diagnostic::Diagnostic;
 
-pub(super) static RULE: Rule = rule!("wasted-slabs", Medium, "memory", run);
+rule!("wasted-slabs", group: Tuning, level: Info, category: "memory");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
+/// Fraction of the memory limit. The default growth factor of 1.25 wastes about a tenth.
+const MIN_WASTED_FRACTION: f64 = 0.15;
+
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let bytes = |chunks: &str| -> f64 {
         let classes = node.fields().filter_map(|(name, _)| name.strip_suffix(":chunk_size"));
         classes
@@ -18,19 +22,21 @@ fn run(node: &Node<'_>) -> Option<Finding> {
             .sum()
     };
     let (rounding, free) = (bytes("used_chunks") - node.number("bytes")?, bytes("free_chunks"));
-    let much = 0.15 * node.number("limit_maxbytes")?;
-    if rounding >= much {
-        let issue = format!("{} are lost because items are smaller than their chunks", size(rounding));
-        return Some(
-            Finding::new(issue, "use finer chunk sizes from the next restart, which empties the cache")
-                .write("slab-growth-factor", 1.15),
-        );
+    let threshold = MIN_WASTED_FRACTION * node.number("limit_maxbytes")?;
+    if rounding >= threshold {
+        let title = format!("{} are lost because items are smaller than their chunks", size(rounding));
+        return Some(node.diagnostic_at(RULE, "slab-growth-factor", title).suggest(
+            "use finer chunk sizes from the next restart, which empties the cache",
+            "slab-growth-factor",
+            "1.15",
+        ));
     }
-    (free >= much && node.rate("evictions")? > 0.0).then(|| {
-        Finding::new(
+    (free >= threshold && node.rate("evictions")? > 0.0).then(|| {
+        node.diagnostic_at(
+            RULE,
+            "slab_automove",
             format!("it evicts items while {} are free in slabs for other sizes", size(free)),
-            "if this lasts, let it move pages between slabs",
         )
-        .write("slab_automove", 1)
+        .suggest("if this lasts, let it move pages between slabs", "slab_automove", 1)
     })
 }

@@ -1,27 +1,28 @@
-//! The rule `writes-refused`.
+//! Detects a primary that rejects writes because of full memory, a failed save or too few replicas.
 
-use super::{Finding, Rule, rule};
-use crate::analyze::node::part;
+use super::rule;
+use crate::analyze::node::subfield;
 use crate::analyze::{Node, Role};
 use crate::change::refused_writes;
+use crate::diagnostic::Diagnostic;
 use crate::live::Reading;
 use crate::servers::errors::see_page;
 
-pub(super) static RULE: Rule = rule!("writes-refused", Critical, "availability", run);
+rule!("writes-refused", group: Health, level: Error, category: "availability");
 
-fn run(node: &Node<'_>) -> Option<Finding> {
-    let (error, why, fix) = refused_writes(node.server()?).into_iter().next().or_else(|| {
+fn check(node: &Node<'_>) -> Option<Diagnostic> {
+    let (error, reason, fix) = refused_writes(node.server()?).into_iter().next().or_else(|| {
         // Memory can be just below the limit between two refused writes.
         let errors = |reading: &Reading| {
-            reading.state.fields()?.get("errorstat_OOM").map_or(Some(0.0), |line| part(line, "count"))
+            reading.state.fields()?.get("errorstat_OOM").map_or(Some(0.0), |line| subfield(line, "count"))
         };
         let (used, limit) = node.memory()?;
         let is_stuck =
             used > limit && node.keys().1 < 1.0 && !node.can_evict() && node.role() == Role::Primary;
         (is_stuck || node.growth(errors)? > 0.0).then(|| {
-            let why = format!("memory is full, and {} finds nothing to evict", node.policy());
-            ("OOM", why, "raise `maxmemory` if the host has the memory".to_owned())
+            let reason = format!("memory is full, and {} finds nothing to evict", node.policy());
+            ("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned())
         })
     })?;
-    Some(Finding::new(format!("writes fail with {error}: {why}"), fix + &see_page(error)))
+    Some(node.diagnostic(RULE, format!("writes fail with {error}: {reason}")).help(fix + &see_page(error)))
 }

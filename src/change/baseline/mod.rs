@@ -4,8 +4,9 @@ mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::rules::{BASELINE_EXPIRED, BASELINE_STALE, BASELINE_UNKNOWN_NODE};
 use super::{Change, Class, NodeReport};
-use crate::diagnostic::{Diagnostics, Sources, Span, nearest};
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, nearest};
 use crate::model::{AnyNode, Model};
 use crate::spec::{AcceptSpec, BaselineSpec, Date, read_baseline};
 
@@ -39,39 +40,6 @@ pub struct Accepted {
     pub until: Date,
 }
 
-/// A problem with an entry of a baseline, for reports.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Remark {
-    /// Where the entry is.
-    pub span: Span,
-    /// What is wrong with it.
-    pub problem: Problem,
-    /// The problem for people, in one line.
-    pub text: String,
-}
-
-/// What can be wrong with an entry of a baseline.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Problem {
-    /// Its date has passed.
-    Expired,
-    /// The node no longer has this difference.
-    Stale,
-    /// The spec has no such node.
-    UnknownNode,
-}
-
-impl Problem {
-    /// Its name in JSON.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Problem::Expired => "expired",
-            Problem::Stale => "stale",
-            Problem::UnknownNode => "unknown-node",
-        }
-    }
-}
-
 impl Baseline {
     /// Parses a baseline, or returns all errors in it.
     pub fn read(name: &str, text: &str) -> Result<Self, (Sources, Diagnostics)> {
@@ -89,7 +57,7 @@ impl Baseline {
 
     /// Moves accepted differences out of the drift, and returns problems with entries. Entries of nodes that could not be
     /// checked are not reported.
-    pub fn apply(&self, model: &Model, reports: &mut [NodeReport<'_>], today: Date) -> Vec<Remark> {
+    pub fn apply(&self, model: &Model, reports: &mut [NodeReport<'_>], today: Date) -> Vec<Diagnostic> {
         let mut of_node: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (at, entry) in self.entries.iter().enumerate() {
             entry.nodes.iter().for_each(|(node, _)| of_node.entry(node).or_default().push(at));
@@ -112,46 +80,46 @@ impl Baseline {
                 entry.is_none()
             });
         }
-        self.remarks(model, reports, today, &used)
+        self.warnings(model, reports, today, &used)
     }
 
-    fn remarks(
+    fn warnings(
         &self,
         model: &Model,
         reports: &[NodeReport<'_>],
         today: Date,
         used: &BTreeSet<(usize, String)>,
-    ) -> Vec<Remark> {
+    ) -> Vec<Diagnostic> {
         let all: BTreeSet<String> = AnyNode::all(model).map(|node| node.name()).collect();
         let observed: BTreeSet<String> =
             reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
-        let mut remarks = Vec::new();
+        let mut warnings = Vec::new();
         for (at, entry) in self.entries.iter().enumerate() {
             if entry.until < today {
                 let text = format!(
                     "`{}` was accepted until {}: fix it or set a later date",
                     entry.subject, entry.until
                 );
-                remarks.push(Remark { span: entry.span, problem: Problem::Expired, text });
+                warnings.push(Diagnostic::new(BASELINE_EXPIRED, entry.span, text));
             }
             for (node, span) in &entry.nodes {
-                let (problem, text) = if !all.contains(node) {
+                let (rule, text) = if !all.contains(node) {
                     let near = nearest(node, all.iter().map(String::as_str));
                     let hint = near.map_or_else(String::new, |near| format!("; did you mean `{near}`?"));
-                    (Problem::UnknownNode, format!("the spec has no node `{node}`{hint}"))
+                    (BASELINE_UNKNOWN_NODE, format!("the spec has no node `{node}`{hint}"))
                 } else if observed.contains(node) && !used.contains(&(at, node.clone())) {
                     let Entry { subject, live, .. } = entry;
                     let text = format!(
                         "`{subject}` is no longer `{live}` on {node}, or is not drift: remove the node from the entry"
                     );
-                    (Problem::Stale, text)
+                    (BASELINE_STALE, text)
                 } else {
                     continue;
                 };
-                remarks.push(Remark { span: *span, problem, text });
+                warnings.push(Diagnostic::new(rule, *span, text));
             }
         }
-        remarks
+        warnings
     }
 }
 

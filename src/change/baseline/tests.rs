@@ -24,19 +24,23 @@ fn applied(baseline: &str, outcomes: Vec<Result<Vec<Change>, Error>>) -> (Vec<St
         .map(|(node, outcome)| NodeReport { node, outcome, accepted: Vec::new() })
         .collect();
     let baseline = Baseline::read("b.toml", baseline).unwrap();
-    let remarks = baseline.apply(&model, &mut reports, TODAY);
+    let warnings = baseline.apply(&model, &mut reports, TODAY);
     let left = |report: &NodeReport<'_>| {
         let name = report.node.name();
         let list = report.differences().iter().map(move |one| format!("{name} {}", one.subject));
         list.collect::<Vec<_>>()
     };
-    let line = |remark: &Remark| {
-        format!("{} {}", baseline.sources.locate(remark.span).at.line, remark.problem.name())
+    let line = |warning: &Diagnostic| {
+        format!(
+            "{} {}",
+            baseline.sources.locate(warning.span().unwrap()).at.line,
+            warning.rule.name.trim_start_matches("baseline-")
+        )
     };
     (
         reports.iter().flat_map(left).collect(),
         reports.iter().map(|report| report.accepted.len()).sum(),
-        remarks.iter().map(line).collect(),
+        warnings.iter().map(line).collect(),
     )
 }
 
@@ -49,26 +53,26 @@ fn entry(nodes: &str, subject: &str, live: &str, until: &str) -> String {
 #[test]
 fn only_the_same_value_is_accepted() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\", \"s/b\"", "hz", "20", "2027-01-01"));
-    let (left, accepted, remarks) =
+    let (left, accepted, warnings) =
         applied(&baseline, vec![Ok(vec![changed("hz", text("20"))]), Ok(vec![changed("hz", text("30"))])]);
     assert_eq!((left, accepted), (vec!["s/b hz".to_owned()], 1));
-    assert_eq!(remarks, ["3 stale"]);
+    assert_eq!(warnings, ["3 stale"]);
 }
 
 #[test]
 fn expired_entries_accept_nothing() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\"", "hz", "20", "2026-12-31"));
-    let (left, accepted, remarks) = applied(&baseline, vec![Ok(vec![changed("hz", text("20"))])]);
+    let (left, accepted, warnings) = applied(&baseline, vec![Ok(vec![changed("hz", text("20"))])]);
     assert_eq!((left.len(), accepted), (1, 0));
-    assert_eq!(remarks, ["7 expired"]);
+    assert_eq!(warnings, ["7 expired"]);
 }
 
 #[test]
 fn entries_of_unchecked_nodes_are_not_reported() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\", \"s/b\", \"s/bb\"", "hz", "20", "2027-01-01"));
-    let (_, accepted, remarks) = applied(&baseline, vec![Err(Error::NoAnswer)]);
+    let (_, accepted, warnings) = applied(&baseline, vec![Err(Error::NoAnswer)]);
     assert_eq!(accepted, 0);
-    assert_eq!(remarks, ["3 unknown-node"]);
+    assert_eq!(warnings, ["3 unknown-node"]);
 }
 
 #[test]

@@ -2,20 +2,18 @@
 //! one as `drift` does. The rest follows from the two specs and from their rendered files.
 
 mod files;
-mod findings;
 mod groups;
 mod hidden;
 mod nodes;
 mod upgrade;
 
 use crate::check::Checked;
+use crate::diagnostic::{Diagnostics, Level, Sources, Span};
 use crate::live::State;
 use crate::model::{AnyNode, Assigned, Model};
 use crate::render::{Artifact, Secret, SecretSource};
 use crate::servers::catalog::Target;
 use crate::spec::SecretRef;
-
-pub use findings::NewFinding;
 
 use super::expected::expected;
 use super::group::watch;
@@ -39,6 +37,19 @@ pub struct Diff<'m> {
     pub nodes: Vec<NodeDiff<'m>>,
     /// What changes for a deployment as a whole.
     pub deployments: Vec<(String, Change)>,
+    /// Set only by `upgrade`.
+    pub diagnostics: Vec<UpgradeDiagnostics>,
+}
+
+/// Diagnostics that appear only with the new version, and the files that they point into.
+#[derive(Debug)]
+pub struct UpgradeDiagnostics {
+    pub diagnostics: Diagnostics,
+    pub sources: Sources,
+    /// What reports must redact.
+    pub secrets: Vec<Span>,
+    /// Whether `upgrade --write` fixes them.
+    pub is_fixed: bool,
 }
 
 /// The changes of a node.
@@ -74,12 +85,7 @@ pub struct Summary {
 impl Diff<'_> {
     /// Whether the edit changes nothing.
     pub fn is_empty(&self) -> bool {
-        self.nodes.is_empty() && self.deployments.is_empty()
-    }
-
-    /// Adds findings in this order, before all other changes.
-    pub fn add_findings(&mut self, findings: Vec<NewFinding>, spec: &str) {
-        self.deployments.splice(0..0, findings.into_iter().map(|finding| finding.change(spec)));
+        self.nodes.is_empty() && self.deployments.is_empty() && self.diagnostics.is_empty()
     }
 
     /// How much there is to do.
@@ -100,9 +106,8 @@ impl Diff<'_> {
             };
             *count += 1;
         }
-        let is_error =
-            |change: &Change| matches!(change.subject, Subject::Rule(_)) && change.action.is_some();
-        summary.errors = self.deployments.iter().filter(|(_, change)| is_error(change)).count();
+        let diagnostics = self.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
         let slots = self.deployments.iter().filter_map(|(_, change)| match &change.subject {
             Subject::Slots(count) => count.parse::<usize>().ok(),
             _ => None,

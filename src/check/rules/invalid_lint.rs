@@ -1,7 +1,7 @@
 //! The rule `invalid-lint`.
 
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Owner, Rule, RuleGroup, nearest};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, nearest};
 use crate::model::Model;
 use crate::spec::{Lint, Named};
 
@@ -35,6 +35,10 @@ fn judge(name: &At<String>) -> Option<Diagnostic> {
     let known = Rule::all().find(|code| code.name == name.value);
     match known.map(|code| code.is_lint()) {
         Some(true) => None,
+        Some(false) if known.is_some_and(|rule| rule.needs == Needs::Measurements) => {
+            let title = format!("`[lints]` cannot change the level of `{}`", name.value);
+            Some(Diagnostic::new(RULE, name.span, title).help("remove the line").fix_by_removing(name.span))
+        }
         Some(false) => {
             let title = format!("`{}` is always an error", name.value);
             Some(

@@ -3,11 +3,18 @@
 use std::collections::BTreeSet;
 
 use super::invalid_lint::tables;
-use crate::diagnostic::{Diagnostic, Diagnostics, RuleGroup, Span, declare_rule};
+use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Rule, RuleGroup, Span, declare_rule};
 use crate::model::Model;
 use crate::spec::{Date, LintLevel};
 
 declare_rule!(RULE, "unused-lint-level", group: Lints, level: Warning, enabled: ByDefault, needs: Spec);
+
+/// Without running servers, `check` cannot tell whether such a rule or group would report anything.
+fn is_for_analyze(name: &str) -> bool {
+    Rule::all()
+        .filter(|rule| rule.is_lint() && rule.needs == Needs::Measurements)
+        .any(|rule| rule.name == name || rule.group.name() == name)
+}
 
 /// The entries in the spec's own text that silence nothing. `silenced` has the places of those that do.
 pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
@@ -18,7 +25,7 @@ pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<S
             let elsewhere = name.span.source != model.span.source;
             // The first two could only silence themselves. `drift` uses the third: it knows the patch releases that run.
             let used = [RULE.name, RULE.group.name(), crate::check::rules::exposed_version::RULE.name];
-            let used = used.contains(&name.value.as_str());
+            let used = used.contains(&name.value.as_str()) || is_for_analyze(name);
             if !allows || lint.is_over(today) || elsewhere || used || silenced.contains(&name.span) {
                 continue;
             }

@@ -1,13 +1,13 @@
 //! Servers that are given by their URL. No message repeats a URL, because it may have a password.
 
-use super::measure::Target;
 use crate::cli::args::AccessArgs;
 use crate::cli::drift::access::{password, tls};
 use crate::live::{Address, Login, LoginSource, PasswordSource, Route, Server, TlsClient};
+use crate::pipeline::measure::Endpoint;
 
 /// The servers as one deployment, named after the first.
-pub(super) fn targets(urls: &[String], args: &AccessArgs) -> Result<Vec<Target<'static>>, String> {
-    let mut targets: Vec<Target<'_>> = Vec::new();
+pub(super) fn endpoints(urls: &[String], args: &AccessArgs) -> Result<Vec<Endpoint<'static>>, String> {
+    let mut endpoints: Vec<Endpoint<'_>> = Vec::new();
     for url in urls {
         let (address, user, has_tls) = parse(url)?;
         let user = user.map(str::to_owned).or(args.user.clone());
@@ -17,15 +17,15 @@ pub(super) fn targets(urls: &[String], args: &AccessArgs) -> Result<Vec<Target<'
             ..Server::at(&address)
         };
         let login = Some(LoginSource { user, password: PasswordSource::Given });
-        targets.push(Target {
-            group: targets.first().map_or(address.to_string(), |first| first.group.clone()),
+        endpoints.push(Endpoint {
+            group: endpoints.first().map_or(address.to_string(), |first| first.group.clone()),
             name: address.to_string(),
             declared: None,
             route: Route { address, via: None, login, tls_options: Vec::new() },
             server: Ok(server),
         });
     }
-    Ok(targets)
+    Ok(endpoints)
 }
 
 /// The address, the user, and whether to use TLS.

@@ -9,7 +9,7 @@ use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;
 use crate::diagnostic::counted;
-use crate::report::drift::{AppliedBaseline, Report};
+use crate::report::drift::Report;
 use crate::report::{self, Options};
 
 /// How long a new entry is valid, in days.
@@ -78,13 +78,4 @@ pub(super) fn write(
     }
     output.err(format!("{line}\n"));
     Ok(())
-}
-
-/// Problems with entries, a line each.
-pub(super) fn remarks(baseline: &AppliedBaseline<'_>) -> String {
-    let line = |remark: &crate::change::Remark| {
-        let place = baseline.sources.locate(remark.span);
-        format!("warning: {}:{}: {}\n", place.file, place.at.line, remark.text)
-    };
-    baseline.remarks.iter().map(line).collect()
 }

@@ -2,12 +2,12 @@
 
 use anstyle::{AnsiColor, Style};
 
-use super::{Report, failure, full_name, not_measured};
-use crate::analyze::{Analysis, Estimate, Level, Metrics, NodeAnalysis, RULES, size};
-use crate::diagnostic::counted;
+use super::{Report, failure, not_measured};
+use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, is_problem, size};
+use crate::diagnostic::{Level, counted};
 use crate::report::drift::HumanOptions;
-use crate::report::drift::github::named;
 use crate::report::drift::rows::{ALARM, BOLD, GREEN, Page};
+use crate::report::messages::list_nodes;
 use crate::report::table::Table;
 
 const PLAIN: Style = Style::new();
@@ -15,19 +15,20 @@ const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 
 pub(super) fn render(report: &Report<'_>, options: HumanOptions) -> String {
     let mut page = Page::new(options);
-    let problems = findings(report, &mut page, true);
-    for ((error, next), nodes) in grouped(report, |one| failure(one.node).filter(|_| one.findings.is_empty()))
+    let problems = diagnostics(report, &mut page, true);
+    for ((error, next), nodes) in
+        grouped(report, |one| failure(one.node).filter(|_| one.diagnostics.is_empty()))
     {
-        entry(&mut page, ALARM, &format!("could not check {}", named(&nodes)), &error, &next);
+        entry(&mut page, ALARM, &format!("could not check {}", list_nodes(&nodes)), &error, &next);
     }
     numbers(report, &mut page);
-    let recommendations = findings(report, &mut page, false);
+    let recommendations = diagnostics(report, &mut page, false);
     if options.verbose && problems == 0 {
         predictions(report, &mut page);
     }
     page.space();
     for (why, nodes) in grouped(report, |one| not_measured(one.node)) {
-        page.words("not measured: ", &format!("{why} ({})", named(&nodes)), PLAIN);
+        page.words("not measured: ", &format!("{why} ({})", list_nodes(&nodes)), PLAIN);
     }
     let all = counted(report.nodes().count(), "node");
     let (style, verdict) = match (problems, report.nodes().filter(|one| !one.node.is_checked()).count()) {
@@ -52,8 +53,8 @@ fn grouped<T: PartialEq, I: IntoIterator<Item = T>>(
     for one in report.nodes() {
         for item in items(one) {
             match groups.iter_mut().find(|(other, _)| *other == item) {
-                Some((_, nodes)) => nodes.push(full_name(one.node)),
-                None => groups.push((item, vec![full_name(one.node)])),
+                Some((_, nodes)) => nodes.push(one.node.full_name()),
+                None => groups.push((item, vec![one.node.full_name()])),
             }
         }
     }
@@ -61,24 +62,33 @@ fn grouped<T: PartialEq, I: IntoIterator<Item = T>>(
 }
 
 /// Writes the problems or the recommendations, worst first. Returns their number.
-fn findings(report: &Report<'_>, page: &mut Page, problems: bool) -> usize {
-    let mut count = 0;
-    for rule in RULES.iter().filter(|rule| rule.level.is_problem() == problems) {
-        let found = grouped(report, |one| {
-            let (_, finding) = one.findings.iter().find(|(other, _)| other.name == rule.name)?;
-            Some((finding.issue.clone(), report.action(one.node, finding)))
-        });
-        let (style, label) = match rule.level {
-            Level::Critical => (ALARM, "critical"),
-            Level::Warning => (WARNING, "warning"),
+fn diagnostics(report: &Report<'_>, page: &mut Page, problems: bool) -> usize {
+    let mut groups = grouped(report, |one| {
+        let selected = one
+            .diagnostics
+            .iter()
+            .filter(|diagnostic| is_problem(diagnostic.rule, diagnostic.level) == problems);
+        selected
+            .map(|diagnostic| {
+                (
+                    diagnostic.level,
+                    diagnostic.rule,
+                    diagnostic.title.clone(),
+                    report.action(one.node, diagnostic),
+                )
+            })
+            .collect::<Vec<_>>()
+    });
+    groups.sort_by_key(|((level, rule, ..), _)| (*level, *rule));
+    for ((level, rule, title, action), nodes) in &groups {
+        let (style, label) = match level {
+            Level::Error => (ALARM, level.name()),
+            _ if problems => (WARNING, level.name()),
             _ => (BOLD, "recommendation"),
         };
-        for ((issue, action), nodes) in &found {
-            entry(page, style, &format!("{label}[{}]: {}", rule.name, named(nodes)), issue, action);
-        }
-        count += found.len();
+        entry(page, style, &format!("{label}[{}]: {}", rule.name, list_nodes(nodes)), title, action);
     }
-    count
+    groups.len()
 }
 
 fn entry(page: &mut Page, style: Style, title: &str, issue: &str, action: &str) {
@@ -99,8 +109,8 @@ fn numbers(report: &Report<'_>, page: &mut Page) {
         let limit = metrics.limit.map(|limit| format!("/{}", size(limit))).unwrap_or_default();
         let star = if metrics.is_since_start() { "*" } else { "" };
         let cells = [
-            Some(full_name(node)),
-            Some(node.role().name().to_owned()),
+            Some(node.full_name()),
+            Some(node.role().to_string()),
             metrics.used.map(|used| size(used) + &limit),
             metrics.hit_rate().map(|rate| format!("{rate:.1}%{star}")),
             number(metrics.operations),

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{Report, failure, not_measured};
-use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, Prediction, size};
+use super::{Report, failure, not_measured, priority};
+use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, Prediction, category, is_problem, size};
 
 pub(super) fn render(report: &Report<'_>) -> String {
     let deployments: Value = report.deployments.iter().map(|one| deployment(report, one)).collect();
@@ -24,7 +24,7 @@ fn deployment(report: &Report<'_>, analysis: &Analysis<'_>) -> Value {
 fn node(report: &Report<'_>, one: &NodeAnalysis<'_>) -> Value {
     let mut value = result(report, &one.node.name, &one.metrics, std::slice::from_ref(one));
     let kind = one.node.error().map(|error| error.kind().name());
-    value["role"] = one.node.role().name().into();
+    value["role"] = one.node.role().to_string().into();
     value["error"] = failure(one.node)
         .map(|(message, help)| json!({ "kind": kind, "message": message, "help": help }))
         .into();
@@ -34,18 +34,21 @@ fn node(report: &Report<'_>, one: &NodeAnalysis<'_>) -> Value {
 
 /// What deployments and nodes have in common.
 fn result(report: &Report<'_>, name: &str, numbers: &Metrics, nodes: &[NodeAnalysis<'_>]) -> Value {
-    let mut all: Vec<_> =
-        nodes.iter().flat_map(|one| one.findings.iter().map(|found| (one.node, found))).collect();
-    all.sort_by_key(|(_, (rule, _))| rule.level);
+    let mut all: Vec<_> = nodes
+        .iter()
+        .flat_map(|one| one.diagnostics.iter().map(|diagnostic| (one.node, diagnostic)))
+        .collect();
+    all.sort_by_key(|(_, diagnostic)| diagnostic.level);
     let (mut problems, mut recommendations) = (Vec::new(), Vec::new());
-    for (node, (rule, finding)) in all {
-        let (file, line) = report.place(node, finding.setting.as_deref()).unzip();
-        let list = if rule.level.is_problem() { &mut problems } else { &mut recommendations };
+    for (node, diagnostic) in all {
+        let (rule, level) = (diagnostic.rule, diagnostic.level);
+        let (file, line) = report.file_and_line(diagnostic).unzip();
+        let list = if is_problem(rule, level) { &mut problems } else { &mut recommendations };
         list.push(json!({
-            "category": rule.category,
-            "issue": finding.issue,
-            "action": report.action(node, finding),
-            "priority": rule.level.name(),
+            "category": category(rule),
+            "issue": diagnostic.title,
+            "action": report.action(node, diagnostic),
+            "priority": priority(rule, level),
             "rule": rule.name,
             "node": node.name,
             "file": file,

@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use super::Report;
-use crate::analyze::{Node, RULES};
+use super::{Report, priority};
+use crate::analyze::Node;
 use crate::report::drift::prometheus::{head, label};
 
 const FINDING: &str = "cachewright_analyze_finding";
@@ -19,9 +19,9 @@ pub(super) fn render(report: &Report<'_>) -> String {
     let mut out = String::new();
     head(&mut out, FINDING, "Whether a rule found something on a server: 1 if it did, else 0.");
     for one in report.nodes() {
-        for rule in RULES {
-            let found = u8::from(one.findings.iter().any(|(other, _)| other.name == rule.name));
-            let (node, name, level) = (of(one.node), rule.name, rule.level.name());
+        for &(rule, level) in &one.rules {
+            let found = u8::from(one.diagnostics.iter().any(|diagnostic| diagnostic.rule == rule));
+            let (node, name, level) = (of(one.node), rule.name, priority(rule, level));
             let _ = writeln!(out, "{FINDING}{{{node},rule=\"{name}\",level=\"{level}\"}} {found}");
         }
     }

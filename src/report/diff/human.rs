@@ -7,35 +7,36 @@ use crate::report::drift::rows::{ALARM, BOLD, GREEN, RED};
 use crate::report::table::Table;
 use crate::report::visible::visible_line;
 
-use super::{Report, cost, parts, risk, summary, values};
+use super::{Report, cost, risk, sections, summary, values};
 
 pub(super) fn render(report: &Report<'_>, color: bool) -> String {
     let paint = |style: anstyle::Style, text: &str| {
         if color { format!("{style}{text}{style:#}") } else { text.to_owned() }
     };
     let mut out = String::new();
-    for (name, parts) in parts(report.diff) {
+    for (name, section) in sections(report) {
         out.push_str(&paint(BOLD, &visible_line(&name)));
         out.push('\n');
-        for part in parts {
+        for upgrade in &section.messages {
+            let line =
+                format!("    ! {}[{}]: {}\n", upgrade.label(), upgrade.message.rule.name, upgrade.text());
+            out.push_str(&paint(ALARM, &line));
+        }
+        for part in section.parts {
             if !part.nodes.is_empty() {
                 // Writing to a String cannot fail.
                 let _ = writeln!(out, "  {}", part.nodes.join(", "));
             }
             for change in &part.changes {
-                let what = match &change.subject {
-                    Subject::Rule(rule) => format!("{}[{rule}]", change.wanted),
-                    other => other.to_string(),
-                };
                 for warning in risk(change).into_iter().chain(change.note.as_deref()) {
-                    let line = format!("    ! {what}: {warning}\n");
+                    let line = format!("    ! {}: {warning}\n", change.subject);
                     out.push_str(&paint(ALARM, &line));
                 }
             }
             let mut table = Table::new();
             let (files, changes): (Vec<&Change>, Vec<&Change>) =
                 part.changes.iter().partition(|change| change.subject == Subject::Files);
-            for change in changes.into_iter().filter(|change| !matches!(change.subject, Subject::Rule(_))) {
+            for change in changes {
                 let values = visible_line(&values(change)).into_owned();
                 table.row([format!("    {}", change.subject), values, cost(change)]);
             }

@@ -3,16 +3,25 @@
 use serde::Serialize;
 
 use crate::change::{Action, Change, Side, Subject};
-use crate::diagnostic::Sources;
+use crate::diagnostic::{Level, Sources};
 use crate::report::json;
 
-use super::{Report, risk};
+use super::{Report, UpgradeMessage, risk, upgrade_messages};
 
 const FORMAT: &str = "cachewright.diff";
 const VERSION: u32 = 1;
 
 pub(super) fn render(report: &Report<'_>) -> String {
     let summary = report.diff.summary();
+    let messages = upgrade_messages(report.diff);
+    let diagnostics = messages
+        .iter()
+        .map(|(name, upgrade)| DeploymentJson { deployment: name, change: diagnostic(upgrade) });
+    let changes = report
+        .diff
+        .deployments
+        .iter()
+        .map(|(name, shared)| DeploymentJson { deployment: name, change: change(shared, report.sources) });
     json::text(&Document {
         format: FORMAT,
         version: VERSION,
@@ -27,12 +36,7 @@ pub(super) fn render(report: &Report<'_>) -> String {
                 changes: one.changes.iter().map(|one| change(one, report.sources)).collect(),
             })
             .collect(),
-        deployments: report
-            .diff
-            .deployments
-            .iter()
-            .map(|(name, one)| DeploymentJson { deployment: name, change: change(one, report.sources) })
-            .collect(),
+        deployments: diagnostics.chain(changes).collect(),
         summary: SummaryJson {
             errors: summary.errors,
             restarted: summary.restarted,
@@ -44,6 +48,22 @@ pub(super) fn render(report: &Report<'_>) -> String {
             slots: summary.slots,
         },
     })
+}
+
+fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
+    let message = &upgrade.message;
+    let is_error = message.level == Level::Error;
+    ChangeJson {
+        kind: "rule",
+        name: Some(message.rule.name),
+        old: None,
+        new: Some(upgrade.label()),
+        cost: is_error.then_some("restart"),
+        risk: is_error.then(|| upgrade.text()),
+        note: (!is_error).then(|| upgrade.text()),
+        file: Some(&message.fields.file),
+        line: message.fields.line,
+    }
 }
 
 fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
@@ -66,9 +86,9 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
             Some(Action::ByHand(_)) => Some("by-hand"),
             None => None,
         },
-        risk: risk(change),
-        note: change.note.as_deref().or(match &change.action {
-            Some(Action::ByHand(text)) => Some(text),
+        risk: risk(change).map(str::to_owned),
+        note: change.note.clone().or_else(|| match &change.action {
+            Some(Action::ByHand(text)) => Some(text.clone()),
             _ => None,
         }),
         file: place.as_ref().map(|place| place.file),
@@ -107,8 +127,8 @@ struct ChangeJson<'a> {
     old: Option<&'a str>,
     new: Option<&'a str>,
     cost: Option<&'static str>,
-    risk: Option<&'a str>,
-    note: Option<&'a str>,
+    risk: Option<String>,
+    note: Option<String>,
     file: Option<&'a str>,
     line: Option<usize>,
 }

@@ -2,15 +2,19 @@
 
 use std::fmt::Write as _;
 
-use super::{Report, cost, parts, risk, summary, values};
+use super::{Report, cost, risk, sections, summary, values};
 use crate::report::visible::visible_line;
 
 pub(super) fn render(report: &Report<'_>) -> String {
     let mut out = format!("**{}**\n", summary(report.diff.summary()));
     // Writing to a String cannot fail.
-    for (name, parts) in parts(report.diff) {
+    for (name, section) in sections(report) {
         let _ = write!(out, "\n### {}\n", text(&name));
-        for part in parts {
+        for upgrade in &section.messages {
+            let (label, rule) = (upgrade.label(), upgrade.message.rule.name);
+            let _ = write!(out, "\n> **{label}** `{rule}`: {}\n", text(&upgrade.text()));
+        }
+        for part in section.parts {
             let nodes =
                 if part.nodes.is_empty() { "The deployment".to_owned() } else { part.nodes.join(", ") };
             let _ = write!(out, "\n{}\n\n| | change | takes |\n|---|---|---|\n", text(&nodes));

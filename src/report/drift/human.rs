@@ -47,10 +47,10 @@ pub(super) fn unobserved_only(report: &Report<'_>, options: HumanOptions) -> Str
     page.text
 }
 
-/// Only the totals.
-pub(super) fn last_line(report: &Report<'_>, options: HumanOptions) -> String {
-    let mut page = Page::new(options);
-    totals(report, &mut page, options.verbose);
+/// Only the totals, unwrapped, for a CI log.
+pub(super) fn last_line(report: &Report<'_>) -> String {
+    let mut page = Page::new(HumanOptions { width: Some(usize::MAX), ..HumanOptions::default() });
+    totals(report, &mut page, true);
     page.text
 }
 

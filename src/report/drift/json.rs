@@ -26,12 +26,12 @@ pub(super) fn render(report: &Report<'_>) -> String {
         baseline: report.baseline.map(|baseline| BaselineJson {
             file: baseline.name,
             remarks: baseline
-                .remarks
+                .diagnostics
                 .iter()
-                .map(|remark| RemarkJson {
-                    problem: remark.problem.name(),
-                    message: &remark.text,
-                    place: place(baseline.sources, remark.span),
+                .map(|diagnostic| RemarkJson {
+                    problem: diagnostic.rule.name.trim_start_matches("baseline-"),
+                    message: &diagnostic.title,
+                    place: diagnostic.span().map(|span| place(baseline.sources, span)),
                 })
                 .collect(),
         }),
@@ -191,7 +191,7 @@ struct BaselineJson<'a> {
 struct RemarkJson<'a> {
     problem: &'static str,
     message: &'a str,
-    place: PlaceJson<'a>,
+    place: Option<PlaceJson<'a>>,
 }
 
 #[derive(Serialize)]

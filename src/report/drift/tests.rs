@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::change::{Accepted, Action, Command, PasswordWord, Problem};
+use crate::change::rules::BASELINE_STALE;
+use crate::change::{Accepted, Action, Command, PasswordWord};
 use crate::live::{Error, LoginSource, PasswordSource};
 use crate::model::AnyNode;
 use crate::pipeline::Compiled;
@@ -171,17 +172,18 @@ impl Stage {
         let routes: Vec<Route> = reports.iter().map(|report| route(&report.node)).collect();
         let mut texts = Sources::default();
         let id = texts.add("baseline.toml", "format = 1\n[[accept]]\nnodes = [\"queue/cache-a1\"]\n");
-        let remarks = [Remark {
-            span: Sources::span(id, 31..47),
-            problem: Problem::Stale,
-            text: "`hz` is no longer `20` on queue/cache-a1: remove the entry".to_owned(),
-        }];
-        let baseline = AppliedBaseline { name: "baseline.toml", sources: &texts, remarks: &remarks };
+        let diagnostics = [Diagnostic::new(
+            BASELINE_STALE,
+            Sources::span(id, 31..47),
+            "`hz` is no longer `20` on queue/cache-a1: remove the entry",
+        )];
+        let baseline = AppliedBaseline { name: "baseline.toml", sources: &texts, diagnostics: &diagnostics };
         let report = Report {
             model,
             sources: &self.compiled.sources,
             nodes: &reports,
             routes: &routes,
+            version_warnings: &[],
             baseline: (!self.accepted.is_empty()).then_some(baseline),
             deny_moved,
             asked_at: 1_800_000_000,

@@ -43,7 +43,7 @@ fn every_layer_satisfies_the_schema() {
 #[test]
 fn every_passing_example_of_a_rule_satisfies_the_schema() {
     let schema = Schema::new();
-    for rule in Rule::all() {
+    for rule in Rule::offline() {
         let example = rule.passing();
         let texts = example.layers.into_iter().chain([("shop.toml".to_owned(), example.spec)]);
         // There are templates next to layers.

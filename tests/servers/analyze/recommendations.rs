@@ -4,7 +4,9 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use cachewright::analyze::{Node, analyze};
+use cachewright::diagnostic::Suggestion;
 use cachewright::live::{Route, State};
+use cachewright::spec::Date;
 
 use super::numbers::reading;
 use super::{fires, fires_with, is_silent, on_each, repeat, run, spec_for, under_load, url};
@@ -97,11 +99,10 @@ fn memory_is_unused_after_a_week() {
         samples: Ok(Vec::new()),
         tracked: Ok(Vec::new()),
     }];
-    let (rule, finding) = &analyze(&nodes)[0].nodes[0].findings[0];
-    assert!(
-        rule.name == "unused-memory" && finding.action.ends_with("`maxmemory = \"256mb\"`"),
-        "{finding:?}"
-    );
+    let today = Date { year: 2026, month: 1, day: 1 };
+    let diagnostic = &analyze(&nodes, None, today)[0].nodes[0].diagnostics[0];
+    assert_eq!(diagnostic.rule.name, "unused-memory");
+    assert_eq!(diagnostic.help[0].suggestions, [Suggestion::set("maxmemory", "256mb")]);
 }
 
 /// Sends a command to memcached for each number, which replaces `#`.

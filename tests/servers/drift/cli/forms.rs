@@ -91,6 +91,12 @@ fn annotations_are_at_the_lines_of_the_spec() {
     let first = run.out.lines().next().unwrap();
     let file = stage.spec().display().to_string();
     assert!(first.starts_with(&format!("::error file={file},line={line},col=")), "{first}");
-    assert!(first.contains("::a-") && first.contains("maxmemory: wanted 1gb, live 2gb"), "{first}");
-    assert_eq!(run.out.lines().count(), 2, "{}", run.out);
+    assert!(
+        first.contains("title=drifted::")
+            && first.contains("/a-")
+            && first.contains("maxmemory: wanted 1gb, live 2gb"),
+        "{first}"
+    );
+    let lines = run.out.lines().filter(|line| !line.contains("title=exposed-version"));
+    assert_eq!(lines.count(), 2, "{}", run.out);
 }

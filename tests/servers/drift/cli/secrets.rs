@@ -13,7 +13,7 @@ use crate::support::port::Port;
 const WRONG: &str = "c4n4ry-wrong-p4ssword";
 const LIVE: &str = "c4n4ry-live-p4ssword";
 
-const FORMATS: [&str; 5] = ["human", "json", "junit", "github", "prometheus"];
+const FORMATS: [&str; 6] = ["human", "json", "junit", "github", "sarif", "prometheus"];
 
 #[test]
 fn passwords_are_not_in_any_report() {

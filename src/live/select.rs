@@ -1,0 +1,56 @@
+//! Resolves selectors such as `sessions`, `sessions/cache-a1` and `@cache-a1` to nodes.
+
+use crate::diagnostic::nearest;
+use crate::model::{AnyNode, Model, SentinelSet};
+
+/// The nodes that the selectors name, in the order of the spec; all without selectors.
+pub(crate) fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
+    let all: Vec<AnyNode<'m>> = AnyNode::all(model).collect();
+    if all.is_empty() {
+        return Err("the spec declares no server".to_owned());
+    }
+    let names =
+        |node: &AnyNode<'_>| [node.group(), node.name(), format!("@{}", model.host(node.host()).name.value)];
+    for selector in selectors {
+        if !all.iter().any(|node| names(node).contains(selector)) {
+            let known: Vec<String> = all.iter().flat_map(names).collect();
+            return Err(format!(
+                "the spec has nothing called `{selector}`; {}",
+                hint(selector, &known, &all)
+            ));
+        }
+    }
+    let wanted =
+        |node: &AnyNode<'_>| selectors.is_empty() || names(node).iter().any(|name| selectors.contains(name));
+    Ok(all.into_iter().filter(wanted).collect())
+}
+
+/// Like [`nodes`], but a deployment also selects the sentinels that monitor it.
+pub(crate) fn nodes_with_sentinels<'m>(
+    model: &'m Model,
+    selectors: &[String],
+) -> Result<Vec<AnyNode<'m>>, String> {
+    let sets = model
+        .sentinels
+        .iter()
+        .filter(|set| model.watches(set).any(|(deployment, ..)| selectors.contains(&deployment.name)));
+    let selectors: Vec<String> =
+        sets.map(|set| SentinelSet::folder(&set.name)).chain(selectors.to_vec()).collect();
+    nodes(model, &selectors)
+}
+
+fn hint(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> String {
+    // `cache-a1` may be meant as the host `@cache-a1` or the node `sessions/cache-a1`.
+    let as_host = format!("@{selector}");
+    let node_suffix = format!("/{selector}");
+    let exact = known.iter().find(|name| **name == as_host || name.ends_with(&node_suffix));
+    let near = exact.map(String::as_str).or_else(|| nearest(selector, known.iter().map(String::as_str)));
+    match near {
+        Some(near) => format!("did you mean `{near}`?"),
+        None => {
+            let mut groups: Vec<String> = all.iter().map(AnyNode::group).collect();
+            groups.dedup();
+            format!("its deployments are {}", groups.join(", "))
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The steps of `drift`: query the servers, compare them with the spec, and apply the baseline.
+
+use std::path::Path;
+
+use crate::change::{self, Baseline, Context, Copies, NodeReport};
+use crate::check::Checked;
+use crate::diagnostic::Diagnostic;
+use crate::live::{self, Access, Route};
+use crate::model::{AnyNode, Model};
+use crate::spec::Date;
+
+#[derive(Clone, Copy)]
+pub(crate) struct DriftOptions<'a> {
+    /// Holds copies of the hosts' files, as `HOST/PATH`.
+    pub(crate) copies_dir: Option<&'a Path>,
+    pub(crate) baseline: Option<&'a Baseline>,
+    pub(crate) today: Date,
+}
+
+pub(crate) struct Drift<'m> {
+    pub(crate) nodes: Vec<NodeReport<'m>>,
+    /// In the same order as `nodes`.
+    pub(crate) routes: Vec<Route>,
+    pub(crate) version_warnings: Vec<Diagnostic>,
+    /// Their spans point into the baseline, not the spec.
+    pub(crate) baseline_warnings: Vec<Diagnostic>,
+}
+
+/// Calls `on_done` as each node finishes.
+pub(crate) fn detect<'m>(
+    model: &'m Checked<Model>,
+    selected: &[AnyNode<'m>],
+    access: &Access<'_>,
+    DriftOptions { copies_dir, baseline, today }: DriftOptions<'_>,
+    on_done: impl Fn(),
+) -> Drift<'m> {
+    let states = live::observe(model, selected, access, on_done);
+    let read_copy = |host: &str, path: &str| {
+        std::fs::read(copies_dir?.join(host).join(path.trim_start_matches('/'))).ok()
+    };
+    let copies = copies_dir.is_some().then_some(&read_copy as Copies<'_>);
+    let context = Context { secrets: access.secrets, copies, now: time::OffsetDateTime::now_utc() };
+    let mut nodes = change::compare(model, &states, &context);
+    Drift {
+        baseline_warnings: baseline
+            .map(|baseline| baseline.apply(model, &mut nodes, today))
+            .unwrap_or_default(),
+        version_warnings: change::warnings(model, today, &states),
+        routes: selected.iter().map(|node| Route::to(model, node, access)).collect(),
+        nodes,
+    }
+}

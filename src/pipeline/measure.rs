@@ -1,0 +1,140 @@
+//! Collects the data for `analyze`: two readings of each server, and key samples in between.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use crate::analyze::{Node, Role, sampling};
+use crate::live::{self, Access, Error, Limits, Reading, Route, Server, State, side_by_side};
+use crate::model::{AnyNode, Model};
+
+const TICK: Duration = Duration::from_secs(1);
+
+/// A server to measure.
+pub(crate) struct Endpoint<'m> {
+    pub(crate) group: String,
+    pub(crate) name: String,
+    pub(crate) declared: Option<AnyNode<'m>>,
+    pub(crate) route: Route,
+    pub(crate) server: Result<Server, Error>,
+}
+
+pub(crate) fn endpoints<'m>(
+    model: &'m Model,
+    nodes: &[AnyNode<'m>],
+    access: &Access<'_>,
+) -> Vec<Endpoint<'m>> {
+    let endpoints = nodes.iter().zip(live::servers(model, nodes, access)).map(|(node, server)| Endpoint {
+        group: node.group(),
+        name: node.id().to_string(),
+        declared: Some(*node),
+        route: Route::to(model, node, access),
+        server,
+    });
+    endpoints.collect()
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct MeasureOptions {
+    pub(crate) duration: Duration,
+    pub(crate) sample_keys: bool,
+    pub(crate) hot_keys: bool,
+    pub(crate) limits: Limits,
+    pub(crate) concurrency: usize,
+}
+
+/// Blocks for `options.duration`, and calls `on_tick` about once per second.
+pub(crate) fn measure<'m>(
+    endpoints: &[Endpoint<'m>],
+    options: MeasureOptions,
+    on_tick: impl Fn(),
+) -> Vec<Node<'m>> {
+    let limits = options.limits;
+    let first = side_by_side(endpoints.iter(), options.concurrency, async |endpoint| {
+        live::read(&endpoint.server.clone()?, limits).await
+    });
+    let nodes = endpoints.iter().zip(first.into_iter().map(or_unknown)).map(|(endpoint, first)| Node {
+        group: endpoint.group.clone(),
+        name: endpoint.name.clone(),
+        declared: endpoint.declared,
+        route: endpoint.route.clone(),
+        last: first.clone(),
+        first,
+        now: time::OffsetDateTime::now_utc(),
+        samples: Ok(Vec::new()),
+        tracked: Ok(Vec::new()),
+    });
+    let mut measurement = Measurement { endpoints, options, nodes: nodes.collect() };
+    let tracks_hot_keys =
+        |node: &Node<'_>| options.hot_keys && node.role() == Role::Primary && node.tracked.is_ok();
+    for (index, started) in measurement.query(tracks_hot_keys, async |server, _| {
+        live::start_tracking(server, options.duration, limits).await
+    }) {
+        measurement.nodes[index].tracked = started.map(|()| Vec::new());
+    }
+    let start = Instant::now();
+    while let Some(remaining) = options.duration.checked_sub(start.elapsed()) {
+        // A short measurement is sampled afterwards, so that its rates are undisturbed.
+        if options.sample_keys && remaining.as_secs_f64() > sampling::MIN_INTERVAL_SECONDS {
+            measurement.sample();
+        }
+        sleep(remaining.min(TICK));
+        on_tick();
+    }
+    for (index, reading) in
+        measurement.query(|node| node.error().is_none(), async |server, _| live::read(server, limits).await)
+    {
+        measurement.nodes[index].last = or_unknown(reading);
+    }
+    for (index, tracked) in
+        measurement.query(tracks_hot_keys, async |server, _| live::tracked(server, limits).await)
+    {
+        measurement.nodes[index].tracked = tracked;
+    }
+    if options.sample_keys {
+        measurement.sample();
+    }
+    measurement.nodes
+}
+
+fn or_unknown(reading: Result<Reading, Error>) -> Reading {
+    reading.unwrap_or_else(|error| State::Unknown(error).into())
+}
+
+struct Measurement<'r, 'm> {
+    endpoints: &'r [Endpoint<'m>],
+    options: MeasureOptions,
+    nodes: Vec<Node<'m>>,
+}
+
+impl<'m> Measurement<'_, 'm> {
+    /// Queries the nodes that pass `filter` concurrently. Returns each one's index and result.
+    fn query<T>(
+        &self,
+        filter: impl Fn(&Node<'m>) -> bool,
+        request: impl AsyncFn(&Server, &Node<'m>) -> Result<T, Error>,
+    ) -> Vec<(usize, Result<T, Error>)> {
+        let selected: Vec<usize> =
+            (0..self.nodes.len()).filter(|index| filter(&self.nodes[*index])).collect();
+        let replies = side_by_side(selected.iter(), self.options.concurrency, async move |index| {
+            request(&self.endpoints[*index].server.clone()?, &self.nodes[*index]).await
+        });
+        selected.into_iter().zip(replies).collect()
+    }
+
+    /// Takes the samples that are due.
+    fn sample(&mut self) {
+        let taken = self.query(sampling::is_due, async |server, node| {
+            let previous = node.samples.iter().flatten().last();
+            let (server, node) = sampling::replica_to_sample(node, &self.nodes)
+                .and_then(|index| Some((self.endpoints[index].server.as_ref().ok()?, &self.nodes[index])))
+                .unwrap_or((server, node));
+            live::sample(server, node.server().ok_or(Error::NoAnswer)?, previous, self.options.limits).await
+        });
+        for (index, sample) in taken {
+            match (&mut self.nodes[index].samples, sample) {
+                (Ok(samples), Ok(sample)) => samples.push(sample),
+                (samples, sample) => *samples = sample.map(|sample| vec![sample]),
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! The formats that CI systems read, with one writer each. Commands only supply diagnostics, grouped into suites.
+
+mod github;
+mod junit;
+mod sarif;
+
+use super::json::Report;
+use super::messages::{self, Message};
+use crate::diagnostic::{Diagnostic, Level, Rule, Sources};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CiFormat {
+    Github,
+    Junit,
+    Sarif,
+}
+
+/// The diagnostics of one spec or deployment.
+pub(crate) struct Suite {
+    pub(super) name: String,
+    /// Nodes that get a JUnit test case even if they have no diagnostics.
+    pub(super) nodes: Vec<String>,
+    pub(super) messages: Vec<Message>,
+}
+
+impl Suite {
+    pub(crate) fn from_report(name: &str, report: &Report<'_>) -> Self {
+        Suite { name: name.to_owned(), nodes: Vec::new(), messages: messages::resolve(report) }
+    }
+
+    /// For diagnostics that contain no secrets.
+    pub(super) fn new(
+        name: &str,
+        diagnostics: impl IntoIterator<Item = Diagnostic>,
+        sources: &Sources,
+    ) -> Self {
+        Suite::from_report(
+            name,
+            &Report { findings: &diagnostics.into_iter().collect(), sources, redact: &[] },
+        )
+    }
+}
+
+/// Writes the report of `command`. `fails` decides which diagnostics fail a JUnit test case.
+pub(crate) fn render(
+    format: CiFormat,
+    command: &str,
+    suites: impl IntoIterator<Item = Suite>,
+    fails: impl Fn(&Rule, Level) -> bool,
+) -> String {
+    let suites = suites.into_iter();
+    match format {
+        CiFormat::Github => github::render(&messages::unique(suites.flat_map(|suite| suite.messages))),
+        CiFormat::Sarif => sarif::render(&messages::unique(suites.flat_map(|suite| suite.messages))),
+        CiFormat::Junit => junit::render(command, suites, &fails),
+    }
+}

@@ -1,0 +1,43 @@
+//! Converts a diff to diagnostics for the CI formats.
+
+use super::{Report, Section, cost, risk, sections, values};
+use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
+use crate::change::{Change, Subject};
+use crate::diagnostic::{Diagnostic, Level};
+use crate::report::ci::{self, CiFormat, Suite};
+
+pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
+    let mut suites: Vec<Suite> =
+        sections(report).into_iter().map(|(name, section)| suite(report, &name, section)).collect();
+    if suites.is_empty() {
+        suites.push(Suite::new(&report.model.name, [], report.sources));
+    }
+    ci::render(format, "diff", suites, |rule, level| level == Level::Error || rule == NEEDS_RESTART)
+}
+
+fn suite(report: &Report<'_>, name: &str, section: Section<'_>) -> Suite {
+    let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
+    for part in section.parts {
+        let nodes: Vec<String> = part.nodes.iter().map(|node| format!("{name}/{node}")).collect();
+        // The list of changed files would only repeat the other annotations.
+        let changes = part.changes.iter().filter(|change| change.subject != Subject::Files);
+        diagnostics.extend(changes.map(|change| describe(report, change).on_nodes(nodes.clone())));
+        all_nodes.extend(nodes);
+    }
+    let mut suite = Suite { nodes: all_nodes, ..Suite::new(name, diagnostics, report.sources) };
+    suite.messages.splice(0..0, section.messages.into_iter().map(|upgrade| upgrade.message));
+    suite
+}
+
+fn describe(report: &Report<'_>, change: &Change) -> Diagnostic {
+    let rule = match risk(change) {
+        _ if change.needs_restart() => NEEDS_RESTART,
+        Some(_) => RISKY_CHANGE,
+        None => PLANNED_CHANGE,
+    };
+    let details: Vec<String> =
+        [values(change), cost(change)].into_iter().filter(|text| !text.is_empty()).collect();
+    let title = format!("{}: {}", change.subject, details.join("; "));
+    let diagnostic = Diagnostic::new(rule, change.span.unwrap_or(report.model.span), title);
+    risk(change).into_iter().chain(change.note.as_deref()).fold(diagnostic, Diagnostic::note)
+}

@@ -1,0 +1,77 @@
+//! Converts drift to diagnostics for the CI formats.
+
+use super::advice::advice;
+use super::fix::Fix;
+use super::same::{blocks, groups};
+use super::{Report, live, wanted};
+use crate::change::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE, NOT_CHECKED};
+use crate::change::{Change, Class, NodeReport};
+use crate::diagnostic::{Diagnostic, Help, Level, Rule};
+use crate::report::ci::{self, CiFormat, Suite};
+
+pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
+    let mut suites = Vec::new();
+    for (name, indexes) in groups(report.names()) {
+        // GitHub shows only ten errors per step, so nodes share a diagnostic. A JUnit case needs its own node's fix.
+        let nodes_per_diagnostic = if format == CiFormat::Junit { 1 } else { indexes.len() };
+        let differences =
+            indexes.chunks(nodes_per_diagnostic).flat_map(|indexes| differences(report, indexes));
+        let others = indexes
+            .iter()
+            .flat_map(|index| unchecked(report, *index).into_iter().chain(accepted(&report.nodes[*index])));
+        let nodes = indexes.iter().map(|index| report.nodes[*index].node.name()).collect();
+        suites.push(Suite { nodes, ..Suite::new(&name, differences.chain(others), report.sources) });
+    }
+    if !report.version_warnings.is_empty() {
+        suites.push(Suite::new("server versions", report.version_warnings.to_vec(), report.sources));
+    }
+    if let Some(baseline) = report.baseline {
+        suites.push(Suite::new(baseline.name, baseline.diagnostics.to_vec(), baseline.sources));
+    }
+    ci::render(format, "drift", suites, |_, level| level == Level::Error)
+}
+
+fn differences(report: &Report<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
+    let mut diagnostics = Vec::new();
+    for block in blocks(|index| report.nodes[index].differences(), indexes, |_| true) {
+        for change in block.differences {
+            let rule = match change.class {
+                Class::Changed | Class::NotInSpec | Class::AtRestart => DRIFTED,
+                Class::Moved => EXPECTED_CHANGE,
+                Class::Unreadable => NOT_CHECKED,
+            };
+            let mut diagnostic = describe(rule, &report.nodes[block.nodes[0]], change);
+            if change.class.counts(report.deny_moved) {
+                diagnostic.level = Level::Error;
+            }
+            diagnostic.help.extend(Fix::of(report, &block.nodes, change).map(|fix| Help::from(fix.text())));
+            diagnostics
+                .push(diagnostic.on_nodes(block.nodes.iter().map(|index| report.nodes[*index].node.name())));
+        }
+    }
+    diagnostics
+}
+
+fn unchecked(report: &Report<'_>, index: usize) -> Option<Diagnostic> {
+    let NodeReport { node, outcome: Err(error), .. } = &report.nodes[index] else { return None };
+    let mut diagnostic = Diagnostic::new(NOT_CHECKED, node.declared().span, error.to_string());
+    diagnostic.help.extend(report.routes.get(index).map(|route| Help::from(advice(error, route))));
+    Some(diagnostic.on_nodes([node.name()]))
+}
+
+fn accepted(report: &NodeReport<'_>) -> impl Iterator<Item = Diagnostic> {
+    report.accepted.iter().map(|accepted| {
+        describe(ACCEPTED_DRIFT, report, &accepted.difference)
+            .note(format!("accepted until {}: {}", accepted.until, accepted.reason))
+            .on_nodes([report.node.name()])
+    })
+}
+
+fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Diagnostic {
+    let values = (change.class != Class::Unreadable)
+        .then(|| format!("wanted {}, live {}", wanted(change), live(change)));
+    let source = change.standing.map(|source| source.to_string());
+    let details: Vec<String> = values.into_iter().chain(change.note.clone()).chain(source).collect();
+    let span = change.span.unwrap_or(report.node.declared().span);
+    Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")))
+}
