@@ -78,6 +78,11 @@ pub(super) fn users_by_hand(deployment: &Deployment, node: &Node) -> bool {
     by_hand("aclfile") || by_hand("user")
 }
 
+/// How to give an ACL user a password, in the syntax of the input.
+pub(super) fn password_syntax(model: &Model) -> &'static str {
+    if model.has_spec { "passwords = { env = \"…\" }" } else { ">PASSWORD" }
+}
+
 /// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.
 pub(super) fn is_open(deployment: &Deployment, user: &User) -> bool {
     let rights = deployment.rights(user);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::running::{those, watching};
-use crate::diagnostic::Span;
+use crate::diagnostic::{Span, Suggestion};
 use crate::model::{Deployment, HostId, Model, Node, Running, SentinelSet, Servers, Topology, Watch};
 use crate::spec::Survives;
 use crate::spec::raw::Raw;
@@ -217,7 +217,7 @@ pub(super) fn watch_number(deployment: &Deployment, watch: &Watch, name: &str) -
     as_written.then_some((number, place))
 }
 
-/// A count with its noun: `1 replica`, `2 replicas`.
-pub(super) fn counted(number: usize, one: &str) -> String {
-    if number == 1 { format!("1 {one}") } else { format!("{number} {one}s") }
+/// Suggests a Sentinel setting for a monitored primary.
+pub(super) fn sentinel_suggestion(watch: &Watch, name: &str, value: i128) -> Suggestion {
+    Suggestion::SetSentinel { primary: watch.master_name.clone(), name: name.to_owned(), value }
 }

@@ -11,6 +11,7 @@ mod memcacheds;
 mod page;
 pub(crate) mod rules;
 mod running;
+mod threshold;
 
 pub use level::{apply_lints, lint_level};
 pub use page::Example;

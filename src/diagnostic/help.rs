@@ -9,6 +9,12 @@ pub struct Help {
     pub suggestions: Vec<Suggestion>,
 }
 
+impl Help {
+    pub fn new(text: impl Into<String>, suggestion: Suggestion) -> Self {
+        Help { text: text.into(), suggestions: vec![suggestion] }
+    }
+}
+
 impl<T: Into<String>> From<T> for Help {
     fn from(text: T) -> Self {
         Help { text: text.into(), suggestions: Vec::new() }
@@ -18,7 +24,16 @@ impl<T: Into<String>> From<T> for Help {
 /// A change to a server's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Suggestion {
-    Set { name: String, value: Literal },
+    Set {
+        name: String,
+        value: Literal,
+    },
+    /// A Sentinel setting for one monitored primary.
+    SetSentinel {
+        primary: String,
+        name: String,
+        value: i128,
+    },
 }
 
 impl Suggestion {
@@ -34,6 +49,16 @@ pub enum Literal {
     Integer(i128),
     /// One argument, such as `allkeys-lru` or `64mb`.
     Text(String),
+}
+
+impl Literal {
+    pub fn to_toml(&self) -> String {
+        match self {
+            Literal::Bool(flag) => flag.to_string(),
+            Literal::Integer(number) => number.to_string(),
+            Literal::Text(text) => toml::Value::from(text.as_str()).to_string(),
+        }
+    }
 }
 
 impl From<bool> for Literal {
@@ -68,6 +93,6 @@ pub enum Syntax {
     Spec,
     /// `hz 10`
     RedisConf,
-    /// `--threads=4`
+    /// `-t 4`
     MemcachedFlags,
 }

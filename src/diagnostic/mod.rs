@@ -208,7 +208,23 @@ impl Diagnostic {
     /// Adds help that ends with a setting, which is printed in the syntax of the input.
     #[must_use]
     pub fn suggest(self, text: impl Into<String>, name: &str, value: impl Into<Literal>) -> Self {
-        self.help(Help { text: text.into(), suggestions: vec![Suggestion::set(name, value)] })
+        self.help(Help::new(text, Suggestion::set(name, value)))
+    }
+
+    /// Like [`Diagnostic::suggest`]. If the spec has the setting's value at `span`, also offers to replace it.
+    #[must_use]
+    pub fn suggest_at(
+        self,
+        span: Option<Span>,
+        text: impl Into<String>,
+        name: &str,
+        value: impl Into<Literal>,
+    ) -> Self {
+        let value = value.into();
+        match span {
+            Some(span) => self.guess(span, value.to_toml()).suggest(text, name, value),
+            None => self.suggest(text, name, value),
+        }
     }
 
     /// Adds more information.

@@ -172,6 +172,15 @@ impl Sources {
         &self.sources[id.0 as usize]
     }
 
+    /// Sets the syntax of all files.
+    #[must_use]
+    pub fn with_syntax(mut self, syntax: Syntax) -> Self {
+        for source in &mut self.sources {
+            source.syntax = syntax;
+        }
+        self
+    }
+
     /// The syntax of the file that contains `span`, or else of the first file.
     pub fn syntax(&self, span: Option<Span>) -> Syntax {
         self.sources

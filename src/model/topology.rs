@@ -21,6 +21,8 @@ use super::users::{Rights, rights};
 /// A resolved spec.
 #[derive(Debug, Clone)]
 pub struct Model {
+    /// False if the model was built from a server's own configuration files.
+    pub has_spec: bool,
     /// The spec's name.
     pub name: String,
     /// The machines, by name.

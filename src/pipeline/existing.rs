@@ -3,7 +3,7 @@
 
 use super::{Compiled, compile_layers};
 use crate::check::conf::{ConfReader, LineProblem, LineVerdict, judge_conf};
-use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Place, SourceId, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Place, SourceId, Span, Syntax, builtin};
 use crate::import::{self, Files, Kind, Secrets};
 use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, supported};
 use crate::servers::text::conf::write_directive;
@@ -78,8 +78,9 @@ pub(super) fn compile(files: &Files, Release { engine, versions }: Release, toda
     let target = Target::new(engine, versions, Build { tls: true, defrag: true, systemd: true, modules });
     let mut secrets = Secrets::default();
     let (root, problems) = import::spec(files, &target, &mut secrets);
+    let syntax = if files.kind == Kind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
     let layers = Layers {
-        sources: files.sources.clone(),
+        sources: files.sources.clone().with_syntax(syntax),
         root,
         main: Some(files.start()),
         existing: true,
@@ -151,27 +152,6 @@ fn refusal(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Diagno
     Some(Diagnostic::new(code, span, title))
 }
 
-/// The rules that one server's file can answer. Help that is about specs has a replacement.
-const RULES: &[(&str, Option<&str>)] = &[
-    ("clients-locked-out", Some("set `requirepass`, and give the password to the clients")),
-    ("ignored-requirepass", Some("remove it, and give the user `default` its password in the ACL file")),
-    ("incomplete-tls", Some("set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`")),
-    (
-        "open-cluster-bus",
-        Some(
-            "set `tls-cluster yes` on all nodes; or, if a firewall lets only trusted hosts reach the bus port, `cluster-bus-port-protected-mode no`",
-        ),
-    ),
-    ("open-server", Some("set `requirepass`, or let it listen only where trusted clients are (`bind`)")),
-    ("open-user", Some("remove `nopass`, and add a password: `>PASSWORD`")),
-    (
-        "powerless-user",
-        Some("give it a password (`>PASSWORD`), commands (`+@read`) and keys (`~cart:*`), or turn it `off`"),
-    ),
-    ("unexpanded-placeholder", Some("fill it in before the server reads the file")),
-    ("unlocked-commands", Some("write `local`, which only lets clients on the same host use it")),
-];
-
 /// Lines of the redis.conf that older versions came with. Nobody wrote them on purpose.
 const SHIPPED: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
@@ -180,23 +160,13 @@ fn for_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
     if finding.rule.needs != Needs::Settings {
         return None;
     }
-    let help = RULES.iter().find(|(name, _)| *name == finding.rule.name).and_then(|(_, help)| *help);
+    // The model cannot tell `user` lines, which leave the default user alone, from an ACL file, which replaces it.
     if finding.rule == crate::check::rules::ignored_requirepass::RULE && !files.declares_default_user() {
-        return None;
-    }
-    // Without `bind`, a server that only serves its own host is what its owner expects.
-    if finding.rule == crate::check::rules::clients_locked_out::RULE
-        && !files.lines().any(|(_, line)| line.is("bind"))
-    {
         return None;
     }
     let line = finding.span().map(|span| files.sources.line(span));
     if finding.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| SHIPPED.contains(&line)) {
         return None;
-    }
-    match help {
-        Some(help) => finding.help = vec![help.into()],
-        None => finding.help.iter_mut().for_each(|help| help.text = as_directives(&help.text)),
     }
     // What the spec around the settings says is not in the file.
     let is_real = |span: Span| span.start < span.end;

@@ -232,6 +232,7 @@ impl<'a> Writer<'a> {
 /// edit only removes something or adds brackets, any help is enough.
 fn is_in_help(edit: &Edit, finding: &Diagnostic) -> bool {
     match edit {
+        _ if finding.help.iter().any(|help| !help.suggestions.is_empty()) => true,
         Edit::Replace { text, .. } => {
             let around = matches!(text.as_str(), "[" | "]") && !finding.help.is_empty();
             let word = format!("`{}`", text.trim().trim_matches('"'));

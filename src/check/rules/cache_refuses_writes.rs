@@ -31,7 +31,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         findings.push(
             finding
-                .help("write `maxmemory-policy = \"allkeys-lru\"`, or `\"allkeys-lfu\"` if a few keys stay popular")
+                .suggest("evict the least recently used keys", "maxmemory-policy", "allkeys-lru")
+                .suggest("or, if a few keys stay popular", "maxmemory-policy", "allkeys-lfu")
                 .note("clients then get \"OOM command not allowed when used memory > 'maxmemory'\"")
                 .of(name),
         );
@@ -46,34 +47,27 @@ fn refuses<'m>(servers: &Servers<'m>, node: &'m Node) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::check_standalone;
 
     const NONE: [&str; 0] = [];
-
-    fn codes(engine: &str, version: &str, table: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
-             topology = \"standalone\"\nhosts = [\"a\"]\n{table}"
-        ))
-    }
 
     #[test]
     fn only_a_declared_cache_must_evict() {
         let cache = "purpose = \"cache\"\nconfig = { maxmemory = \"1gb\", save = [] }\n";
         for (engine, version) in [("redis", "6.0"), ("redis", "8.0"), ("valkey", "9.1")] {
-            assert_eq!(codes(engine, version, cache), ["cache-refuses-writes"]);
+            assert_eq!(check_standalone(engine, version, cache), ["cache-refuses-writes"]);
         }
-        assert_eq!(codes("redis", "7.2", "config = { maxmemory = \"1gb\" }\n"), NONE);
+        assert_eq!(check_standalone("redis", "7.2", "config = { maxmemory = \"1gb\" }\n"), NONE);
         let queue = "purpose = \"queue\"\nconfig = { maxmemory = \"1gb\", appendonly = true }\n";
-        assert_eq!(codes("redis", "7.2", queue), NONE);
+        assert_eq!(check_standalone("redis", "7.2", queue), NONE);
         let evicts = cache.replace("save", "maxmemory-policy = \"volatile-ttl\", save");
-        assert_eq!(codes("redis", "7.2", &evicts), NONE);
+        assert_eq!(check_standalone("redis", "7.2", &evicts), NONE);
     }
 
     #[test]
     fn invalid_values_are_reported_once() {
         let broken =
             "purpose = \"cache\"\nconfig = { maxmemory = \"1gb\", maxmemory-policy = \"lru\", save = [] }\n";
-        assert_eq!(codes("redis", "7.2", broken), ["invalid-value"]);
+        assert_eq!(check_standalone("redis", "7.2", broken), ["invalid-value"]);
     }
 }

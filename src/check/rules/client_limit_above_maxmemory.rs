@@ -46,25 +46,22 @@ fn above(running: &Running<'_>) -> Option<(String, u64, Span)> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::check_standalone;
 
     const NONE: [&str; 0] = [];
 
-    fn codes(config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
-             topology = \"standalone\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
-        ))
+    fn check_config(config: &str) -> Vec<&'static str> {
+        check_standalone("redis", "7.2", &format!("config = {{ {config} }}"))
     }
 
     #[test]
     fn only_a_limit_below_maxmemory_has_an_effect() {
         let found = ["client-limit-above-maxmemory"];
-        assert_eq!(codes("maxmemory = \"1gb\", maxmemory-clients = \"1023mb\""), NONE);
-        assert_eq!(codes("maxmemory = \"1gb\", maxmemory-clients = \"1gb\""), found);
-        assert_eq!(codes("maxmemory = \"1gb\", maxmemory-clients = \"100%\""), found);
-        assert_eq!(codes("maxmemory = \"1gb\", maxmemory-clients = \"99%\""), NONE);
-        assert_eq!(codes("maxmemory = \"1gb\", maxmemory-clients = 0"), NONE);
-        assert_eq!(codes("maxmemory-clients = \"1gb\""), NONE);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"1023mb\""), NONE);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"1gb\""), found);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"100%\""), found);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = \"99%\""), NONE);
+        assert_eq!(check_config("maxmemory = \"1gb\", maxmemory-clients = 0"), NONE);
+        assert_eq!(check_config("maxmemory-clients = \"1gb\""), NONE);
     }
 }

@@ -21,7 +21,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let refuses = |node: &&Node| {
         let listens = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
-        listens && refuses_other_hosts(deployment, node)
+        // Without `bind`, the owner expects the server to be local.
+        listens && deployment.setting(node, "bind").is_some() && refuses_other_hosts(deployment, node)
     };
     let node = deployment.nodes.iter().find(refuses)?;
     let name = &deployment.name;
@@ -30,6 +31,7 @@ fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         name.value
     );
     let closing = match deployment.topology {
+        _ if !model.has_spec => "set `requirepass`, and give the password to the clients",
         Topology::Standalone => "declare `users`, or set `requirepass = { env = \"…\" }` under `config`",
         _ => {
             "declare `users` and `replication`, or one password for all: `replication = { password = { env = \"…\" } }`"
@@ -42,11 +44,16 @@ fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         by_hand.then(|| setting.origin.span()).flatten()
     });
     let place = written.unwrap_or(name.span);
+    let mut finding = Diagnostic::new(RULE, place, title)
+        .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
+        .help(closing);
+    // A file does not show who can reach the host, so this could open the server to anyone.
+    if model.has_spec {
+        finding = finding
+            .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it");
+    }
     Some(
-        Diagnostic::new(RULE, place, title)
-            .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
-            .help(closing)
-            .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it")
+        finding
             .note("clients on other hosts get \"DENIED …\", clients on the same host get in")
             .note("official container images have protected mode off and let everyone in")
             .of(name),

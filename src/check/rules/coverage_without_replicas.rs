@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Servers, Topology};
 use crate::spec::Purpose;
 
-rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
+rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
@@ -34,7 +34,7 @@ fn stops_whole(deployment: &Deployment) -> Option<Diagnostic> {
     let title = format!("one failed server of `{name}` stops all of them: its shards have no replicas");
     Some(
         Diagnostic::new(RULE, place, title)
-            .help(format!("write `{NAME} = false` under `config`: the other servers keep answering"))
+            .suggest("let the other servers keep answering", NAME, false)
             .help("or give each shard a replica with `replicas = 1`")
             .note("until it is back, the others answer \"CLUSTERDOWN The cluster is down\"")
             .of(name),

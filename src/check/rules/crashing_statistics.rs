@@ -32,19 +32,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn fixed_in_1_6_40() {
-        assert_eq!(codes("1.6.39", "napi-ids = 1"), ["crashing-statistics"]);
-        assert_eq!(codes("1.6.40", "napi-ids = 1"), [""; 0]);
-        assert_eq!(codes("1.6.18", "threads = 2"), [""; 0]);
+        assert_eq!(check_memcached("1.6.39", "napi-ids = 1"), ["crashing-statistics"]);
+        assert_eq!(check_memcached("1.6.40", "napi-ids = 1"), [""; 0]);
+        assert_eq!(check_memcached("1.6.18", "threads = 2"), [""; 0]);
     }
 }

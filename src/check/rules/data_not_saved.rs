@@ -31,34 +31,34 @@ fn finding(deployment: &Deployment) -> Option<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::check_standalone;
 
-    fn codes(version: &str, purpose: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{purpose}\n\
-             [redis.s.config]\nmaxmemory = \"1gb\"\nmaxmemory-policy = \"noeviction\"\n{config}\n"
-        ))
+    fn check_purpose(version: &str, purpose: &str, config: &str) -> Vec<&'static str> {
+        check_standalone(
+            "redis",
+            version,
+            &format!("{purpose}\n[redis.s.config]\nmaxmemory = \"1gb\"\n{config}"),
+        )
     }
 
     #[test]
     fn stores_and_queues_must_be_saved() {
-        let named = |codes: Vec<&str>| codes.iter().any(|code| *code == "data-not-saved");
+        let named = |rules: Vec<&str>| rules.contains(&"data-not-saved");
         for purpose in ["purpose = \"store\"", "purpose = \"queue\""] {
-            assert!(named(codes("7.2", purpose, "save = []")));
-            assert!(!named(codes("7.2", purpose, "save = []\nappendonly = true")));
-            assert!(!named(codes("7.2", purpose, "")));
+            assert!(named(check_purpose("7.2", purpose, "save = []")));
+            assert!(!named(check_purpose("7.2", purpose, "save = []\nappendonly = true")));
+            assert!(!named(check_purpose("7.2", purpose, "")));
         }
-        assert!(!named(codes("7.2", "purpose = \"cache\"", "save = []")));
-        assert!(!named(codes("7.2", "", "save = []")));
+        assert!(!named(check_purpose("7.2", "purpose = \"cache\"", "save = []")));
+        assert!(!named(check_purpose("7.2", "", "save = []")));
     }
 
     #[test]
     fn redis_6_0_has_no_default_save_points() {
         let store = "purpose = \"store\"";
-        assert_eq!(codes("6.0", store, ""), ["data-not-saved"]);
-        assert_eq!(codes("6.0", store, "save = [\"60 1\"]"), [""; 0]);
-        assert_eq!(codes("7.2", store, "save = \"often\""), ["invalid-value"]);
-        assert_eq!(codes("6.0", store, "save = \"often\""), ["reinterpreted-value"]);
+        assert_eq!(check_purpose("6.0", store, ""), ["data-not-saved"]);
+        assert_eq!(check_purpose("6.0", store, "save = [\"60 1\"]"), [""; 0]);
+        assert_eq!(check_purpose("7.2", store, "save = \"often\""), ["invalid-value"]);
+        assert_eq!(check_purpose("6.0", store, "save = \"often\""), ["reinterpreted-value"]);
     }
 }

@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::spec::Disk;
 
-rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
 
 const NAME: &str = "repl-diskless-sync";
 
@@ -18,8 +18,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         };
         for (place, nodes) in faults(Servers::of_deployment(deployment), through_disk) {
             let title = format!("full syncs of {} go through a slow disk", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
-                .help(format!("write `{NAME} = true` to send the data straight to the replicas"));
+            let mut finding = Diagnostic::new(RULE, place, title).suggest(
+                "send the data straight to the replicas",
+                NAME,
+                true,
+            );
             if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
                 finding = finding.related(disk.span, "the disk is slow").guess(span, "true");
             } else {

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::too_few_masters::FEWEST;
 use crate::check::failover::{
-    Domain, GroupsByHost, counted, domains, majority, may_be_promoted, may_lead, replicas_to_write,
+    Domain, GroupsByHost, domains, majority, may_be_promoted, may_lead, replicas_to_write,
 };
 use crate::check::rule;
 use crate::check::running::watching;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin, counted};
 use crate::model::{Deployment, Model, Node, SentinelSet, Servers, Shard, Topology, Watch};
 use crate::spec::Survives;
 

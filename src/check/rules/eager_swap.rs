@@ -6,7 +6,7 @@ use crate::check::running::{Machines, deployments_of, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{HostId, Model};
 
-rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 const NAME: &str = "vm.swappiness";
 /// The kernel's default.

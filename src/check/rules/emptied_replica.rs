@@ -17,15 +17,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         };
         for (place, nodes) in faults(Servers::of_deployment(deployment), drops) {
             let title = format!("as a replica, {} drops its data before it has new data", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
+            let finding = Diagnostic::new(RULE, place, title)
                 .related(purpose.span, "the purpose is set here")
-                .help(format!(
-                    "write `{NAME} = \"on-empty-db\"` to load from the network only if there is nothing to lose"
-                ))
+                .suggest_at(
+                    nodes[0].value_place(NAME),
+                    "load from the network only if there is nothing to lose",
+                    NAME,
+                    "on-empty-db",
+                )
                 .note("if the primary dies during a full sync, no server has all the data");
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "\"on-empty-db\"");
-            }
             findings.push(finding.of(&deployment.name));
         }
     }

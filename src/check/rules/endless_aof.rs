@@ -16,17 +16,17 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         for (place, nodes) in faults(Servers::of_deployment(deployment), never) {
             let title =
                 format!("the append-only file of {} grows forever: nothing rewrites it", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title).help(format!(
-                "write `{NAME} = 100`, the default, unless something else sends BGREWRITEAOF regularly"
-            ));
+            let mut finding = Diagnostic::new(RULE, place, title).suggest_at(
+                nodes[0].value_place(NAME),
+                "unless something else sends BGREWRITEAOF regularly, use the default",
+                NAME,
+                100,
+            );
             if let Some(rate) = deployment.write_rate() {
                 #[expect(clippy::cast_precision_loss, reason = "it is rounded anyway")]
                 let day = rate.value as f64 * DAY / 1e9;
                 let note = format!("at the declared write rate, it grows by at least {day:.0} GB a day");
                 finding = finding.related(rate.span, "the write rate is set here").note(note);
-            }
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "100");
             }
             findings.push(finding.of(&deployment.name));
         }

@@ -1,8 +1,8 @@
 //! The rule `endless-failover`.
 
-use crate::check::failover::{watch_number, watched};
+use crate::check::failover::{sentinel_suggestion, watch_number, watched};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, Help};
 use crate::model::{Deployment, Model, Watch};
 
 rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
@@ -30,13 +30,12 @@ fn timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
         watch_number(deployment, watch, "failover-timeout").filter(|(number, _)| *number < LEAST)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
-    let help = match number {
-        1.. if number < 600 => format!("write `failover-timeout = {}` for {number} seconds", number * 1000),
-        _ => "write `failover-timeout = 60000` for a minute".to_owned(),
-    };
+    // A number up to ten minutes was probably meant as seconds.
+    let seconds = if (1..600).contains(&number) { number } else { 60 };
+    let suggestion = sentinel_suggestion(watch, "failover-timeout", i128::from(seconds) * 1000);
     Some(
         Diagnostic::new(RULE, place, title)
-            .help(help)
+            .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("Sentinel only sees a promotion in the reply to `INFO`, which it sends once a second")
             .of(name),
     )
@@ -53,7 +52,10 @@ fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     );
     Some(
         Diagnostic::new(RULE, place, title)
-            .help("write `parallel-syncs = 1`, the default, to sync one replica after the other")
+            .help(Help::new(
+                "sync one replica at a time, the default",
+                sentinel_suggestion(watch, "parallel-syncs", 1),
+            ))
             .note("at the end of `failover-timeout`, all of them sync with the new primary at once")
             .of(name),
     )

@@ -1,33 +1,23 @@
-//! The rule `endless-scripts`.
+//! Detects a `busy-reply-threshold` (`lua-time-limit` before 7.0) of 0, with which a script cannot be killed.
 
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
 rule!("endless-scripts", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// `lua-time-limit` before 7.0.
-const NAME: &str = "busy-reply-threshold";
-
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), endless) {
-            let Some(setting) = nodes.first().and_then(|running| running.setting(NAME)) else { continue };
-            let title = format!("a runaway script on {} cannot be stopped", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
-                .help(format!("write `{} = 5000`, the default", setting.name))
-                .note("with 0, the server answers nothing while a script runs, not even SCRIPT KILL");
-            if let Some(span) = setting.value_span {
-                finding = finding.guess(span, "5000");
-            }
-            findings.push(finding.of(&deployment.name));
-        }
+    Threshold {
+        rule: RULE,
+        setting: "busy-reply-threshold",
+        fails_if: Condition::Equals(0),
+        title: |servers, _| format!("a runaway script on {servers} cannot be stopped"),
+        help: "use the default",
+        suggested: 5000.into(),
+        note: Some("with 0, the server answers nothing while a script runs, not even SCRIPT KILL"),
     }
-}
-
-fn endless(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.number(NAME) == Some(0))
+    .check(model, findings);
 }
 
 #[cfg(test)]
@@ -38,6 +28,6 @@ mod tests {
     fn the_old_name_counts_too() {
         let spec = super::RULE.failing().spec.replace("busy-reply-threshold", "lua-time-limit");
         assert_eq!(rule_names(&spec.replace("\"7.2\"", "\"6.2\"")), ["endless-scripts"]);
-        assert_eq!(rule_names(&spec), ["renamed-directive", "endless-scripts"]);
+        assert_eq!(rule_names(&spec), ["endless-scripts", "renamed-directive"]);
     }
 }

@@ -1,11 +1,11 @@
 //! The rule `even-sentinels`.
 
-use crate::check::failover::{FEWEST_SENTINELS, counted, declared, listed_at, majority, watched};
+use crate::check::failover::{FEWEST_SENTINELS, declared, listed_at, majority, watched};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, counted};
 use crate::model::Model;
 
-rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, _, set) in watched(model) {

@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
 
-rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {

@@ -27,7 +27,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             findings.push(
                 Diagnostic::new(RULE, place, title)
                     .related(purpose.span, format!("declared as a {what} here"))
-                    .help("write `maxmemory-policy = \"noeviction\"`: a full server then refuses writes, and clients notice")
+                    .suggest(
+                        "refuse writes when the server is full, so that clients notice",
+                        "maxmemory-policy",
+                        "noeviction",
+                    )
                     .note("no client gets an error: only the counter `evicted_keys` grows")
                     .of(name),
             );
@@ -43,32 +47,32 @@ fn drops<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::check_standalone;
 
     const NONE: [&str; 0] = [];
 
-    fn codes(purpose: &str, policy: &str, limit: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[profiles.p.config]\n\
-             maxmemory-policy = \"{policy}\"\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
-             profiles = [\"p\"]\n{purpose}\n[redis.s.config]\nmaxmemory = \"{limit}\"\nsave = []\nappendonly = true\n"
-        ))
+    fn check_policy(purpose: &str, policy: &str, limit: &str) -> Vec<&'static str> {
+        let rest = format!(
+            "profiles = [\"p\"]\n{purpose}\nconfig = {{ maxmemory = \"{limit}\", save = [], appendonly = true }}\n\
+             [profiles.p.config]\nmaxmemory-policy = \"{policy}\""
+        );
+        check_standalone("redis", "7.2", &rest)
     }
 
     #[test]
     fn only_a_cache_may_evict_any_key() {
         for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random"] {
-            assert_eq!(codes("purpose = \"store\"", policy, "1gb"), ["evicting-store"]);
-            assert_eq!(codes("purpose = \"queue\"", policy, "1gb"), ["evicting-store"]);
-            assert_eq!(codes("purpose = \"cache\"", policy, "1gb"), NONE);
-            assert_eq!(codes("", policy, "1gb"), NONE);
+            assert_eq!(check_policy("purpose = \"store\"", policy, "1gb"), ["evicting-store"]);
+            assert_eq!(check_policy("purpose = \"queue\"", policy, "1gb"), ["evicting-store"]);
+            assert_eq!(check_policy("purpose = \"cache\"", policy, "1gb"), NONE);
+            assert_eq!(check_policy("", policy, "1gb"), NONE);
         }
-        assert_eq!(codes("purpose = \"store\"", "volatile-lru", "1gb"), NONE);
-        assert_eq!(codes("purpose = \"store\"", "noeviction", "1gb"), NONE);
+        assert_eq!(check_policy("purpose = \"store\"", "volatile-lru", "1gb"), NONE);
+        assert_eq!(check_policy("purpose = \"store\"", "noeviction", "1gb"), NONE);
     }
 
     #[test]
     fn without_a_limit_nothing_is_evicted() {
-        assert_eq!(codes("purpose = \"store\"", "allkeys-lru", "0"), ["unlimited-memory"]);
+        assert_eq!(check_policy("purpose = \"store\"", "allkeys-lru", "0"), ["unlimited-memory"]);
     }
 }

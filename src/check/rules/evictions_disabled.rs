@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 use crate::spec::Purpose;
 
-rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
@@ -25,17 +25,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn undeclared_purposes_are_not_guessed() {
-        assert_eq!(codes("1.6.38", "disable-evictions = true"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "disable-evictions = true"), [""; 0]);
     }
 }

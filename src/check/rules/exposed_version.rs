@@ -6,7 +6,7 @@ use crate::model::{Model, Servers};
 use crate::servers::catalog::Target;
 use crate::servers::catalog::vulnerability::exposure;
 
-rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {

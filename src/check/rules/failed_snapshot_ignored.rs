@@ -5,7 +5,7 @@ use crate::check::running::{faults, kept_data, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 
-rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "stop-writes-on-bgsave-error";
 
@@ -14,13 +14,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let Some(purpose) = kept_data(deployment) else { continue };
         for (place, nodes) in faults(Servers::of_deployment(deployment), ignores) {
             let title = format!("{} accepts writes even if it cannot save them", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
+            let finding = Diagnostic::new(RULE, place, title)
                 .related(purpose.span, "the purpose is set here")
-                .help(format!("write `{NAME} = true`, or use an append-only file with `appendonly = true`"))
+                .suggest_at(
+                    nodes[0].value_place(NAME),
+                    "use an append-only file, or stop writes when a snapshot fails",
+                    NAME,
+                    true,
+                )
                 .note("a crash then loses everything since the last successful snapshot");
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "true");
-            }
             findings.push(finding.of(&deployment.name));
         }
     }

@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 
-rule!("fixed-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("fixed-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The default `hashpower` (`HASHPOWER_DEFAULT` in assoc.h).
 const POWER: i64 = 16;
@@ -40,18 +40,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn small_servers_do_not_need_more() {
-        assert_eq!(codes("1.6.38", "no_hashexpand = true"), [""; 0]);
-        assert_eq!(codes("1.6.38", "no_hashexpand = true\nmemory-limit = 1025"), ["fixed-hash-table"]);
+        assert_eq!(check_memcached("1.6.38", "no_hashexpand = true"), [""; 0]);
+        assert_eq!(
+            check_memcached("1.6.38", "no_hashexpand = true\nmemory-limit = 1025"),
+            ["fixed-hash-table"]
+        );
     }
 }

@@ -5,7 +5,7 @@ use crate::check::running::{Machines, deployments_of, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, HostId, Model};
 
-rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 const NAME: &str = "vm.overcommit_memory";
 

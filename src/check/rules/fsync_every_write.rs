@@ -7,7 +7,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Servers};
 use crate::spec::Disk;
 
-rule!("fsync-every-write", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("fsync-every-write", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
@@ -19,7 +19,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             let title = format!("every write to {} waits for the disk", whose(&nodes));
             findings.push(
                 Diagnostic::new(RULE, place, title)
-                    .help("write `appendfsync = \"everysec\"`: a crash of the machine then loses about a second")
+                    .suggest_at(
+                        nodes[0].value_place("appendfsync"),
+                        "sync once a second, which loses that much if the machine crashes",
+                        "appendfsync",
+                        "everysec",
+                    )
                     .of(&deployment.name),
             );
         }

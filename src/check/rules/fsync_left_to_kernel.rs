@@ -2,31 +2,27 @@
 
 use crate::check::rule;
 use crate::check::running::{faults, kept_data, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Span};
 use crate::model::{Model, Running, Servers};
 
-rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
+rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = kept_data(deployment) else { continue };
         for (place, nodes) in faults(Servers::of_deployment(deployment), left_to_kernel) {
             let always = nodes.iter().all(|running| running.says("appendfsync", "no"));
-            let (name, when, instead, text) = if always {
-                ("appendfsync", "", "`appendfsync = \"everysec\"`", "\"everysec\"")
+            let (name, when, default) = if always {
+                ("appendfsync", "", Literal::from("everysec"))
             } else {
-                let name = "no-appendfsync-on-rewrite";
-                (name, " during a snapshot or rewrite", "`no-appendfsync-on-rewrite = false`", "false")
+                ("no-appendfsync-on-rewrite", " during a snapshot or rewrite", Literal::from(false))
             };
             let title =
                 format!("a crash of the machine{when} loses about 30 seconds of writes to {}", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
+            let finding = Diagnostic::new(RULE, place, title)
                 .related(purpose.span, "the purpose is set here")
-                .help(format!("write {instead}"))
+                .suggest_at(nodes[0].value_place(name), "use the default", name, default)
                 .note("the kernel decides when to write: it looks for pages older than 30 seconds (`vm.dirty_expire_centisecs`)");
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(name)) {
-                finding = finding.guess(span, text);
-            }
             findings.push(finding.of(&deployment.name));
         }
     }

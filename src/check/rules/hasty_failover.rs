@@ -1,9 +1,9 @@
 //! The rule `hasty-failover`.
 
-use crate::check::failover::{watch_number, watched};
+use crate::check::failover::{sentinel_suggestion, watch_number, watched};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
+use crate::model::{Model, Servers, Watch};
 
 rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
@@ -19,7 +19,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, _) in watched(model) {
         if let Some((number, place)) = watch_number(deployment, watch, DOWN_AFTER) {
             let name = &deployment.name.value;
-            findings.extend(hasty(DOWN_AFTER, name, i128::from(number), SENTINEL, place));
+            findings.extend(hasty(DOWN_AFTER, name, i128::from(number), Some(watch), place));
         }
     }
     for servers in Servers::all(model).filter(Servers::in_cluster) {
@@ -30,29 +30,30 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             .nodes
             .iter()
             .filter_map(of)
-            .filter_map(|(number, place)| hasty(NODE_TIMEOUT, &servers.name.value, number, CLUSTER, place))
+            .filter_map(|(number, place)| hasty(NODE_TIMEOUT, &servers.name.value, number, None, place))
             .collect();
         found.dedup();
         findings.extend(found);
     }
 }
 
-fn hasty(option: &str, name: &str, number: i128, least: i128, place: Span) -> Option<Diagnostic> {
-    if number >= least {
+fn hasty(option: &str, name: &str, number: i128, watch: Option<&Watch>, place: Span) -> Option<Diagnostic> {
+    let min_ms = if watch.is_some() { SENTINEL } else { CLUSTER };
+    if number >= min_ms {
         return None;
     }
     let title = format!(
         "servers of `{name}` count as failed after only {number} milliseconds: `{option}` is {number}"
     );
     // Such a small number was probably meant as seconds.
-    let help = if (1..=60).contains(&number) {
-        format!("write `{option} = {}` for {number} seconds", number * 1000)
-    } else {
-        format!("write `{option} = 5000` for 5 seconds")
+    let seconds = if (1..=60).contains(&number) { number } else { 5 };
+    let suggestion = match watch {
+        Some(watch) => sentinel_suggestion(watch, option, seconds * 1000),
+        None => Suggestion::set(option, seconds * 1000),
     };
     Some(
         Diagnostic::new(RULE, place, title)
-            .help(help)
+            .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("a slow command or the fork for a snapshot can block a healthy server for that long")
             .of(name),
     )

@@ -1,30 +1,24 @@
-//! The rule `high-hz`.
+//! Detects an `hz` so high that background tasks waste CPU time.
 
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
-rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-const NAME: &str = "hz";
 /// The server's own documentation advises against higher values.
-const MOST: i128 = 100;
+const MAX_HZ: i128 = 100;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), high) {
-            let hz = nodes.first().and_then(|running| running.number(NAME)).unwrap_or_default();
-            let title = format!("{} runs its background tasks {hz} times a second", whose(&nodes));
-            findings.push(
-                Diagnostic::new(RULE, place, title)
-                    .help(format!("write `{NAME} = 10`, the default, or at most {MOST}"))
-                    .of(&deployment.name),
-            );
-        }
+    Threshold {
+        rule: RULE,
+        setting: "hz",
+        fails_if: Condition::Above(MAX_HZ),
+        title: |servers, hz| format!("{servers} runs its background tasks {hz} times a second"),
+        help: "use the default",
+        suggested: 10.into(),
+        note: None,
     }
-}
-
-fn high(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.number(NAME).is_some_and(|hz| hz > MOST))
+    .check(model, findings);
 }

@@ -1,8 +1,8 @@
 //! The rule `high-quorum`.
 
-use crate::check::failover::{FEWEST_SENTINELS, counted, declared, listed_at, majority, watched};
+use crate::check::failover::{FEWEST_SENTINELS, declared, listed_at, majority, watched};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, counted};
 use crate::model::Model;
 
 rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);

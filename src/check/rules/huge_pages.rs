@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
 use crate::model::{HostId, Model};
 use crate::spec::HugePages;
 
-rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// Servers from 6.2 on turn huge pages off for themselves with this.
 const NAME: &str = "disable-thp";
@@ -47,13 +47,10 @@ fn need_not(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span
             running.servers,
             model.host(host).name.value
         );
-        let mut finding = Diagnostic::new(RULE, place, title)
+        let finding = Diagnostic::new(RULE, place, title)
             .related(declared, "always on")
-            .help(format!("write `{NAME} = true`, the default"))
+            .suggest_at(running.value_place(NAME), "use the default", NAME, true)
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB");
-        if let Some(span) = running.value_place(NAME) {
-            finding = finding.guess(span, "true");
-        }
         Some(finding.of(running.servers.owner()))
     });
     findings.collect()

@@ -9,22 +9,25 @@ rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
-        findings.extend(deployment.nodes.iter().find_map(|node| ignored(deployment, node)));
+        findings.extend(deployment.nodes.iter().find_map(|node| ignored(model, deployment, node)));
     }
 }
 
-fn ignored(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
+fn ignored(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     let password = deployment.setting(node, "requirepass").filter(|setting| is_given(setting))?;
     let place = password.origin.span().unwrap_or(node.span);
     let name = &deployment.name.value;
     let by_hand = |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_given(setting);
     if let Some(file) = deployment.setting(node, "aclfile").filter(by_hand) {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
-        return Some(
-            Diagnostic::new(RULE, place, title)
+        let mut finding = Diagnostic::new(RULE, place, title)
                 .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
-                .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`")
-                .help("or declare the users under `users`: the file follows from there")
+                .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`");
+        if model.has_spec {
+            finding = finding.help("or declare the users under `users`: the file follows from there");
+        }
+        return Some(
+            finding
                 .note("without that line, clients need no password, though CONFIG GET still prints this one")
                 .of(name),
         );
@@ -38,7 +41,12 @@ fn ignored(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
         return None;
     }
     let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");
-    let (because, help) = if user.derived.is_none() {
+    let (because, help) = if !model.has_spec {
+        (
+            "the default user is declared here",
+            "give the user `default` this password in its ACL rules, then remove this line",
+        )
+    } else if user.derived.is_none() {
         ("the default user is declared here", "remove it, and give `default` its `passwords`")
     } else if deployment.spec.users.is_empty() {
         (

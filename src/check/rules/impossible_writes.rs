@@ -1,8 +1,8 @@
 //! The rule `impossible-writes`.
 
-use crate::check::failover::{counted, leaders, replicas_to_write, wants_replicas};
+use crate::check::failover::{leaders, replicas_to_write, wants_replicas};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, counted};
 use crate::model::{Deployment, Model, Servers, Topology};
 
 rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);

@@ -15,7 +15,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             findings.push(finding);
             continue;
         }
-        findings.append(missing_parts(&servers));
+        findings.append(missing_parts(model, &servers));
         if let Some(deployment) = servers.deployment {
             findings.append(closed_port(deployment));
             findings.append(disagreeing_nodes(&servers));
@@ -48,7 +48,7 @@ fn place_of(whole: Span, tls: &TlsSpec) -> Span {
 }
 
 /// What the server itself needs to start.
-fn missing_parts(servers: &Servers<'_>) -> Diagnostics {
+fn missing_parts(model: &Model, servers: &Servers<'_>) -> Diagnostics {
     const NAMES: [&str; 8] = [
         "tls-port",
         "tls-replication",
@@ -75,15 +75,22 @@ fn missing_parts(servers: &Servers<'_>) -> Diagnostics {
             FileProblem::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
                 Diagnostic::new(RULE, cause, title)
-                    .help(
-                        "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`",
-                    )
+                    .help(if model.has_spec {
+                        "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`"
+                    } else {
+                        "set `tls-cert-file`, `tls-key-file` and `tls-ca-cert-file`"
+                    })
                     .note("the server does not start: \"No tls-cert-file configured!\"")
             }
             FileProblem::TlsWithoutAuthority => {
                 let title = format!("{servers} checks certificates, but has no CA to check them with");
+                let help = if model.has_spec {
+                    "add `ca-cert-file` or `ca-cert-dir` to the table"
+                } else {
+                    "set `tls-ca-cert-file` or `tls-ca-cert-dir`"
+                };
                 Diagnostic::new(RULE, place, title)
-                    .help("add `ca-cert-file` or `ca-cert-dir` to the table")
+                    .help(help)
                     .note("client certificates are checked unless `auth-clients = \"no\"`; those of primaries and other nodes always are")
             }
             _ => continue,

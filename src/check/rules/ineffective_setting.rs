@@ -1,7 +1,7 @@
 //! The rule `ineffective-setting`.
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
 use crate::model::{Assigned, Model, Origin, Servers, Setting};
 use crate::servers::catalog::{Group, Owner, directive};
 use crate::servers::value::Value;
@@ -23,9 +23,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             }
             let Some(why) = ineffective(&servers, setting) else { continue };
             let title = format!("`{}` has no effect in {servers}: {}", setting.name, why.because);
-            let finding = Diagnostic::new(RULE, place, title).help(why.help);
+            let finding = Diagnostic::new(RULE, place, title);
             let finding = why.note.into_iter().fold(finding, Diagnostic::note);
-            let finding = if why.help == REMOVE { finding.fix_by_removing(place) } else { finding };
+            let finding = match why.help {
+                Some(help) => finding.help(help),
+                None => finding.help("remove it").fix_by_removing(place),
+            };
             findings.push(
                 match deployment.spec.topology {
                     Some(topology) => finding.related(topology.span, "the topology is set here"),
@@ -37,13 +40,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-/// The help if no other setting has the effect.
-const REMOVE: &str = "remove it";
-
 /// Why a setting has no effect, and what to do instead.
 struct Why {
     because: &'static str,
-    help: &'static str,
+    /// `None` if the line can simply be removed.
+    help: Option<Help>,
     note: Option<&'static str>,
 }
 
@@ -55,9 +56,12 @@ fn ineffective(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
         return (of_clusters && !is_cluster && directive.name != "cluster-enabled").then_some(Why {
             because: "it is not a cluster",
             help: match directive.name {
-                "cluster-replica-no-failover" => "write `replica-priority = 0`, which Sentinel reads",
-                "cluster-databases" => "write `databases` instead",
-                _ => REMOVE,
+                "cluster-replica-no-failover" => Some(Help::new(
+                    "use the setting that Sentinel reads",
+                    Suggestion::set("replica-priority", 0),
+                )),
+                "cluster-databases" => Some("write `databases` instead".into()),
+                _ => None,
             },
             note: None,
         });
@@ -65,7 +69,10 @@ fn ineffective(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
     match directive.name {
         "replica-priority" => Some(Why {
             because: "only Sentinel reads it",
-            help: "write `cluster-replica-no-failover = true` to keep a node from being promoted, or remove it",
+            help: Some(Help::new(
+                "remove it, or keep the node from being promoted",
+                Suggestion::set("cluster-replica-no-failover", true),
+            )),
             note: Some("a cluster promotes the replica with the newest data, even one with priority 0"),
         }),
         "databases" => databases(servers, setting),
@@ -83,13 +90,13 @@ fn databases(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
     Some(if own {
         Why {
             because: "in a cluster, `cluster-databases` sets the number, by default 1",
-            help: "write `cluster-databases`, or remove it",
+            help: Some("write `cluster-databases`, or remove it".into()),
             note: Some("by default, SELECT 1 is refused: \"DB index is out of range\""),
         }
     } else {
         Why {
             because: "a cluster has one database",
-            help: REMOVE,
+            help: None,
             note: Some("SELECT 1 is refused: \"SELECT is not allowed in cluster mode\""),
         }
     })
@@ -97,7 +104,7 @@ fn databases(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::{check_standalone, rule_names};
 
     fn cluster(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
         rule_names(&format!(
@@ -106,11 +113,8 @@ mod tests {
         ))
     }
 
-    fn alone(config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
-             topology = \"standalone\"\nhosts = [\"a\"]\n{config}\n"
-        ))
+    fn standalone(config: &str) -> Vec<&'static str> {
+        check_standalone("redis", "7.2", config)
     }
 
     const NONE: [&str; 0] = [];
@@ -131,18 +135,18 @@ mod tests {
     #[test]
     fn each_setting_needs_its_topology() {
         assert_eq!(cluster("redis", "7.2", "config.replica-priority = 0"), FOUND);
-        assert_eq!(alone("config.replica-priority = 0"), NONE);
-        assert_eq!(alone("config.cluster-node-timeout = 5000"), FOUND);
+        assert_eq!(standalone("config.replica-priority = 0"), NONE);
+        assert_eq!(standalone("config.cluster-node-timeout = 5000"), FOUND);
         assert_eq!(
-            alone("config.cluster-node-timeout = 5000\nconfig.cluster-enabled = { override = true }"),
+            standalone("config.cluster-node-timeout = 5000\nconfig.cluster-enabled = { override = true }"),
             NONE
         );
-        assert_eq!(alone("nodes.a.config.cluster-migration-barrier = 2"), FOUND);
+        assert_eq!(standalone("nodes.a.config.cluster-migration-barrier = 2"), FOUND);
     }
 
     #[test]
     fn settings_in_profiles_are_ignored() {
         let profile = "profiles = [\"p\"]\n[profiles.p.config]\ncluster-node-timeout = 5000";
-        assert_eq!(alone(profile), NONE);
+        assert_eq!(standalone(profile), NONE);
     }
 }

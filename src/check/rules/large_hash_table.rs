@@ -40,19 +40,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn a_table_larger_than_the_item_memory_is_reported() {
-        assert_eq!(codes("1.6.38", "hashpower = 24"), ["large-hash-table"]);
-        assert_eq!(codes("1.6.38", "hashpower = 23"), [""; 0]);
-        assert_eq!(codes("1.6.38", "hashpower = 24\nmemory-limit = 128"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "hashpower = 24"), ["large-hash-table"]);
+        assert_eq!(check_memcached("1.6.38", "hashpower = 23"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "hashpower = 24\nmemory-limit = 128"), [""; 0]);
     }
 }

@@ -5,7 +5,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, Model};
 use crate::servers::value::Value;
 
-rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {

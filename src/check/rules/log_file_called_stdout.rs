@@ -15,12 +15,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
         for (place, nodes) in faults(servers, names_a_stream) {
             let title = format!("the log of {} goes to a file named after a standard stream", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
-                .help(format!("write `{NAME} = \"\"`, the default, for standard output"))
+            let finding = Diagnostic::new(RULE, place, title)
+                .suggest_at(nodes[0].value_place(NAME), "log to standard output, the default", NAME, "")
                 .note("the file is in the data folder and never rotated, and the journal stays empty");
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "\"\"");
-            }
             findings.push(finding.of(servers.owner()));
         }
     }

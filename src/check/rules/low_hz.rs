@@ -21,12 +21,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "with `{NAME} = {hz}`, deleting expired keys can block all clients of {} for {longest} ms",
                 whose(&nodes)
             );
-            let mut finding = Diagnostic::new(RULE, place, title)
-                .help(format!("write `{NAME} = 10`, the default"))
+            let finding = Diagnostic::new(RULE, place, title)
+                .suggest_at(first.value_place(NAME), "use the default", NAME, 10)
                 .note("deleting may take a quarter of each second, split into `hz` slices");
-            if let Some(span) = first.value_place(NAME) {
-                finding = finding.guess(span, "10");
-            }
             findings.push(finding.of(&deployment.name));
         }
     }

@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 
-rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, set) in watched(model) {

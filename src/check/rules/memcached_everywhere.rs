@@ -6,7 +6,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 
-rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.asks_who_it_is()) {

@@ -52,22 +52,15 @@ fn classes(server: &MemcachedServer<'_>) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn fewer_classes_need_less() {
-        assert_eq!(codes("1.6.38", "memory-limit = 38"), ["memory-below-slab-classes"]);
-        assert_eq!(codes("1.6.38", "memory-limit = 39"), [""; 0]);
-        assert_eq!(codes("1.6.38", "memory-limit = 20\nslab-growth-factor = 2.0"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 38"), ["memory-below-slab-classes"]);
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 39"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 20\nslab-growth-factor = 2.0"), [""; 0]);
         assert_eq!(
-            codes("1.6.38", "memory-limit = 62\nslab-growth-factor = 1.05"),
+            check_memcached("1.6.38", "memory-limit = 62\nslab-growth-factor = 1.05"),
             ["memory-below-slab-classes"]
         );
     }

@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Rule, listed};
 use crate::model::Model;
 use crate::servers::value::rounded;
 
-rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
+rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Runtime);
 
 /// The most related places that a message shows: the table below lists all.
 const MOST_PLACES: usize = 3;

@@ -21,7 +21,7 @@ fn switched_off(servers: &Servers<'_>) -> Option<Diagnostic> {
     Some(
         Diagnostic::new(RULE, servers.on(node).place_or_node(LAG), title)
             .related(servers.on(node).place_or_node(WANTED), "this has no effect")
-            .help(format!("write `{LAG} = 10`, the default, or remove `{WANTED}`"))
+            .suggest(format!("remove `{WANTED}`, or use the default"), LAG, 10)
             .note("a lag of 0 disables the check: the primary accepts writes without any replica")
             .of(servers.owner()),
     )

@@ -1,28 +1,21 @@
-//! The rule `no-crash-report`.
+//! Detects servers that log nothing when they crash.
 
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
-rule!("no-crash-report", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
-
-/// The setting in question.
-const NAME: &str = "crash-log-enabled";
+rule!("no-crash-report", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), silent) {
-            let title = format!("{} writes no report when it crashes", whose(&nodes));
-            findings.push(
-                Diagnostic::new(RULE, place, title)
-                    .help(format!("write `{NAME} = true`, the default"))
-                    .of(&deployment.name),
-            );
-        }
+    Threshold {
+        rule: RULE,
+        setting: "crash-log-enabled",
+        fails_if: Condition::Off,
+        title: |servers, _| format!("{servers} writes no report when it crashes"),
+        help: "use the default",
+        suggested: true.into(),
+        note: None,
     }
-}
-
-fn silent(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.is(NAME, false))
+    .check(model, findings);
 }

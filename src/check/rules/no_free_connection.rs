@@ -36,19 +36,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn workers_need_five_each() {
-        assert_eq!(codes("1.6.38", "conn-limit = 22"), ["no-free-connection"]);
-        assert_eq!(codes("1.6.38", "conn-limit = 23"), [""; 0]);
-        assert_eq!(codes("1.6.38", "conn-limit = 23\nthreads = 2"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "conn-limit = 22"), ["no-free-connection"]);
+        assert_eq!(check_memcached("1.6.38", "conn-limit = 23"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "conn-limit = 23\nthreads = 2"), [""; 0]);
     }
 }

@@ -1,37 +1,28 @@
-//! The rule `no-keepalive`.
+//! Detects servers with neither TCP keepalive nor an idle timeout, which keep dead connections forever.
 
 use crate::check::access::{Reach, reach};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
 rule!("no-keepalive", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// The setting in question.
-const NAME: &str = "tcp-keepalive";
-
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
-        for (place, nodes) in faults(servers, |running| never_checks(model, running)) {
-            let title = format!("{} never closes the connections of clients that are gone", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
-                .help(format!("write `{NAME} = 300`, the default"))
-                .note("they stay open until the server restarts, and count towards `maxclients`");
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "300");
-            }
-            findings.push(finding.of(servers.owner()));
-        }
+    Threshold {
+        rule: RULE,
+        setting: "tcp-keepalive",
+        fails_if: Condition::Equals(0),
+        title: |servers, _| format!("{servers} never closes the connections of clients that are gone"),
+        help: "use the default",
+        suggested: 300.into(),
+        note: Some("they stay open until the server restarts, and count towards `maxclients`"),
     }
-}
-
-/// The place of the setting, if the server has no idle timeout either. Clients on its own host do not matter: the
-/// kernel closes their connections.
-fn never_checks(model: &Model, running: &Running<'_>) -> Option<Span> {
-    let never = running.number(NAME) == Some(0) && running.number("timeout") == Some(0);
-    let alone = reach(model, running.servers.shared, running.node) == Some(Reach::Host);
-    running.place(NAME).filter(|_| never && !alone)
+    .check_where(model, findings, |running| {
+        // The kernel closes the connections of local clients.
+        let local_only = reach(model, running.servers.shared, running.node) == Some(Reach::Host);
+        running.number("timeout") == Some(0) && !local_only
+    });
 }
 
 #[cfg(test)]

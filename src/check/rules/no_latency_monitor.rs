@@ -1,28 +1,21 @@
-//! The rule `no-latency-monitor`.
+//! Detects a disabled latency monitor, which is the default.
 
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
-rule!("no-latency-monitor", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
-
-/// The setting in question.
-const NAME: &str = "latency-monitor-threshold";
+rule!("no-latency-monitor", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        let off = |running: &Running<'_>| {
-            (running.number(NAME) == Some(0)).then(|| running.place(NAME).unwrap_or(deployment.name.span))
-        };
-        for (place, nodes) in faults(Servers::of_deployment(deployment), off) {
-            let title = format!("{} does not record what slowed it down", whose(&nodes));
-            findings.push(
-                Diagnostic::new(RULE, place, title)
-                    .help(format!("write `{NAME} = 100` to record events of 100 milliseconds or more"))
-                    .note("without these events, `LATENCY DOCTOR` has no data")
-                    .of(&deployment.name),
-            );
-        }
+    Threshold {
+        rule: RULE,
+        setting: "latency-monitor-threshold",
+        fails_if: Condition::Equals(0),
+        title: |servers, _| format!("{servers} does not record what slowed it down"),
+        help: "record events of 100 milliseconds or more",
+        suggested: 100.into(),
+        note: Some("without these events, `LATENCY DOCTOR` has no data"),
     }
+    .check(model, findings);
 }

@@ -31,18 +31,15 @@ fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let whose = whose(nodes);
     let (name, title, usual) = match running.number(THRESHOLD)? {
         0 => {
-            (THRESHOLD, format!("the slow log of {whose} records every command, not only slow ones"), "10000")
+            (THRESHOLD, format!("the slow log of {whose} records every command, not only slow ones"), 10_000)
         }
-        least if least < 0 => (THRESHOLD, format!("the slow log of {whose} is off"), "10000"),
-        _ => (LENGTH, format!("the slow log of {whose} keeps no entries"), "128"),
+        least if least < 0 => (THRESHOLD, format!("the slow log of {whose} is off"), 10_000),
+        _ => (LENGTH, format!("the slow log of {whose} keeps no entries"), 128),
     };
     let setting = running.setting(name)?;
-    let mut finding = Diagnostic::new(RULE, place, title)
-        .help(format!("write `{} = {usual}`, the default", setting.name))
+    let finding = Diagnostic::new(RULE, place, title)
+        .suggest_at(setting.value_span, "use the default", &setting.name, usual)
         .note("the slow log shows which commands block the server");
-    if let Some(span) = setting.value_span {
-        finding = finding.guess(span, usual);
-    }
     Some(finding)
 }
 

@@ -22,10 +22,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
         let finding = Diagnostic::new(RULE, place.unwrap_or(servers.version_span), title)
-            .help("declare a `tls` table: nodes then use TLS among themselves")
-            .help(format!(
-                "or, if a firewall lets only trusted hosts reach the bus port, set `config.{SETTING} = false`"
-            ))
+            .help(if model.has_spec {
+                "declare a `tls` table: nodes then use TLS among themselves"
+            } else {
+                "set `tls-cluster yes` on all nodes"
+            })
+            .suggest("or, if a firewall lets only trusted hosts reach the bus port", SETTING, false)
             .note(
                 "anyone who can reach the bus port can join the cluster, and read, change or delete all data",
             );

@@ -6,7 +6,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Origin};
 
-rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported: Vec<Span> = Vec::new();

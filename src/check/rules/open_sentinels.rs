@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Owner};
 use crate::model::{Model, Origin};
 
-rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     const BY_HAND: [&str; 3] = ["requirepass", "user", "aclfile"];

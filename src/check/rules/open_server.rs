@@ -46,7 +46,7 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let mut finding = Diagnostic::new(RULE, place, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
-        .help(closing(deployment))
+        .help(closing(model, deployment))
         .note(note);
     if reach == Reach::Internet {
         finding.level = Level::Error;
@@ -55,8 +55,10 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
 }
 
 /// How to require credentials.
-fn closing(deployment: &Deployment) -> &'static str {
-    if deployment.spec.users.declares(DEFAULT) {
+fn closing(model: &Model, deployment: &Deployment) -> &'static str {
+    if !model.has_spec {
+        "set `requirepass`, or let it listen only where trusted clients are (`bind`)"
+    } else if deployment.spec.users.declares(DEFAULT) {
         "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
     } else if matches!(deployment.topology, crate::model::Topology::Standalone) {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"

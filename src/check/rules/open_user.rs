@@ -1,7 +1,7 @@
 //! The rule `open-user`.
 
 use crate::check::access::{
-    DEFAULT, Reach, asks_for_certificates, has_invalid, is_harmless, is_open, reach, shown,
+    DEFAULT, Reach, asks_for_certificates, has_invalid, is_harmless, is_open, password_syntax, reach, shown,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -18,12 +18,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         });
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         if reached {
-            findings.extend(declared.filter_map(|user| open(deployment, user)));
+            findings.extend(declared.filter_map(|user| open(model, deployment, user)));
         }
     }
 }
 
-fn open(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn open(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
     if name == DEFAULT || !is_open(deployment, user) || is_harmless(deployment.rights(user)) {
         return None;
@@ -32,7 +32,7 @@ fn open(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let title = format!("anyone can log in as `{name}`: `{}` accepts any password", shown(&nopass.value));
     Some(
         Diagnostic::new(RULE, nopass.span, title)
-            .help("remove `nopass` and add `passwords = { env = \"…\" }`")
+            .help(format!("remove `nopass` and add `{}`", password_syntax(model)))
             .note("protected mode only checks the default user")
             .of(&deployment.name),
     )

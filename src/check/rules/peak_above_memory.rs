@@ -9,7 +9,7 @@ use crate::diagnostic::{Diagnostics, listed};
 use crate::model::Model;
 use crate::servers::value::rounded;
 
-rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let all = |_: Term| true;

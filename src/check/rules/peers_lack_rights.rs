@@ -10,7 +10,7 @@ use crate::servers::catalog::{Engine, Version};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
 
-rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Spec);
+rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Topology);
 
 /// A command that a peer needs, with its subcommand.
 type Need = (&'static str, Option<&'static str>);

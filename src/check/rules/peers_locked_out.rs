@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, SentinelSet, Topology, Watch};
 
-rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Spec);
+rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {

@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
 
-rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {

@@ -7,7 +7,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Assigned, Deployment, Memcached, Model};
 use crate::servers::value::Value;
 
-rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {

@@ -1,7 +1,7 @@
 //! The rule `powerless-user`.
 
 use super::undone_rule::undoes;
-use crate::check::access::has_invalid;
+use crate::check::access::{has_invalid, password_syntax};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::users::{Access, Rights};
@@ -13,11 +13,11 @@ rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: S
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| powerless(deployment, user)));
+        findings.extend(declared.filter_map(|user| powerless(model, deployment, user)));
     }
 }
 
-fn powerless(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn powerless(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let rights = deployment.rights(user);
     let name = &user.name.value;
     // `undone-rule` reports rights that a later rule revokes.
@@ -37,9 +37,10 @@ fn powerless(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         });
     }
     if !rights.free && !rights.has_hash && user.passwords.is_empty() {
+        let off = if model.has_spec { "enabled = false" } else { "off" };
         return Some(
             finding(user.name.span, format!("`{name}` cannot log in: it has no password"))
-                .help("add `passwords = { env = \"…\" }`, or `enabled = false` to keep it for later")
+                .help(format!("add `{}`, or `{off}` to keep it for later", password_syntax(model)))
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
@@ -47,7 +48,7 @@ fn powerless(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     if rights.all().all(Access::has_no_commands) {
         return Some(
             finding(place, format!("`{name}` cannot run any command"))
-                .help("allow some in its `rules`, such as `+@read +@write -@dangerous`")
+                .help("allow some in its rules, such as `+@read +@write -@dangerous`")
                 .note("it can log in, but every command is refused (\"NOPERM …\")"),
         );
     }

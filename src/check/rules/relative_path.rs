@@ -8,7 +8,7 @@ use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
 
-rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// `unseen-include` does not report relative paths, because this rule does.
 const INCLUDE: &str = "include";

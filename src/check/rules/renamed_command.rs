@@ -4,7 +4,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 
-rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !deployment.spec.users.is_empty()) {

@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
 use crate::model::{Assigned, Deployment, Model, Running, Servers, Setting, Topology, Watch};
 use crate::servers::value::Value;
 
-rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
+rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
 
 /// The setting in question; the sentinels' own has the same name.
 const NAME: &str = "rename-command";

@@ -6,7 +6,7 @@ use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, OUTPUT_LIMITS, Servers};
 use crate::servers::value::{Limit, rounded};
 
-rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {

@@ -1,11 +1,11 @@
 //! The rule `replicas-sync-at-once`.
 
-use crate::check::failover::{counted, watch_number, watched};
+use crate::check::failover::{sentinel_suggestion, watch_number, watched};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, Help, counted};
 use crate::model::{Deployment, Model, Servers, Watch};
 
-rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, _) in watched(model) {
@@ -31,7 +31,10 @@ fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     Some(
         Diagnostic::new(RULE, place, title)
             .related(servers.on(node).place_or_node(STALE), "they refuse queries until they have caught up")
-            .help("write `parallel-syncs = 1`")
+            .help(Help::new(
+                "sync one replica at a time, the default",
+                sentinel_suggestion(watch, "parallel-syncs", 1),
+            ))
             .note(format!("of {}, one is promoted", counted(left + 1, "replica")))
             .of(name),
     )

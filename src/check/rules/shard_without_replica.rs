@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
 use crate::spec::Purpose;
 
-rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
+rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {

@@ -6,7 +6,7 @@ use crate::check::running::{Machines, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{HostId, Model, Running};
 
-rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// The kernel's setting in question.
 const NAME: &str = "net.core.somaxconn";

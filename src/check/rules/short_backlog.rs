@@ -6,7 +6,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::value::size_text;
 
-rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
 /// The settings in question.
 const SIZE: &str = "repl-backlog-size";
@@ -67,7 +67,7 @@ fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
         );
         Some(
             Diagnostic::new(RULE, place, title)
-                .help(format!("write `{TTL} = 3600`, the default, or at least {timeout} (`{TIMEOUT}`)"))
+                .suggest(format!("use at least {timeout} (`{TIMEOUT}`), such as the default"), TTL, 3600)
                 .note("without the backlog, the replica needs a full sync")
                 .of(&deployment.name),
         )

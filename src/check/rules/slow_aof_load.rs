@@ -1,32 +1,21 @@
-//! The rule `slow-aof-load`.
+//! Detects an append-only file without an RDB preamble.
 
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
-rule!("slow-aof-load", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
-
-/// The setting in question.
-const NAME: &str = "aof-use-rdb-preamble";
+rule!("slow-aof-load", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), commands_only) {
-            let title =
-                format!("the append-only file of {} only has commands and loads slowly", whose(&nodes));
-            let mut finding =
-                Diagnostic::new(RULE, place, title).help(format!("write `{NAME} = true`, the default")).note(
-                    "measured with small strings: 2.5 times the size, and 1.5 to 1.9 times the loading time",
-                );
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "true");
-            }
-            findings.push(finding.of(&deployment.name));
-        }
+    Threshold {
+        rule: RULE,
+        setting: "aof-use-rdb-preamble",
+        fails_if: Condition::Off,
+        title: |servers, _| format!("the append-only file of {servers} only has commands and loads slowly"),
+        help: "use the default",
+        suggested: true.into(),
+        note: Some("measured with small strings: 2.5 times the size, and 1.5 to 1.9 times the loading time"),
     }
-}
-
-fn commands_only(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.is("appendonly", true) && running.is(NAME, false))
+    .check_where(model, findings, |running| running.is("appendonly", true));
 }

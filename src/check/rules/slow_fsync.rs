@@ -6,20 +6,22 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::spec::Disk;
 
-rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
         for (place, nodes) in faults(Servers::of_deployment(deployment), syncs_each_write) {
             let title = format!("every write to {} waits for its slow disk", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
+            let finding = Diagnostic::new(RULE, place, title)
                 .related(disk.span, "its disk is slow")
-                .help("write `appendfsync = \"everysec\"`: you then lose about a second of writes if the machine crashes")
+                .suggest_at(
+                    nodes[0].value_place("appendfsync"),
+                    "sync once a second, which loses that much if the machine crashes",
+                    "appendfsync",
+                    "everysec",
+                )
                 .note("the server calls fsync before it responds, and all other clients wait");
-            if let Some(span) = nodes.first().and_then(|running| running.value_place("appendfsync")) {
-                finding = finding.guess(span, "\"everysec\"");
-            }
             findings.push(finding.of(&deployment.name));
         }
     }

@@ -14,7 +14,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             let title = format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.name());
             findings.push(
                 Diagnostic::new(RULE, place, title)
-                    .help("write `ext_path = \"FILE:SIZE\"`, or remove the option")
+                    .suggest("remove the option, or add a storage file", "ext_path", "FILE:SIZE")
                     .of(server.name()),
             );
         }
@@ -23,18 +23,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn each_option_is_named() {
         let two = ["storage-without-path", "storage-without-path"];
-        assert_eq!(codes("1.6.38", "ext_threads = 2\next_item_age = 60"), two);
+        assert_eq!(check_memcached("1.6.38", "ext_threads = 2\next_item_age = 60"), two);
     }
 }

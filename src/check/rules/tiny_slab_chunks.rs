@@ -28,7 +28,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         findings.push(
             Diagnostic::new(RULE, place, title)
                 .related(server.deployment.version_span, "the version is set here")
-                .help(format!("write `slab_chunk_max = {}`", bytes * 1024))
+                .suggest("give the size in bytes", "slab_chunk_max", i128::from(bytes) * 1024)
                 .note("with 16 or 32, the server crashes (signal 11) at the first large item; from 1.6.24 on, the number is in kilobytes")
                 .of(server.name()),
         );
@@ -37,19 +37,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn kilobytes_from_1_6_24_on() {
-        assert_eq!(codes("1.6.23", "slab_chunk_max = 512"), ["tiny-slab-chunks"]);
-        assert_eq!(codes("1.6.23", "slab_chunk_max = 1024"), [""; 0]);
-        assert_eq!(codes("1.6.24", "slab_chunk_max = 512"), [""; 0]);
+        assert_eq!(check_memcached("1.6.23", "slab_chunk_max = 512"), ["tiny-slab-chunks"]);
+        assert_eq!(check_memcached("1.6.23", "slab_chunk_max = 1024"), [""; 0]);
+        assert_eq!(check_memcached("1.6.24", "slab_chunk_max = 512"), [""; 0]);
     }
 }

@@ -6,7 +6,7 @@ use crate::check::running::{Machines, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, HostId, Model, Running, Service};
 
-rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// The limits of open files for one process, and for all together.
 const PROCESS: &str = "fs.nr_open";

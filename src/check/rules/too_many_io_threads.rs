@@ -6,7 +6,7 @@ use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{HostId, Model, Node, Servers};
 
-rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// A machine with declared CPUs, and its servers with several threads.
 struct Machine<'m> {

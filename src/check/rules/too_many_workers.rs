@@ -5,7 +5,7 @@ use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
 
-rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// memcached itself warns above this number.
 const MOST: i64 = 64;
@@ -39,19 +39,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
-
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n[memcached.m]\n\
-             version = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
-        ))
-    }
+    use crate::testing::check_memcached;
 
     #[test]
     fn the_default_is_never_too_many() {
-        assert_eq!(codes("1.6.38", "threads = 5"), ["too-many-workers"]);
-        assert_eq!(codes("1.6.38", "threads = 4"), [""; 0]);
-        assert_eq!(codes("1.6.38", "memory-limit = 100"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "threads = 5"), ["too-many-workers"]);
+        assert_eq!(check_memcached("1.6.38", "threads = 4"), [""; 0]);
+        assert_eq!(check_memcached("1.6.38", "memory-limit = 100"), [""; 0]);
     }
 }

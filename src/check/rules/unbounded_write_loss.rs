@@ -24,9 +24,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             );
             findings.push(
                 Diagnostic::new(RULE, place, title)
-                    .help(format!(
-                        "write `{NAME} = 1`: you then lose at most `min-replicas-max-lag` seconds of writes"
-                    ))
+                    .suggest("limit the loss to `min-replicas-max-lag` seconds of writes", NAME, 1)
                     .note("the downside: while all of its replicas are down, a primary refuses writes")
                     .of(&deployment.name),
             );

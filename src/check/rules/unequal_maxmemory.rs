@@ -7,7 +7,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, Servers, Topology};
 use crate::servers::value::rounded;
 
-rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {

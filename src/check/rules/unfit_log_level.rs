@@ -22,12 +22,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "one line for each client that connects or disconnects, and in a cluster for each packet",
                 )
             };
-            let mut finding = Diagnostic::new(RULE, place, format!("{} {what}", whose(&nodes)))
-                .help(format!("write `{NAME} = \"notice\"`, the default"))
+            let finding = Diagnostic::new(RULE, place, format!("{} {what}", whose(&nodes)))
+                .suggest_at(nodes[0].value_place(NAME), "use the default", NAME, "notice")
                 .note(note);
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(NAME)) {
-                finding = finding.guess(span, "\"notice\"");
-            }
             findings.push(finding.of(servers.owner()));
         }
     }

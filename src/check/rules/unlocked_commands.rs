@@ -35,13 +35,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             };
             for (place, nodes) in faults(servers, unlocked) {
                 let title = format!("`{name}` of {servers} lets clients on other hosts use {what}");
-                let mut finding = Diagnostic::new(RULE, place, title)
-                    .help("write `\"local\"`, which only lets clients on the same host use it, or remove the line")
+                let finding = Diagnostic::new(RULE, place, title)
+                    .suggest_at(
+                        nodes[0].value_place(name),
+                        "remove the line, or allow it only for clients on the same host",
+                        name,
+                        "local",
+                    )
                     .note(note)
                     .of(servers.owner());
-                if let Some(value) = nodes.first().and_then(|running| running.value_place(name)) {
-                    finding = finding.guess(value, "\"local\"");
-                }
                 findings.push(finding);
             }
         }

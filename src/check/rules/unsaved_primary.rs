@@ -8,7 +8,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
 use crate::spec::Purpose;
 
-rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
+rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {

@@ -1,29 +1,21 @@
-//! The rule `watchdog-left-on`.
+//! Detects the software watchdog, a debugging aid, in the permanent configuration.
 
 use crate::check::rule;
-use crate::check::running::{faults, whose};
-use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::check::threshold::{Condition, Threshold};
+use crate::diagnostic::Diagnostics;
+use crate::model::Model;
 
 rule!("watchdog-left-on", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// The setting in question.
-const NAME: &str = "watchdog-period";
-
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), on) {
-            let title = format!("the software watchdog of {} is always on", whose(&nodes));
-            findings.push(
-                Diagnostic::new(RULE, place, title)
-                    .help(format!("remove the line, and use `CONFIG SET {NAME}` while you debug"))
-                    .note("it interrupts the server with signals, and is only meant for debugging")
-                    .of(&deployment.name),
-            );
-        }
+    Threshold {
+        rule: RULE,
+        setting: "watchdog-period",
+        fails_if: Condition::Above(0),
+        title: |servers, _| format!("the software watchdog of {servers} is always on"),
+        help: "turn it on with CONFIG SET only while you debug, and keep the default here",
+        suggested: 0.into(),
+        note: Some("it interrupts the server with signals, and is only meant for debugging"),
     }
-}
-
-fn on(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.number(NAME).is_some_and(|period| period > 0))
+    .check(model, findings);
 }

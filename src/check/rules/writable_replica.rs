@@ -35,13 +35,10 @@ fn writable(deployment: &Deployment) -> Diagnostics {
             format!("replicas of `{name}` accept writes and lose them")
         };
         let title = format!("{problem}: `{NAME}` is off");
-        let mut finding = Diagnostic::new(RULE, place, title)
-            .help("remove the line, or write `true`, the default")
+        let finding = Diagnostic::new(RULE, place, title)
+            .suggest_at(servers.on(node).value_place(NAME), "use the default", NAME, true)
             .note("the writes stay on that replica until its next full sync discards them")
             .of(name);
-        if let Some(value) = servers.on(node).setting(NAME).and_then(|setting| setting.value_span) {
-            finding = finding.guess(value, "true");
-        }
         findings.push(finding);
     }
     findings

@@ -1,0 +1,65 @@
+//! The common form of rules that compare one setting with a fixed value.
+
+use super::running::{faults, whose};
+use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
+use crate::model::{Model, Running, Servers};
+
+pub(super) struct Threshold {
+    pub(super) rule: &'static Rule,
+    pub(super) setting: &'static str,
+    pub(super) fails_if: Condition,
+    /// Gets the affected servers as a phrase, and the setting's value.
+    pub(super) title: fn(&str, &str) -> String,
+    /// Introduces `suggested`.
+    pub(super) help: &'static str,
+    pub(super) suggested: Literal,
+    pub(super) note: Option<&'static str>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Condition {
+    Above(i128),
+    Equals(i128),
+    /// A boolean setting is `no`.
+    Off,
+}
+
+impl Threshold {
+    /// Checks every Redis and Valkey server, but no sentinels.
+    pub(super) fn check(&self, model: &Model, findings: &mut Diagnostics) {
+        self.check_where(model, findings, |running| running.servers.deployment.is_some());
+    }
+
+    /// Checks the servers and sentinels that `applies` selects. A bad default is reported at the deployment's name.
+    pub(super) fn check_where(
+        &self,
+        model: &Model,
+        findings: &mut Diagnostics,
+        applies: impl Fn(&Running<'_>) -> bool,
+    ) {
+        for servers in Servers::all(model) {
+            let violation = |running: &Running<'_>| {
+                (self.fails(running) && applies(running))
+                    .then(|| running.place(self.setting).unwrap_or(servers.name.span))
+            };
+            for (span, nodes) in faults(servers, violation) {
+                let first = nodes[0];
+                let value = first.value(self.setting).map(ToString::to_string).unwrap_or_default();
+                // Some settings have a different name in older versions.
+                let name = servers.known(self.setting).map_or(self.setting, |(_, name)| name);
+                let mut finding = Diagnostic::new(self.rule, span, (self.title)(&whose(&nodes), &value))
+                    .suggest_at(first.value_place(name), self.help, name, self.suggested.clone());
+                finding.notes.extend(self.note.map(str::to_owned));
+                findings.push(finding.of(servers.owner()));
+            }
+        }
+    }
+
+    fn fails(&self, running: &Running<'_>) -> bool {
+        match self.fails_if {
+            Condition::Above(max) => running.number(self.setting).is_some_and(|value| value > max),
+            Condition::Equals(value) => running.number(self.setting) == Some(value),
+            Condition::Off => running.is(self.setting, false),
+        }
+    }
+}
