@@ -5,6 +5,8 @@ pub mod change;
 pub mod check;
 pub mod cli;
 pub mod diagnostic;
+mod escape;
+mod files;
 pub mod import;
 pub mod learn;
 pub mod live;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, ColorChoice, Parser, Subcommand};
 
-use super::files::folder;
+use crate::files::{AccessPolicy, FileError, reject_checkout_symlinks};
 use crate::live::Address;
 use crate::servers::value::parse_duration;
 
@@ -25,7 +25,6 @@ pub struct Cli {
     pub(super) command: Command,
 }
 
-/// What to do.
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Check specs: will every server start, and do the settings make sense?
@@ -89,12 +88,33 @@ pub(super) enum Command {
 pub(super) struct ReadingArgs {
     /// Also let the spec read files in this folder, for `extends` and `templates`. By default, it can read only its own
     /// repository (the nearest folder above it with `.git`), or its own folder if there is none. Can be repeated
-    #[arg(long, value_name = "DIR", value_parser = folder)]
-    pub(super) allow_path: Vec<PathBuf>,
+    #[arg(long, value_name = "DIR", value_parser = canonical_path)]
+    allow_path: Vec<PathBuf>,
 
-    /// Read only files in the current folder. `mcp` uses this
+    /// Read only files in the current directory. `mcp` uses this
     #[arg(long, hide = true)]
-    pub(super) confined: bool,
+    confined: bool,
+}
+
+impl ReadingArgs {
+    pub(super) fn policy(&self) -> AccessPolicy<'_> {
+        if self.confined {
+            AccessPolicy::CurrentDir
+        } else {
+            AccessPolicy::Repository { allowed: &self.allow_path }
+        }
+    }
+}
+
+/// Parses a path that does not pass through a symlink in the checkout.
+pub(super) fn direct_path(text: &str) -> Result<PathBuf, FileError> {
+    reject_checkout_symlinks(text.as_ref())?;
+    Ok(text.into())
+}
+
+/// Like [`direct_path`], for a path that must exist.
+pub(super) fn canonical_path(text: &str) -> Result<PathBuf, FileError> {
+    Ok(direct_path(text)?.canonicalize()?)
 }
 
 /// Certificates for connections with TLS. The options have the names that redis-cli uses.
@@ -175,7 +195,7 @@ pub(super) enum Via {
     File(PathBuf),
 }
 
-/// Reads `ADDRESS=ADDRESS` or `@FILE`.
+/// Parses `ADDRESS=ADDRESS` or `@FILE`.
 fn via(text: &str) -> Result<Via, String> {
     match text.strip_prefix('@') {
         Some(path) => Ok(Via::File(PathBuf::from(path))),

@@ -5,13 +5,15 @@ use std::path::PathBuf;
 
 use super::args::ReadingArgs;
 use super::exit::Exit;
-use super::files::{check_command, compile_any, fix_specs, is_stdin, rewrite};
-use super::layers;
+use super::files::today;
 use super::output::Output;
 use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
+use crate::files::{ConfinedReader, is_stdin};
 use crate::pipeline::Compiled;
 use crate::pipeline::example;
-use crate::pipeline::fix::Fixed;
+use crate::pipeline::fix::{Fixed, apply_fixes};
+use crate::pipeline::input::{Input, check_command, save_edits};
+use crate::pipeline::layers;
 use crate::report::ci::{self, CiFormat, Suite};
 use crate::report::json::Report;
 use crate::report::{self, Options};
@@ -76,24 +78,31 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     if args.fix && args.specs.iter().any(|path| is_stdin(path)) {
         return output.usage("`--fix` cannot change standard input: pass the path of the spec");
     }
-    let files = args.specs.iter().map(|path| compile_any(path, &args.reading, args.release));
-    let files: Vec<_> = match files.collect() {
-        Ok(files) => files,
-        Err(why) => return output.usage(&why),
-    };
-    let command = |text: &String| ("command line".into(), check_command(text, &args.reading, args.release));
-    let (inputs, compiled): (Vec<PathBuf>, Vec<Compiled>) =
-        files.into_iter().flatten().chain(args.argv.iter().map(command)).unzip();
+    let policy = args.reading.policy();
+    let mut results = Vec::new();
+    for path in &args.specs {
+        let input = match Input::detect(path, policy) {
+            Ok(input) => input,
+            Err(error) => return output.usage(&error),
+        };
+        output.warnings(&input.unread_files);
+        results.extend(input.check(args.release, today()));
+    }
+    for command in &args.argv {
+        results.push(("command line".into(), check_command(command, policy, args.release, today())));
+    }
+    let (inputs, compiled): (Vec<PathBuf>, Vec<Compiled>) = results.into_iter().unzip();
     if args.fix && compiled.iter().any(|one| one.existing.is_some()) {
         return output.usage("`--fix` only changes specs");
     }
-    let extended_by = layers::extended_by(&inputs, &compiled);
+    let reader = ConfinedReader::for_inputs(&args.specs, policy);
+    let extended_by = layers::extended_by(&inputs, &compiled, &reader);
     let is_spec = |at: &usize| extended_by[*at].is_empty();
     let specs: Vec<PathBuf> = (0..compiled.len()).filter(is_spec).map(|at| inputs[at].clone()).collect();
     let compiled = compiled.into_iter().enumerate().filter(|(at, _)| is_spec(at));
     let compiled = compiled.map(|(_, compiled)| compiled).collect();
     let checked = if args.fix {
-        match fix(&specs, compiled, &args.reading, output) {
+        match fix(&specs, compiled, &reader, output) {
             Ok(checked) => checked,
             Err(exit) => return exit,
         }
@@ -143,11 +152,11 @@ struct Checked {
 fn fix(
     specs: &[PathBuf],
     compiled: Vec<Compiled>,
-    reading: &ReadingArgs,
+    reader: &ConfinedReader,
     output: &mut Output,
 ) -> Result<Checked, Exit> {
-    let outcome = fix_specs(specs, compiled, reading);
-    rewrite(&outcome.texts).map_err(|why| output.usage(&why))?;
+    let outcome = apply_fixes(specs, compiled, reader, today());
+    save_edits(reader, &outcome.texts).map_err(|why| output.usage(&why))?;
     for fixed in &outcome.fixed {
         let options = Options { color: false, redact: &fixed.secrets };
         output.err(report::human::fixed_lines(&fixed.findings, &fixed.sources, &options));

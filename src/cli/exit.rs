@@ -1,6 +1,6 @@
 //! Exit codes.
 
-/// The exit codes. Higher ones take precedence.
+/// Higher codes take precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Exit {
     /// Nothing was found.
@@ -14,7 +14,7 @@ pub(super) enum Exit {
 }
 
 impl Exit {
-    /// The code of two results together.
+    /// Combines two results into the one that takes precedence.
     #[must_use]
     pub(super) fn and(self, other: Exit) -> Exit {
         self.max(other)

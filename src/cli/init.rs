@@ -3,12 +3,11 @@
 use std::path::PathBuf;
 
 use super::exit::Exit;
-use super::files::write_whole;
 use super::output::Output;
+use crate::files::{check_new, write_atomic};
 
 impl TopologyArg {
-    /// The starter spec.
-    pub(super) fn starter(self) -> &'static str {
+    fn starter_spec(self) -> &'static str {
         match self {
             TopologyArg::Standalone => include_str!("../../templates/init/standalone.toml"),
             TopologyArg::Replicated => include_str!("../../templates/init/replicated.toml"),
@@ -40,19 +39,16 @@ pub(super) enum TopologyArg {
 }
 
 pub(super) fn run(args: &InitArgs, output: &mut Output) -> Exit {
-    let text = args.topology.starter();
+    let text = args.topology.starter_spec();
     let Some(path) = &args.out else {
         output.exact(text);
         return Exit::Clean;
     };
-    if path.exists() {
-        return output.usage(&format!("{} already exists: choose another path", path.display()));
-    }
-    match write_whole(path, text.as_bytes(), 0o644) {
+    match check_new(path).and_then(|()| write_atomic(path, text.as_bytes(), 0o644)) {
         Ok(()) => {
             output.err(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
             Exit::Clean
         }
-        Err(why) => output.usage(&why),
+        Err(error) => output.usage(&error),
     }
 }

@@ -15,21 +15,18 @@ use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::args::{AccessArgs, Cli, Command, ReadingArgs};
+use super::args::{AccessArgs, Cli, Command, ReadingArgs, canonical_path};
 use super::drift::{self, CheckedSpec};
 use super::exit::Exit;
-use super::files::folder;
 use super::output::Output;
 use super::{analyze, dispatch};
-
-/// Messages quote the files that they are about, so other files, such as `secrets.env`, are refused.
-const ENDINGS: [&str; 4] = ["toml", "json", "conf", "acl"];
+use crate::files::reject_checkout_symlinks;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct McpArgs {
-    /// The folder with the specs. Tools read nothing outside it. Default: that of `--live`, else the current one
-    #[arg(value_name = "DIR", value_parser = folder)]
-    folder: Option<PathBuf>,
+    /// The directory with the specs. Tools read nothing outside it. Default: that of `--live`, else the current one
+    #[arg(value_name = "DIR", value_parser = canonical_path)]
+    dir: Option<PathBuf>,
 
     /// Also offer `drift` and `analyze`, for this spec as it is now: later edits cannot send passwords elsewhere
     #[arg(long, value_name = "SPEC")]
@@ -53,12 +50,13 @@ fn serve(args: &McpArgs, live: Option<CheckedSpec>) -> Result<(), Box<dyn Error>
     for path in access.paths() {
         *path = std::path::absolute(&path)?;
     }
-    if let Some(folder) = args.folder.as_deref().or(args.live.as_deref().and_then(Path::parent)) {
-        std::env::set_current_dir(Path::new(".").join(folder))?;
+    if let Some(dir) = args.dir.as_deref().or(args.live.as_deref().and_then(Path::parent)) {
+        reject_checkout_symlinks(dir)?;
+        std::env::set_current_dir(Path::new(".").join(dir))?;
     }
     let mut tools: BTreeMap<String, Tool> = toml::from_str(include_str!("../../schemas/mcp.toml"))?;
     tools.retain(|_, tool| !tool.live || live.is_some());
-    let server = Server(Arc::new(Tools { all: tools, live, access }));
+    let server = McpServer(Arc::new(Tools { by_name: tools, live, access }));
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         server.serve(rmcp::transport::stdio()).await?.waiting().await?;
         Ok(())
@@ -71,78 +69,84 @@ struct Tool {
     about: String,
     #[serde(default)]
     live: bool,
-    arguments: Vec<Argument>,
+    arguments: Vec<ToolArgument>,
 }
 
 #[derive(Deserialize)]
-struct Argument {
+struct ToolArgument {
     name: String,
-    kind: Kind,
+    kind: ArgumentKind,
     about: String,
 }
 
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq)]
 #[serde(rename_all = "kebab-case")]
-enum Kind {
+enum ArgumentKind {
+    /// A required path, which is confined to the served directory.
     File,
     Required,
     Optional,
+    /// Passed as `--NAME=VALUE`. The other kinds are positional.
     Option,
 }
 
 impl Tool {
     fn describe(&self, name: &str) -> rmcp::model::Tool {
-        let property =
-            |one: &Argument| (one.name.clone(), json!({ "type": "string", "description": one.about }));
-        let required = self.arguments.iter().filter(|one| matches!(one.kind, Kind::File | Kind::Required));
+        let property = |argument: &ToolArgument| {
+            (argument.name.clone(), json!({ "type": "string", "description": argument.about }))
+        };
+        let required = self
+            .arguments
+            .iter()
+            .filter(|argument| matches!(argument.kind, ArgumentKind::File | ArgumentKind::Required));
         let schema = rmcp::model::object(json!({
             "type": "object",
             "properties": self.arguments.iter().map(property).collect::<JsonObject>(),
-            "required": required.map(|one| &one.name).collect::<Vec<_>>(),
+            "required": required.map(|argument| &argument.name).collect::<Vec<_>>(),
         }));
         let hints = ToolAnnotations::new().read_only(true).open_world(self.live);
         rmcp::model::Tool::new(name.to_owned(), self.about.clone(), schema).with_annotations(hints)
     }
 
     /// The command for a call. No value can become an option.
-    fn command(&self, name: &str, given: &JsonObject) -> Result<Command, String> {
+    fn command(&self, name: &str, values: &JsonObject) -> Result<Command, String> {
         let mut options = vec!["cachewright".to_owned(), name.to_owned()];
-        options
-            .extend(self.arguments.iter().any(|one| one.kind == Kind::File).then(|| "--confined".to_owned()));
+        options.extend(
+            self.arguments
+                .iter()
+                .any(|argument| argument.kind == ArgumentKind::File)
+                .then(|| "--confined".to_owned()),
+        );
         let mut operands = vec!["--"];
+        // Live tools use the spec from startup, but the parser still needs a path.
         operands.extend(self.live.then_some("SPEC"));
-        let is_readable =
-            |path: &str| path.rsplit_once('.').is_some_and(|(_, ending)| ENDINGS.contains(&ending));
-        for Argument { name, kind, .. } in &self.arguments {
-            match (kind, given.get(name).filter(|value| !value.is_null()).map(|value| value.as_str())) {
-                (Kind::Optional | Kind::Option, None) => {}
+        for ToolArgument { name, kind, .. } in &self.arguments {
+            match (kind, values.get(name).filter(|value| !value.is_null()).map(|value| value.as_str())) {
+                (ArgumentKind::Optional | ArgumentKind::Option, None) => {}
                 (_, None | Some(None)) => return Err(format!("`{name}` must be a string")),
-                (Kind::File, Some(Some(path))) if !is_readable(path) => {
-                    return Err(format!("`{name}` must end in .{}", ENDINGS.join(", .")));
-                }
-                (Kind::Option, Some(Some(value))) => options.push(format!("--{name}={value}")),
+                (ArgumentKind::Option, Some(Some(value))) => options.push(format!("--{name}={value}")),
                 (_, Some(Some(value))) => operands.push(value),
             }
         }
-        let words = options.iter().map(String::as_str).chain(operands);
-        Cli::try_parse_from(words).map(|cli| cli.command).map_err(|error| error.to_string())
+        let argv = options.iter().map(String::as_str).chain(operands);
+        Cli::try_parse_from(argv).map(|cli| cli.command).map_err(|error| error.to_string())
     }
 }
 
 struct Tools {
-    all: BTreeMap<String, Tool>,
+    by_name: BTreeMap<String, Tool>,
     live: Option<CheckedSpec>,
     access: AccessArgs,
 }
 
 impl Tools {
-    fn call(&self, name: &str, given: &JsonObject) -> Result<CallToolResult, ErrorData> {
+    fn call(&self, name: &str, values: &JsonObject) -> Result<CallToolResult, ErrorData> {
         let tool = self
-            .all
+            .by_name
             .get(name)
             .ok_or_else(|| ErrorData::invalid_params(format!("there is no tool `{name}`"), None))?;
         let mut output = Output::capturing();
-        let exit = match (tool.command(name, given), &self.live) {
+        let exit = match (tool.command(name, values), &self.live) {
             (Ok(Command::Drift(mut args)), Some(spec)) => {
                 args.access = self.access.clone();
                 drift::run_on(&args, spec, &mut output)
@@ -152,7 +156,7 @@ impl Tools {
                 analyze::run_on(&args, spec.as_ref(), &mut output)
             }
             (Ok(command), _) => dispatch(command, &mut output),
-            (Err(why), _) => output.usage(&why),
+            (Err(error), _) => output.usage(&error),
         };
         let content = vec![ContentBlock::text(output.captured.unwrap_or_default())];
         Ok(if exit == Exit::Usage {
@@ -163,9 +167,9 @@ impl Tools {
     }
 }
 
-struct Server(Arc<Tools>);
+struct McpServer(Arc<Tools>);
 
-impl ServerHandler for Server {
+impl ServerHandler for McpServer {
     fn get_info(&self) -> ServerConfig {
         ServerConfig::new(ServerCapabilities::builder().enable_tools().build())
             .with_server_info(Implementation::new("cachewright", env!("CARGO_PKG_VERSION")))
@@ -177,7 +181,7 @@ impl ServerHandler for Server {
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
         Ok(ListToolsResult::with_all_items(
-            self.0.all.iter().map(|(name, tool)| tool.describe(name)).collect(),
+            self.0.by_name.iter().map(|(name, tool)| tool.describe(name)).collect(),
         ))
     }
 

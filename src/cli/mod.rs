@@ -7,6 +7,7 @@ mod catalog;
 mod changes;
 mod check;
 mod completions;
+mod credentials;
 mod data_changes;
 mod design;
 mod dev;
@@ -17,9 +18,7 @@ mod explain;
 mod files;
 mod graph;
 mod import;
-mod import_live;
 mod init;
-mod layers;
 mod learn;
 mod man;
 mod masked;
@@ -28,7 +27,6 @@ mod output;
 mod place;
 mod progress;
 mod render;
-mod revision;
 mod schema;
 mod secrets;
 mod shown;
@@ -37,16 +35,27 @@ mod why;
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{ColorChoice, Parser};
 
 pub use args::Cli;
 use output::Output;
 
-/// Runs the program with the process's own arguments.
+/// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
-    let cli = Cli::parse();
-    let mut output = Output::new(cli.color);
-    let exit = dispatch(cli.command, &mut output);
+    let parsed = Cli::try_parse();
+    let mut output = Output::new(parsed.as_ref().map_or(ColorChoice::Auto, |cli| cli.color));
+    let has_password =
+        std::env::args_os().skip(1).any(|arg| credentials::has_password(&arg.to_string_lossy()));
+    let exit = match parsed {
+        _ if has_password => output.usage(credentials::PASSWORD_IN_URL),
+        Ok(cli) => dispatch(cli.command, &mut output),
+        // The message quotes arguments, which may be file names from a glob, so it needs escaping.
+        Err(error) if error.use_stderr() => {
+            output.err(error.to_string());
+            exit::Exit::Usage
+        }
+        Err(help_or_version) => help_or_version.exit(),
+    };
     output.finish(exit)
 }
 

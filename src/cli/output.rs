@@ -1,35 +1,38 @@
 //! The only place that prints. Results go to standard output, everything else to standard error. Colours are only for
 //! terminals, unless they are turned off. Text from specs and servers never reaches a terminal or a CI log as a command.
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "this is the one place")]
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "all output goes through this module")]
 
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
 use clap::ColorChoice;
+use rustix::fs::{FileType, fstat};
 
 use super::exit::Exit;
-use crate::report::printable;
+use crate::escape::{has_ci_command, printable};
+use crate::pipeline::Compiled;
+use crate::report::{self, Options};
 
 /// Standard output and error of one run.
 #[derive(Debug)]
 pub(super) struct Output {
     color: ColorChoice,
-    /// Why standard output cannot be written to any more.
-    broken: Option<io::ErrorKind>,
+    /// The first error on standard output. Nothing is written after it.
+    stdout_error: Option<io::ErrorKind>,
     /// The text of both streams, if it is collected instead of printed.
     pub(super) captured: Option<String>,
 }
 
 impl Output {
     pub(super) fn new(color: ColorChoice) -> Self {
-        Output { color, broken: None, captured: None }
+        Output { color, stdout_error: None, captured: None }
     }
 
     pub(super) fn capturing() -> Self {
         Output { captured: Some(String::new()), ..Output::new(ColorChoice::Never) }
     }
 
-    /// Empties the terminal, if standard output is one.
+    /// Clears the terminal, if standard output is one.
     pub(super) fn clear(&mut self) {
         if io::stdout().is_terminal() {
             self.write(b"\x1b[H\x1b[2J");
@@ -38,30 +41,30 @@ impl Output {
 
     /// Whether standard output can no longer be written to.
     pub(super) fn is_closed(&self) -> bool {
-        self.broken.is_some()
+        self.stdout_error.is_some()
     }
 
     /// Whether to use colours on standard output.
     pub(super) fn color_out(&self) -> bool {
-        self.colored(io::stdout().is_terminal())
+        self.use_color(io::stdout().is_terminal())
     }
 
     /// Whether to use colours on standard error.
     pub(super) fn color_err(&self) -> bool {
-        self.colored(io::stderr().is_terminal())
+        self.use_color(io::stderr().is_terminal())
     }
 
-    fn colored(&self, terminal: bool) -> bool {
-        let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    fn use_color(&self, terminal: bool) -> bool {
+        let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         match self.color {
             ColorChoice::Always => true,
             ColorChoice::Never => false,
-            ColorChoice::Auto => terminal && !unwanted,
+            ColorChoice::Auto => terminal && !no_color,
         }
     }
 
     /// The width of the terminal, if standard output is one.
-    #[allow(clippy::unused_self, reason = "only what prints asks about the terminal")]
+    #[allow(clippy::unused_self, reason = "keeps all access to the terminal in this type")]
     pub(super) fn width(&self) -> Option<usize> {
         if !io::stdout().is_terminal() {
             return None;
@@ -75,7 +78,21 @@ impl Output {
         self.write(text.as_bytes());
     }
 
-    /// Writes a file, or commands for a program, unchanged unless standard output is a terminal.
+    /// Prints a generated file that contains untrusted text. Escaping would corrupt it, so a file with a CI command is
+    /// printed only if standard output is redirected to a regular file.
+    #[must_use]
+    pub(super) fn file(&mut self, bytes: impl AsRef<[u8]>) -> Exit {
+        let is_redirected =
+            fstat(io::stdout()).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode).is_file());
+        if !is_redirected && has_ci_command(&String::from_utf8_lossy(bytes.as_ref())) {
+            return self
+                .usage("the output contains a command for a CI runner: write it to a file with `-o` or `>`");
+        }
+        self.exact(bytes);
+        Exit::Clean
+    }
+
+    /// Prints trusted or already escaped text, unchanged unless standard output is a terminal.
     pub(super) fn exact(&mut self, bytes: impl AsRef<[u8]>) {
         if io::stdout().is_terminal() {
             self.write(printable(&String::from_utf8_lossy(bytes.as_ref()), false).as_bytes());
@@ -87,10 +104,10 @@ impl Output {
     fn write(&mut self, bytes: &[u8]) {
         if let Some(text) = &mut self.captured {
             text.push_str(&String::from_utf8_lossy(bytes));
-        } else if self.broken.is_none() {
+        } else if self.stdout_error.is_none() {
             let mut stdout = io::stdout().lock();
             let written = stdout.write_all(bytes).and_then(|()| stdout.flush());
-            self.broken = written.err().map(|error| error.kind());
+            self.stdout_error = written.err().map(|error| error.kind());
         }
     }
 
@@ -104,6 +121,18 @@ impl Output {
         let _ = io::stderr().lock().write_all(text.as_bytes());
     }
 
+    /// Prints the diagnostics of a spec to standard error.
+    pub(super) fn diagnostics(&mut self, compiled: &Compiled) {
+        let options = Options { color: self.color_err(), redact: &compiled.secrets() };
+        self.err(report::human::render(&compiled.findings, &compiled.sources, &options));
+    }
+
+    pub(super) fn warnings(&mut self, messages: &[String]) {
+        for message in messages {
+            self.err(format!("warning: {message}\n"));
+        }
+    }
+
     /// Reports wrong usage, in one line.
     pub(super) fn usage(&mut self, text: &str) -> Exit {
         self.err(format!("error: {text}\n"));
@@ -112,7 +141,7 @@ impl Output {
 
     /// The exit code of the process.
     pub(super) fn finish(mut self, exit: Exit) -> ExitCode {
-        let exit = match self.broken {
+        let exit = match self.stdout_error {
             // `cachewright catalog | head` needs no more output.
             None | Some(io::ErrorKind::BrokenPipe) => exit,
             Some(kind) => {

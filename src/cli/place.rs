@@ -1,14 +1,16 @@
-//! `cachewright place`: on which hosts the nodes of clusters are, and pins that keep them there.
+//! `cachewright place`: shows which host each cluster node is on, or pins it there.
 
 use std::path::{Path, PathBuf};
 
 use super::args::ReadingArgs;
 use super::exit::Exit;
-use super::files::{compile_repinned, compile_spec, reason, write_whole};
+use super::files::today;
 use super::output::Output;
 use crate::diagnostic::counted;
+use crate::files::{check_overwrite, write_atomic};
 use crate::model::placement::pins_of;
 use crate::model::{Deployment, Model, Topology};
+use crate::pipeline::input::Input;
 use crate::report::table::Table;
 use crate::report::{self, Options};
 
@@ -33,8 +35,9 @@ pub(super) struct PlaceArgs {
 }
 
 pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
-    let compile = if args.write.is_some() { compile_repinned } else { compile_spec };
-    let compiled = compile(&args.spec, &args.reading);
+    let input = Input::spec(&args.spec, args.reading.policy());
+    let compiled =
+        if args.write.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
     let secrets = compiled.secrets();
     let options = Options { color: output.color_err(), redact: &secrets };
     output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
@@ -56,7 +59,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
         return output.usage("the spec has no cluster: there is nothing to place");
     }
     match &args.write {
-        Some(path) => write(&checked, &clusters, path, output),
+        Some(path) => write_pins(&checked, &clusters, path, output),
         None => {
             let text = table(&checked, &clusters).render(output.width());
             output.out(text);
@@ -89,24 +92,16 @@ fn table(model: &Model, clusters: &[&Deployment]) -> Table {
     table
 }
 
-fn write(model: &Model, clusters: &[&Deployment], path: &Path, output: &mut Output) -> Exit {
-    match std::fs::read_to_string(path) {
-        Ok(text) if !text.starts_with(HEADER) => {
-            let why = "was not written by `place --write`: choose another file";
-            return output.usage(&format!("{} {why}", path.display()));
-        }
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            return output.usage(&format!("cannot read {}: {}", path.display(), reason(&error)));
-        }
-        _ => {}
-    }
+fn write_pins(model: &Model, clusters: &[&Deployment], path: &Path, output: &mut Output) -> Exit {
     let mut text = HEADER.to_owned();
     for deployment in clusters {
         text.push('\n');
         text.push_str(&pins_of(&model.hosts, deployment));
     }
-    if let Err(why) = write_whole(path, text.as_bytes(), 0o644) {
-        return output.usage(&why);
+    let written = check_overwrite(path, |old| old.starts_with(HEADER.as_bytes()))
+        .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
+    if let Err(error) = written {
+        return output.usage(&error);
     }
     let nodes: usize = clusters.iter().map(|deployment| deployment.nodes.len()).sum();
     output.err(format!("pinned {} in {}; add it to `extends`\n", counted(nodes, "node"), path.display()));

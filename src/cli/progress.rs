@@ -7,7 +7,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Shorter work shows no bar.
-const LONG: Duration = Duration::from_millis(700);
+const SHOW_AFTER: Duration = Duration::from_millis(700);
 
 /// A bar on standard error.
 #[derive(Debug)]
@@ -19,17 +19,16 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Starts to count `total` steps. The bar is shown only in a terminal.
-    pub(super) fn start(what: &'static str, total: usize, terminal: bool) -> Self {
+    pub(super) fn start(label: &'static str, total: usize, is_terminal: bool) -> Self {
         let bar = ProgressBar::with_draw_target(Some(total as u64), ProgressDrawTarget::hidden());
-        // This template is valid.
         let style = ProgressStyle::with_template("{msg} [{bar:30}] {pos}/{len} {elapsed}");
         bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()).progress_chars("=> "));
-        bar.set_message(what);
-        let timer = terminal.then(|| {
-            let (sender, ended) = channel();
+        bar.set_message(label);
+        let timer = is_terminal.then(|| {
+            let (sender, finished) = channel();
             let bar = bar.clone();
             let show = move || {
-                if ended.recv_timeout(LONG) == Err(RecvTimeoutError::Timeout) {
+                if finished.recv_timeout(SHOW_AFTER) == Err(RecvTimeoutError::Timeout) {
                     bar.set_draw_target(ProgressDrawTarget::stderr());
                     bar.enable_steady_tick(Duration::from_millis(200));
                 }
@@ -39,7 +38,6 @@ impl Progress {
         Progress { bar, timer }
     }
 
-    /// Counts one step.
     pub(super) fn step(&self) {
         self.bar.inc(1);
     }

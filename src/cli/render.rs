@@ -35,7 +35,7 @@ pub(super) struct RenderArgs {
     file: Option<String>,
 
     /// Write all files to this folder
-    #[arg(short, long = "out", value_name = "DIR", conflicts_with = "file")]
+    #[arg(short, long = "out", value_name = "DIR", conflicts_with = "file", value_parser = super::args::direct_path)]
     out: Option<PathBuf>,
 
     /// Write nothing: show what would change in DIR, and exit with 1 if anything would
@@ -108,8 +108,7 @@ impl Rendering<'_> {
     fn print(&self, file: &str, output: &mut Output) -> Exit {
         match emit_one(self.model, self.options, file) {
             Ok(Some(artifact)) => {
-                output.exact(&artifact.bytes);
-                return Exit::Clean;
+                return output.file(&artifact.bytes);
             }
             Ok(None) => {}
             Err(errors) => return self.failed(&errors, output),

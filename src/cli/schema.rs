@@ -31,8 +31,7 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
     };
     let text = reference::schema(&learned);
     let Some(path) = &args.out else {
-        output.exact(text);
-        return Exit::Clean;
+        return output.file(text);
     };
     let written = refuse_foreign(path, text.as_bytes(), reference::is_schema)
         .and_then(|()| write_whole(path, text.as_bytes(), 0o644));

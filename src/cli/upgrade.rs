@@ -4,16 +4,13 @@
 use std::path::PathBuf;
 
 use super::args::ReadingArgs;
-use super::diff::{ChangesArgs, Side, print};
+use super::diff::{ChangesArgs, print_diff, print_error};
 use super::exit::Exit;
-use super::files::{Editable, is_stdin, rewrite, today};
+use super::files::today;
 use super::output::Output;
-use crate::change::{Diff, Rendered, UpgradeDiagnostics, diff};
-use crate::import::Files;
-use crate::pipeline::existing::check_existing;
-use crate::pipeline::fix::Outcome;
-use crate::pipeline::import::import;
-use crate::pipeline::upgrade::{edits, new_diagnostics, only_in_files};
+use crate::files::is_stdin;
+use crate::pipeline::compare::{CompareError, UpgradeRequest};
+use crate::pipeline::input::{Input, save_edits};
 use crate::servers::catalog::{Engine, Release, VersionRange};
 
 #[derive(Debug, clap::Args)]
@@ -46,97 +43,44 @@ pub(super) struct UpgradeArgs {
 }
 
 pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
-    if args.write && is_stdin(&args.spec) {
-        return output.usage("`--write` cannot change standard input: pass the path of the spec");
-    }
-    let spec = match editable(args) {
-        Ok(spec) => spec,
-        Err(why) => return output.usage(&why),
-    };
-    let compiled = spec.compile();
-    let edits = match edits(&compiled, args.to, &args.deployments) {
-        Ok(edits) => edits,
-        Err(why) => return output.usage(&why),
-    };
-    if edits.is_empty() {
-        return match Side::of(compiled, false, output) {
-            Ok(spec) => print(&Diff::default(), &spec, &args.changes, output),
-            Err(exit) => exit,
-        };
-    }
-    let Some(edited) = spec.edit(compiled, &edits) else {
-        return output.usage("cannot edit the spec: set `version` by hand, and use `cachewright diff`");
-    };
-    let findings = if spec.existing.is_empty() {
-        new_diagnostics(&edited.old.findings, &edited.new)
-    } else {
-        spec.existing.iter().flat_map(|files| findings_in(files, args)).collect()
-    };
-    let Outcome { compiled, texts, .. } = edited.new;
-    let Some(new) = edited.without_refused.or(compiled.into_iter().next()) else { return Exit::Unchecked };
-    let side = |compiled, output: &mut Output| Side::of(compiled, false, output);
-    let (old, new) = match side(edited.old, output).and_then(|old| Ok((old, side(new, output)?))) {
-        Ok(sides) => sides,
-        Err(exit) => return exit,
-    };
-    let mut diff = if spec.existing.is_empty() {
-        diff(old.rendered(), new.rendered())
-    } else {
-        // These servers have no rendered files yet.
-        let mut diff =
-            diff(Rendered { files: &[], ..old.rendered() }, Rendered { files: &[], ..new.rendered() });
-        only_in_files(&mut diff, &spec.existing);
-        diff
-    };
-    diff.diagnostics = findings;
-    let exit = print(&diff, &new, &args.changes, output);
-    if args.write {
-        if let Err(why) = rewrite(&texts) {
-            return output.usage(&why);
-        }
-        let own = args.spec.to_string_lossy();
-        for text in texts.values() {
-            let others = if text.name == own { "" } else { "; check all other specs that extend it" };
-            output.err(format!("wrote {}{others}\n", text.name));
-        }
-    }
-    exit
+    try_run(args, output).unwrap_or_else(|error| print_error(error, output))
 }
 
-/// The spec, or the one for the configuration files.
-fn editable(args: &UpgradeArgs) -> Result<Editable, String> {
-    let mut spec = Editable::read(&args.spec, &args.reading)?;
-    if spec.existing.is_empty() {
-        return match args.release {
-            Some(_) => Err("`--version` is for configuration files: a spec has its versions".to_owned()),
-            None => Ok(spec),
-        };
-    }
+fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError> {
+    let mut input = read_input(args).map_err(CompareError::Usage)?;
+    output.warnings(&input.unread_files);
+    let request = UpgradeRequest { from: args.release, to: args.to, deployments: &args.deployments };
+    let mut preview = request.preview(&mut input, today())?;
+    let diagnostics = std::mem::take(&mut preview.diagnostics);
+    let mut diff = preview.diff(&input);
+    diff.diagnostics = diagnostics;
+    let exit = print_diff(&diff, &preview.new, &args.changes, output);
     if args.write {
+        save_edits(&input.reader, &preview.edited_files).map_err(CompareError::Usage)?;
+        for file in preview.edited_files.values() {
+            let is_layer = file.name != args.spec.to_string_lossy();
+            let reminder = if is_layer { "; check all other specs that extend it" } else { "" };
+            output.err(format!("wrote {}{reminder}\n", file.name));
+        }
+    }
+    Ok(exit)
+}
+
+/// Reads the input, and rejects options that do not apply to its kind.
+fn read_input(args: &UpgradeArgs) -> Result<Input, String> {
+    if args.write && is_stdin(&args.spec) {
+        return Err("`--write` cannot change standard input: pass the path of the spec".to_owned());
+    }
+    let input = Input::detect(&args.spec, args.reading.policy())?;
+    let is_spec = input.servers.is_empty();
+    if is_spec && args.release.is_some() {
+        return Err("`--version` is for configuration files: a spec has its versions".to_owned());
+    }
+    if !is_spec && args.write {
         return Err("`--write` only edits specs".to_owned());
     }
-    if args.release.is_none() && spec.existing.iter().any(|files| files.release.is_none()) {
+    if args.release.is_none() && input.servers.iter().any(|server| server.release.is_none()) {
         return Err("which version runs now? Add it, for example `--version 7.2`".to_owned());
     }
-    let name = args.spec.file_stem().unwrap_or_default().to_string_lossy();
-    let imported = import(&name, &spec.existing, args.release, today())?;
-    spec.import(imported.text);
-    Ok(spec)
-}
-
-/// What `check` says about configuration files only for the new version.
-fn findings_in(files: &Files, args: &UpgradeArgs) -> Vec<UpgradeDiagnostics> {
-    let Some(now) = args.release.or(files.release) else { return Vec::new() };
-    let (engine, versions) = args.to;
-    let then = Release { engine: engine.unwrap_or(now.engine), versions };
-    let check = |release| check_existing(files, Some(release), today());
-    let new = Outcome { compiled: vec![check(then)], ..Outcome::default() };
-    let mut findings = new_diagnostics(&check(now).findings, &new);
-    for batch in &mut findings {
-        batch.diagnostics.retain_mut(|diagnostic| {
-            diagnostic.owner = None;
-            true
-        });
-    }
-    findings
+    Ok(input)
 }

@@ -43,7 +43,7 @@ pub(super) fn key(name: &str) -> String {
 }
 
 pub(super) fn quoted(text: &str) -> String {
-    toml::Value::from(text).to_string()
+    crate::escape::string_literal(text)
 }
 
 /// A value on one line.

@@ -1,11 +1,15 @@
 //! All steps from the path of a spec to a checked model: load, decode, lower, check, apply lint levels, sort the
 //! findings. The caller reads the files.
 
+pub(crate) mod compare;
 pub(crate) mod drift;
 pub mod example;
 pub mod existing;
 pub mod fix;
 pub mod import;
+pub(crate) mod input;
+pub(crate) mod layers;
+pub(crate) mod live_import;
 pub(crate) mod measure;
 pub mod upgrade;
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub(super) use crate::escape::one_line;
 use crate::servers::catalog::Group;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::conf::push_directive;
@@ -22,19 +23,6 @@ pub(super) fn push_line<A: AsRef<[u8]>>(
 /// Adds a comment, without `#`, on a line of its own.
 pub(super) fn push_comment(text: &mut String, comment: &str) {
     text.extend(["# ", &one_line(comment), "\n"]);
-}
-
-/// A text that stays on its line: in a comment, a line break would start a directive.
-pub(super) fn one_line(text: &str) -> String {
-    let mut line = String::with_capacity(text.len());
-    for c in text.chars() {
-        if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') {
-            line.extend(c.escape_debug());
-        } else {
-            line.push(c);
-        }
-    }
-    line
 }
 
 /// A part of a configuration file under a heading; the order is that of the file.

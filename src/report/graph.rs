@@ -71,6 +71,8 @@ pub fn draw(model: &Model, live: &[Analysis<'_>], format: Format) -> String {
     };
     let drawn = environment().and_then(|mut environment| {
         environment.add_filter("fit", truncate);
+        environment.add_filter("xml", crate::escape::xml);
+        environment.add_filter("mermaid", crate::escape::mermaid);
         environment.render_str(template, Serde(graph(model, live)))
     });
     // The templates are ours, and tested.

@@ -8,11 +8,11 @@ use annotate_snippets::{AnnotationKind, Group, Level as Severity, Origin, Render
 
 use super::excerpt::Excerpt;
 use super::json::Report;
-use super::visible::{visible, visible_line};
 use super::{Counts, Options, messages};
 use crate::diagnostic::{
     Diagnostic, Diagnostics, Edit, Level, Place, Redaction, SourceId, Sources, Span, clamp, counted,
 };
+use crate::escape::{visible, visible_line};
 use crate::spec::edits::{self, Change};
 
 /// Wider than any line of an [`Excerpt`]. Excerpts cut lines themselves: the renderer knows nothing about secrets, and

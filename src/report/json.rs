@@ -1,11 +1,8 @@
 //! Findings as JSON, for programs. `docs/json.md` describes the document. Raise [`VERSION`] with every change that could
 //! break a reader.
 
-use std::fmt::Write as _;
-
 use serde::Serialize;
 
-use super::visible::replacement;
 use super::{Counts, Options};
 use crate::diagnostic::{Certainty, Diagnostic, Diagnostics, Fix, Place, Redaction, Sources, Span, clamp};
 use crate::spec::edits::{self, Change};
@@ -47,22 +44,12 @@ pub fn render_all(reports: &[Report<'_>], fixed: &[Report<'_>]) -> String {
     text(&document)
 }
 
-/// Writes a document. Characters that [`printable`](super::printable) would replace are escaped, so that readers get
+/// Writes a document. Characters that [`printable`](crate::escape::printable) would replace are escaped, so that readers get
 /// them.
 pub(super) fn text(document: &impl Serialize) -> String {
     // Strings and numbers always serialize.
     let json = serde_json::to_string_pretty(document).unwrap_or_else(|error| error.to_string());
-    let mut text = String::with_capacity(json.len() + 1);
-    for c in json.replace("##[", "#\\u0023[").chars() {
-        match replacement(c).filter(|_| c != '\n') {
-            Some(_) => {
-                // Writing to a String cannot fail.
-                let _ = write!(text, "\\u{:04x}", u32::from(c));
-            }
-            None => text.push(c),
-        }
-    }
-    text + "\n"
+    crate::escape::json(&json) + "\n"
 }
 
 fn listed(reports: &[Report<'_>]) -> Vec<FindingJson> {

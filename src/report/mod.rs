@@ -4,6 +4,7 @@
 pub mod analyze;
 pub mod catalog;
 pub(crate) mod ci;
+pub(crate) mod design;
 pub mod diff;
 pub mod drift;
 mod excerpt;
@@ -14,10 +15,8 @@ pub mod json;
 mod messages;
 pub mod reference;
 pub mod table;
-mod visible;
 
 use crate::diagnostic::{Diagnostics, Level, Span, counted};
-pub(crate) use visible::printable;
 
 /// What a report depends on besides the findings.
 #[derive(Debug, Clone, Copy, Default)]

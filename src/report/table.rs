@@ -2,7 +2,7 @@
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use super::visible::{visible, visible_line};
+use crate::escape::{visible, visible_line};
 
 /// The space between columns.
 const GAP: usize = 2;

@@ -48,17 +48,13 @@ impl TemplateFolder {
     }
 }
 
-/// Reads the template folder into the layers, if the spec has one: all `.j2` files, and files that an artifact names.
+/// Reads the template folder into the layers, if the spec has one: all `.j2` files.
 /// The path is relative to the layer that sets it.
 pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
     let Some(place) = &spec.templates else { return };
     let layer = Path::new(&layers.sources.get(place.span.source).name).parent().unwrap_or(Path::new(""));
     let folder = normal(&layer.join(&place.value));
     let mut read = TemplateFolder { place: Some(place.clone()), ..TemplateFolder::default() };
-    let named = |name: &str| {
-        let mut artifacts = spec.artifacts.iter();
-        artifacts.any(|(_, artifact)| artifact.template.as_ref().is_some_and(|at| at.value == name))
-    };
     match reader.list(if folder.as_os_str().is_empty() { Path::new(".") } else { &folder }) {
         Err(why) => {
             read.lossy = true;
@@ -73,7 +69,7 @@ pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, f
         Ok(mut names) => {
             names.sort();
             for name in names.into_iter().filter(|name| !is_hidden(name)) {
-                if name.ends_with(ENDING) || named(&name) {
+                if name.ends_with(ENDING) {
                     read.file(&folder, name, place.span, layers, reader, findings);
                 }
             }

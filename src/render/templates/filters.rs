@@ -5,7 +5,7 @@
 use minijinja::value::{Value, ValueKind};
 use minijinja::{Environment, Error, ErrorKind};
 
-use crate::render::block::one_line;
+use crate::escape::{self, one_line};
 use crate::servers::text::conf::quote_conf;
 use crate::servers::text::shell::quote;
 use crate::servers::text::systemd::quote_exec;
@@ -28,8 +28,24 @@ pub(in crate::render) const FILTERS: &[Filter] = &[
     },
     Filter {
         name: "json",
-        about: "A value of JSON: texts in quotes, lists and tables whole.",
-        run: |value| serde_json::to_string(value).map_err(|error| unfit("json", &error)),
+        about: "Any value as JSON on one line, which is also valid YAML.",
+        run: |value| {
+            serde_json::to_string(value)
+                .map(|json| escape::json(&json))
+                .map_err(|error| unfit("json", &error))
+        },
+    },
+    Filter {
+        name: "python",
+        about: "A string, number, boolean or `none` as a Python literal.",
+        run: |value| match value.kind() {
+            ValueKind::None => Ok("None".to_owned()),
+            ValueKind::Bool => Ok(if value.is_true() { "True" } else { "False" }.to_owned()),
+            ValueKind::Number => Ok(value.to_string()),
+            _ => quoted("python", value, |text| {
+                Ok::<_, std::convert::Infallible>(escape::string_literal(text))
+            }),
+        },
     },
     Filter {
         name: "systemd",

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 
 use super::{Report, priority};
 use crate::analyze::Node;
-use crate::report::drift::prometheus::{head, label};
+use crate::escape::prometheus_label as label;
+use crate::report::drift::prometheus::head;
 
 const FINDING: &str = "cachewright_analyze_finding";
 const CHECKED: &str = "cachewright_analyze_node_checked";

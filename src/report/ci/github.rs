@@ -1,8 +1,8 @@
 //! Annotations for GitHub Actions, written as workflow commands.
 
 use crate::diagnostic::Level;
+use crate::escape::visible;
 use crate::report::messages::Message;
-use crate::report::visible::visible;
 
 pub(super) fn render(messages: &[Message]) -> String {
     messages.iter().map(annotation).collect()

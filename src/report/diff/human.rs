@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use crate::change::{Change, Subject};
+use crate::escape::visible_line;
 use crate::report::drift::rows::{ALARM, BOLD, GREEN, RED};
 use crate::report::table::Table;
-use crate::report::visible::visible_line;
 
 use super::{Report, cost, risk, sections, summary, values};
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Report, cost, risk, sections, summary, values};
-use crate::report::visible::visible_line;
+use crate::escape::markdown::{code, text};
 
 pub(super) fn render(report: &Report<'_>) -> String {
     let mut out = format!("**{}**\n", summary(report.diff.summary()));
@@ -30,24 +30,4 @@ pub(super) fn render(report: &Report<'_>) -> String {
         }
     }
     out
-}
-
-/// A value as code. An unescaped `|` would end the table cell.
-fn code(value: &str) -> String {
-    let value = visible_line(value).replace('|', "\\|");
-    let fence = if value.contains('`') { "``" } else { "`" };
-    format!("{fence}{value}{fence}")
-}
-
-/// Text without any Markdown formatting but code.
-fn text(value: &str) -> String {
-    let (mut escaped, mut in_code) = (String::new(), false);
-    for c in visible_line(value).chars() {
-        in_code ^= c == '`';
-        if c == '|' || (!in_code && "\\*_[]<>#@".contains(c)) {
-            escaped.push('\\');
-        }
-        escaped.push(c);
-    }
-    escaped
 }

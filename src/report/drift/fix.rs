@@ -1,11 +1,11 @@
 //! Fixes that an operator can use: complete lines for a shell, or what to do by hand.
 
 use crate::change::{Action, Change, Command, NodeReport, PasswordWord, Side, Subject};
+use crate::escape::visible_line;
 use crate::live::{LoginSource, PasswordSource, Route, renamed};
 use crate::model::users::rights;
 use crate::model::{AnyNode, Assigned, User};
 use crate::render::client;
-use crate::report::visible::visible_line;
 use crate::servers::catalog::Target;
 use crate::servers::text::shell::quote;
 use crate::spec::SecretRef;

@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 
 use super::Report;
 use crate::change::{Class, NodeReport};
+use crate::escape::prometheus_label as label;
 
 const DIFFERENCES: &str = "cachewright_drift_differences";
 const ACCEPTED: &str = "cachewright_drift_accepted_differences";
@@ -47,9 +48,4 @@ pub(in crate::report) fn head(out: &mut String, name: &str, help: &str) {
 fn of_node(spec: &str, NodeReport { node, .. }: &NodeReport<'_>) -> String {
     let (deployment, node) = (label(&node.group()), label(&node.id().to_string()));
     format!("spec=\"{spec}\",deployment=\"{deployment}\",node=\"{node}\"")
-}
-
-/// The value of a label, without its quotes: the text format escapes `\`, `"` and line feeds.
-pub(in crate::report) fn label(text: &str) -> String {
-    text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }

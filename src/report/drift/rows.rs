@@ -4,8 +4,8 @@
 use anstyle::{AnsiColor, Style};
 use unicode_width::UnicodeWidthStr;
 
+use crate::escape::visible_line;
 use crate::report::table::{prefix, wrap};
-use crate::report::visible::visible_line;
 
 use super::HumanOptions;
 use super::fix::Step;

@@ -1,10 +1,10 @@
-//! Makes text safe for a terminal. Names in a spec may contain any character, even one that moves the cursor.
+//! Terminals and CI logs. Untrusted text must not move the cursor, hide output or issue commands to a CI runner.
 
 use std::borrow::Cow;
 
 /// Replaces control characters, and those that change the writing direction, with symbols. Keeps line breaks; a tab
 /// becomes four spaces, as in excerpts of the source.
-pub(super) fn visible(text: &str) -> Cow<'_, str> {
+pub(crate) fn visible(text: &str) -> Cow<'_, str> {
     if text.chars().all(|c| c == '\n' || replacement(c).is_none()) {
         return Cow::Borrowed(text);
     }
@@ -13,7 +13,7 @@ pub(super) fn visible(text: &str) -> Cow<'_, str> {
         match replacement(c) {
             _ if c == '\n' => out.push('\n'),
             _ if c == '\t' => out.push_str("    "),
-            Some(sign) => out.push(sign),
+            Some(symbol) => out.push(symbol),
             None => out.push(c),
         }
     }
@@ -21,31 +21,33 @@ pub(super) fn visible(text: &str) -> Cow<'_, str> {
 }
 
 /// The same as [`visible`], on one line.
-pub(super) fn visible_line(text: &str) -> Cow<'_, str> {
+pub(crate) fn visible_line(text: &str) -> Cow<'_, str> {
     match visible(text) {
         text if !text.contains('\n') => text,
         text => Cow::Owned(text.replace('\n', " ")),
     }
 }
 
-/// Makes a whole output safe for a terminal and for CI logs: control characters become symbols, and no line is a command
-/// for the GitHub runner. Keeps line breaks and tabs, and with `color` the escape codes for colours; none of these can
-/// hide text or move the cursor.
+/// Makes a complete output safe: control characters become symbols, and a space breaks up each CI command. Keeps line
+/// breaks, tabs and, with `color`, foreground colours.
 pub(crate) fn printable(text: &str, color: bool) -> Cow<'_, str> {
-    if text.chars().all(|c| sign(c).is_none()) && !text.contains("::") && !text.contains(OLD_COMMAND) {
+    let symbol = |c| replacement(c).filter(|_| !matches!(c, '\n' | '\t'));
+    if text.chars().all(|c| symbol(c).is_none()) && !has_ci_command(text) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 8);
     for line in text.split_inclusive('\n') {
-        let (blanks, line) = line.split_at(line.len() - line.trim_start().len());
-        let line = if is_command(line) { line.replacen("::", ": :", 1) } else { line.to_owned() };
-        let line = format!("{blanks}{}", line.replace(OLD_COMMAND, "## ["));
+        let mut line =
+            if is_workflow_command(line) { line.replacen("::", ": :", 1) } else { line.to_owned() };
+        for command in INLINE_COMMANDS {
+            line = line.replace(command, &command.replace("##", "## "));
+        }
         let mut rest = line.as_str();
         while let Some(c) = rest.chars().next() {
-            let code = if color { color_code(rest) } else { 0 };
-            let (piece, after) = rest.split_at(code.max(c.len_utf8()));
-            match sign(c) {
-                Some(sign) if code == 0 => out.push(sign),
+            let color_len = if color { color_code_len(rest) } else { 0 };
+            let (piece, after) = rest.split_at(color_len.max(c.len_utf8()));
+            match symbol(c) {
+                Some(symbol) if color_len == 0 => out.push(symbol),
                 _ => out.push_str(piece),
             }
             rest = after;
@@ -54,17 +56,23 @@ pub(crate) fn printable(text: &str, color: bool) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The replacement for a character that must not be in an output.
-fn sign(c: char) -> Option<char> {
-    replacement(c).filter(|_| !matches!(c, '\n' | '\t'))
+/// Command prefixes that are recognized anywhere in a line: by GitHub Actions, Azure Pipelines and `TeamCity`.
+const INLINE_COMMANDS: [&str; 3] = ["##[", "##vso[", "##teamcity["];
+
+pub(super) fn starts_with_inline_command(text: &str) -> bool {
+    INLINE_COMMANDS.iter().any(|command| text.starts_with(command))
 }
 
-/// The start of old commands for the GitHub runner, which accepts them anywhere in a line.
-const OLD_COMMAND: &str = "##[";
+/// Whether a CI runner would execute part of this text if it appeared in the log.
+pub(crate) fn has_ci_command(text: &str) -> bool {
+    INLINE_COMMANDS.iter().any(|command| text.contains(command))
+        || text.split(['\n', '\r']).any(is_workflow_command)
+}
 
-/// Whether the GitHub runner would read a line as a command, such as `::error file=…::text`. IPv6 addresses are not.
-fn is_command(line: &str) -> bool {
-    let Some((command, _)) = line.strip_prefix("::").and_then(|rest| rest.split_once("::")) else {
+/// Whether a line is a GitHub workflow command, such as `::error file=…::text`, rather than an IPv6 address.
+fn is_workflow_command(line: &str) -> bool {
+    let Some((command, _)) = line.trim_start().strip_prefix("::").and_then(|rest| rest.split_once("::"))
+    else {
         return false;
     };
     let name = command.split(' ').next().unwrap_or("");
@@ -73,7 +81,7 @@ fn is_command(line: &str) -> bool {
 
 /// The length of the colour code at the start of a text, or 0. Backgrounds, black and hidden text are not accepted: they
 /// could hide something.
-fn color_code(text: &str) -> usize {
+fn color_code_len(text: &str) -> usize {
     let Some(rest) = text.strip_prefix("\u{1b}[") else { return 0 };
     let (codes, rest) =
         rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != ';').unwrap_or(rest.len()));
@@ -91,9 +99,14 @@ pub(super) fn replacement(c: char) -> Option<char> {
         // The block "Control Pictures" mirrors the first 32 characters.
         '\0'..='\u{1f}' => char::from_u32(0x2400 + u32::from(c)),
         '\u{7f}' => Some('\u{2421}'),
-        '\u{80}'..='\u{9f}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
-            Some(char::REPLACEMENT_CHARACTER)
-        }
+        // C1 controls, line separators, bidirectional overrides, and the noncharacters that XML and YAML forbid.
+        '\u{80}'..='\u{9f}'
+        | '\u{200e}'
+        | '\u{200f}'
+        | '\u{2028}'..='\u{202e}'
+        | '\u{2066}'..='\u{2069}'
+        | '\u{fffe}'
+        | '\u{ffff}' => Some(char::REPLACEMENT_CHARACTER),
         _ => None,
     }
 }
@@ -115,6 +128,7 @@ mod tests {
             "a ::error::b\n  : :error file=x::b\n"
         );
         assert_eq!(printable("x ##[add-mask]y", false), "x ## [add-mask]y");
+        assert_eq!(printable("x ##vso[task.complete]", false), "x ## vso[task.complete]");
         assert_eq!(printable("::1 10.0.0.1 ::\n", false), "::1 10.0.0.1 ::\n");
     }
 

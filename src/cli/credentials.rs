@@ -1,0 +1,47 @@
+//! Detects passwords in arguments before they are parsed, because error messages quote arguments.
+
+use std::path::Path;
+
+pub(super) const PASSWORD_IN_URL: &str = "other users of this machine can see a password in a URL: put it into REDISCLI_AUTH, and the user into `--user`";
+
+/// Whether an argument is a URL or address with a password.
+pub(super) fn has_password(argument: &str) -> bool {
+    let option_value = argument.strip_prefix("--").and_then(|option| option.split_once('='));
+    let argument = option_value.map_or(argument, |(_, value)| value);
+    let after_scheme =
+        argument.split_once("://").filter(|(scheme, _)| !scheme.contains(' ')).map(|(_, rest)| rest);
+    if after_scheme.is_none() && !is_bare_address(argument) {
+        return false;
+    }
+    let address = after_scheme.unwrap_or(argument);
+    // redis-cli reads `WORD@host` as a password, and `WORD:@host` as a user without one.
+    let user_info = address.rsplit_once('@').map_or("", |(user_info, _)| user_info);
+    let password = user_info.split_once(':').map_or(user_info, |(_, password)| password);
+    !password.is_empty() || address.contains("password=") || address.contains("pass=")
+}
+
+/// Whether an argument without a scheme could be an address, as opposed to a path, `REVISION:PATH` or a command line.
+fn is_bare_address(argument: &str) -> bool {
+    let is_spec =
+        Path::new(argument).extension().is_some_and(|extension| extension == "toml" || extension == "json");
+    argument.contains(':') && !argument.contains(' ') && !argument.starts_with(['.', '/']) && !is_spec
+}
+
+#[cfg(test)]
+mod tests {
+    use super::has_password;
+
+    #[test]
+    fn only_addresses_with_passwords_are_detected() {
+        for argument in
+            ["redis://pw@a", "--url=redis://ops:p w:@a", "pw@a:1", "ops:pw@a", "redis://a?password=pw"]
+        {
+            assert!(has_password(argument), "{argument}");
+        }
+        for argument in
+            ["rediss://ops:@a/0", "a:1=b:2", "@host", "redis@1.service", "main@{1}:shop.toml", "x ~a:* +@all"]
+        {
+            assert!(!has_password(argument), "{argument}");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Prepares the two sides of a comparison: two specs for `diff`, or one input before and after an `upgrade`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use super::existing::check_existing;
+use super::fix::{NewText, Outcome};
+use super::input::Input;
+use super::upgrade::{edits, new_diagnostics, only_in_files};
+use super::{Compiled, template_findings};
+use crate::change::{Diff, Rendered, UpgradeDiagnostics, diff};
+use crate::check::{Checked, is_model_rule};
+use crate::diagnostic::Sources;
+use crate::import::Files;
+use crate::model::Model;
+use crate::render::{Artifact, RenderOptions, emit};
+use crate::servers::catalog::{Engine, Release, VersionRange};
+use crate::spec::Date;
+
+pub(crate) enum CompareError {
+    Usage(String),
+    /// Its diagnostics say why it cannot be rendered.
+    InvalidSpec(Box<Compiled>),
+}
+
+pub(crate) struct RenderedSpec {
+    pub(crate) sources: Sources,
+    pub(crate) model: Checked<Model>,
+    artifacts: Vec<Artifact>,
+}
+
+impl RenderedSpec {
+    pub(crate) fn new(mut compiled: Compiled) -> Result<Self, CompareError> {
+        if let Some(model) = compiled.checked() {
+            match emit(&model, &RenderOptions::default()) {
+                Ok(artifacts) => return Ok(RenderedSpec { sources: compiled.sources, model, artifacts }),
+                Err(errors) => compiled.findings = template_findings(&errors),
+            }
+        }
+        Err(CompareError::InvalidSpec(Box::new(compiled)))
+    }
+
+    /// Renders a spec even if the rules of `check` reject it. Servers that already run on it must still be comparable.
+    pub(crate) fn ignoring_rules(mut compiled: Compiled) -> Result<Self, CompareError> {
+        compiled.findings.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
+        Self::new(compiled)
+    }
+
+    pub(crate) fn as_rendered(&self) -> Rendered<'_> {
+        Rendered { model: &self.model, files: &self.artifacts }
+    }
+}
+
+pub(crate) struct UpgradeRequest<'a> {
+    /// The current release, for configuration files that do not state it.
+    pub(crate) from: Option<Release>,
+    /// Without an engine, each deployment keeps its own.
+    pub(crate) to: (Option<Engine>, VersionRange),
+    /// Empty for all deployments.
+    pub(crate) deployments: &'a [String],
+}
+
+/// An input before and after an upgrade, which was applied in memory.
+pub(crate) struct UpgradePreview {
+    /// `None` if the input already has the requested version.
+    old: Option<RenderedSpec>,
+    pub(crate) new: RenderedSpec,
+    /// What `check` reports only after the upgrade.
+    pub(crate) diagnostics: Vec<UpgradeDiagnostics>,
+    pub(crate) edited_files: BTreeMap<PathBuf, NewText>,
+}
+
+impl UpgradeRequest<'_> {
+    pub(crate) fn preview(&self, input: &mut Input, today: Date) -> Result<UpgradePreview, CompareError> {
+        if !input.servers.is_empty() {
+            input.import_servers(self.from, today).map_err(CompareError::Usage)?;
+        }
+        let compiled = input.compile(today);
+        let edits = edits(&compiled, self.to, self.deployments).map_err(CompareError::Usage)?;
+        if edits.is_empty() {
+            let new = RenderedSpec::ignoring_rules(compiled)?;
+            return Ok(UpgradePreview {
+                old: None,
+                new,
+                diagnostics: Vec::new(),
+                edited_files: BTreeMap::new(),
+            });
+        }
+        let cannot_edit = || {
+            CompareError::Usage(
+                "cannot edit the spec: set `version` by hand, and use `cachewright diff`".to_owned(),
+            )
+        };
+        let mut edited = input.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
+        let diagnostics = if input.servers.is_empty() {
+            new_diagnostics(&edited.old.findings, &edited.new)
+        } else {
+            input.servers.iter().flat_map(|server| self.new_server_diagnostics(server, today)).collect()
+        };
+        let new = edited.without_refused.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
+        Ok(UpgradePreview {
+            old: Some(RenderedSpec::ignoring_rules(edited.old)?),
+            new: RenderedSpec::ignoring_rules(new)?,
+            diagnostics,
+            edited_files: edited.new.texts,
+        })
+    }
+
+    /// Checks the server's own files rather than the imported spec, so that diagnostics point into them.
+    fn new_server_diagnostics(&self, server: &Files, today: Date) -> Vec<UpgradeDiagnostics> {
+        let Some(current) = self.from.or(server.release) else { return Vec::new() };
+        let (engine, versions) = self.to;
+        let target = Release { engine: engine.unwrap_or(current.engine), versions };
+        let check = |release| check_existing(server, Some(release), today);
+        let upgraded = Outcome { compiled: vec![check(target)], ..Outcome::default() };
+        let mut batches = new_diagnostics(&check(current).findings, &upgraded);
+        for batch in &mut batches {
+            batch.diagnostics.retain_mut(|diagnostic| {
+                diagnostic.owner = None;
+                true
+            });
+        }
+        batches
+    }
+}
+
+impl UpgradePreview {
+    /// What changes on the servers of the previewed input.
+    pub(crate) fn diff(&self, input: &Input) -> Diff<'_> {
+        let Some(old) = &self.old else { return Diff::default() };
+        let (old, new) = (old.as_rendered(), self.new.as_rendered());
+        if input.servers.is_empty() {
+            return diff(old, new);
+        }
+        // Existing servers do not run on rendered files.
+        let mut diff = diff(Rendered { files: &[], ..old }, Rendered { files: &[], ..new });
+        only_in_files(&mut diff, &input.servers);
+        diff
+    }
+}

@@ -1,0 +1,29 @@
+//! `check specs/*.toml` also matches files that are only layers of other specs. They are incomplete, so they are checked
+//! only as part of those specs.
+
+use std::path::{Path, PathBuf};
+
+use super::{Compiled, fix};
+
+/// For each input that is only a layer, the indexes of the specs that extend it. Empty for all other inputs.
+pub(crate) fn extended_by(
+    inputs: &[PathBuf],
+    compiled: &[Compiled],
+    files: &dyn fix::Files,
+) -> Vec<Vec<usize>> {
+    let real_paths: Vec<PathBuf> = inputs.iter().map(|path| files.file(path)).collect();
+    let source_paths: Vec<Vec<PathBuf>> = compiled
+        .iter()
+        .map(|spec| spec.sources.iter().map(|source| files.file(Path::new(&source.name))).collect())
+        .collect();
+    let extends = |spec: usize, layer: usize| source_paths[spec].contains(&real_paths[layer]);
+    // Files that extend each other remain specs, so that the cycle is reported.
+    let dependents_of = |layer: usize| {
+        let specs = (0..inputs.len()).filter(move |spec| extends(*spec, layer) && !extends(layer, *spec));
+        if compiled[layer].is_incomplete() { specs.collect() } else { Vec::new() }
+    };
+    let dependents: Vec<Vec<usize>> = (0..inputs.len()).map(dependents_of).collect();
+    // In a chain of layers, only the last one is a spec.
+    let is_spec = |index: &usize| dependents[*index].is_empty();
+    dependents.iter().map(|indexes| indexes.iter().copied().filter(is_spec).collect()).collect()
+}
