@@ -1,7 +1,10 @@
 //! Helpers for unit tests: small specs, and what the compiler reports for them.
 
-use crate::diagnostic::Diagnostic;
+use std::path::Path;
+
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources};
 use crate::pipeline::example::compile_example;
+use crate::spec::{self, ReadText, Spec};
 
 /// Compiles a spec, and returns its diagnostics in source order.
 pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {
@@ -32,4 +35,21 @@ pub(crate) fn check_memcached(version: &str, config: &str) -> Vec<&'static str> 
         "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", cpus = 4 }}\n\
          [memcached.m]\nversion = \"{version}\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
     ))
+}
+
+/// Decodes a single-file spec without lowering or checking it. Panics on any diagnostic.
+pub(crate) fn decode_spec(text: &str) -> (Spec, Sources) {
+    struct SingleFile<'a>(&'a str);
+
+    impl ReadText for SingleFile<'_> {
+        fn read(&self, _: &Path) -> Result<String, String> {
+            Ok(self.0.to_owned())
+        }
+    }
+
+    let mut findings = Diagnostics::default();
+    let layers = spec::load(Path::new("spec.toml"), &SingleFile(text), &mut findings);
+    let spec = spec::decode(&layers, &mut findings);
+    assert!(findings.is_empty(), "{findings:?}\n{text}");
+    (spec.unwrap(), layers.sources)
 }

@@ -8,15 +8,11 @@ use super::files::today;
 use super::output::Output;
 use crate::diagnostic::counted;
 use crate::files::{check_overwrite, write_atomic};
-use crate::model::placement::pins_of;
-use crate::model::{Deployment, Model, Topology};
+use crate::model::Model;
 use crate::pipeline::input::Input;
-use crate::report::table::Table;
+use crate::report::placement::{PINS_HEADER, pins_layer, table};
 use crate::report::{self, Options};
 
-/// The start of every layer of pins. Other files are not overwritten.
-const HEADER: &str = "# Pins of cluster nodes, written by `cachewright place --write`. Commit this file and name it in the\n\
-                      # spec's `extends`: then later changes move as few nodes as they can.\n";
 const NOT_WRITTEN: &str = "no pins were written: fix the errors first. If an error is about a pin, remove that pin: only \
 nodes without a pin are placed again\n";
 
@@ -50,60 +46,27 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
         }
         return Exit::Diagnostics;
     };
-    let clusters: Vec<&Deployment> = checked
-        .deployments
-        .iter()
-        .filter(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
-        .collect();
-    if clusters.is_empty() {
+    if checked.clusters().next().is_none() {
         return output.usage("the spec has no cluster: there is nothing to place");
     }
     match &args.write {
-        Some(path) => write_pins(&checked, &clusters, path, output),
+        Some(path) => write_pins(&checked, path, output),
         None => {
-            let text = table(&checked, &clusters).render(output.width());
+            let text = table(&checked).render(output.width());
             output.out(text);
             Exit::Clean
         }
     }
 }
 
-fn table(model: &Model, clusters: &[&Deployment]) -> Table {
-    let mut table =
-        Table::with_header(["CLUSTER", "SHARD", "INITIAL ROLE", "NODE", "ZONE", "PINNED", "SLOTS"]);
-    for deployment in clusters {
-        let Topology::Cluster { shards } = &deployment.topology else { continue };
-        for shard in shards {
-            for index in std::iter::once(&shard.primary).chain(&shard.replicas) {
-                let Some(node) = deployment.nodes.get(*index) else { continue };
-                let is_primary = *index == shard.primary;
-                table.row([
-                    deployment.name.value.as_str(),
-                    &shard.id.0.to_string(),
-                    if is_primary { "primary" } else { "replica" },
-                    &node.id.0,
-                    model.host(node.host).zone().unwrap_or("-"),
-                    if deployment.spec.pins.declares(&node.id.0) { "yes" } else { "no" },
-                    &if is_primary { shard.slots.to_string() } else { String::new() },
-                ]);
-            }
-        }
-    }
-    table
-}
-
-fn write_pins(model: &Model, clusters: &[&Deployment], path: &Path, output: &mut Output) -> Exit {
-    let mut text = HEADER.to_owned();
-    for deployment in clusters {
-        text.push('\n');
-        text.push_str(&pins_of(&model.hosts, deployment));
-    }
-    let written = check_overwrite(path, |old| old.starts_with(HEADER.as_bytes()))
+fn write_pins(model: &Model, path: &Path, output: &mut Output) -> Exit {
+    let text = pins_layer(model);
+    let written = check_overwrite(path, |old| old.starts_with(PINS_HEADER.as_bytes()))
         .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     if let Err(error) = written {
         return output.usage(&error);
     }
-    let nodes: usize = clusters.iter().map(|deployment| deployment.nodes.len()).sum();
+    let nodes: usize = model.clusters().map(|deployment| deployment.nodes.len()).sum();
     output.err(format!("pinned {} in {}; add it to `extends`\n", counted(nodes, "node"), path.display()));
     Exit::Clean
 }

@@ -1,24 +1,34 @@
 //! A server of any kind, for code that handles all of them.
 
-use crate::diagnostic::{At, Owner};
+use crate::diagnostic::{At, Owner, nearest};
+use crate::servers::catalog::Target;
 use crate::spec::TlsSpec;
 
 use super::settings::Setting;
 use super::topology::{Deployment, HostId, Memcached, Model, Node, NodeId, Sentinel, SentinelSet};
 
-/// A server of any kind, with what it belongs to.
+/// A node with the deployment or sentinel set that contains it.
 #[derive(Debug, Clone, Copy)]
 pub enum AnyNode<'m> {
     /// A Redis or Valkey server.
     Server(&'m Deployment, &'m Node),
-    /// A sentinel.
     Sentinel(&'m SentinelSet, &'m Sentinel),
-    /// A memcached.
     Memcached(&'m Memcached, &'m Node),
 }
 
+/// Why a name does not identify exactly one node.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NodeLookupError {
+    /// Holds the name that was probably meant.
+    Misspelled(String),
+    /// Holds the full names to choose from.
+    NotFound(Vec<String>),
+    /// Holds the full names of all matches.
+    Ambiguous(Vec<String>),
+}
+
 impl<'m> AnyNode<'m> {
-    /// Every server of a model: deployments, sets of sentinels, memcached, each by name.
+    /// All nodes: Redis and Valkey first, then sentinels, then memcached.
     pub fn all(model: &'m Model) -> impl Iterator<Item = AnyNode<'m>> {
         let servers =
             model.deployments.iter().flat_map(|d| d.nodes.iter().map(move |node| AnyNode::Server(d, node)));
@@ -29,7 +39,43 @@ impl<'m> AnyNode<'m> {
         servers.chain(sentinels).chain(memcached)
     }
 
-    /// The output folder of its deployment or set: the deployment's name, or `sentinels-NAME`.
+    /// Finds a node by `NODE` or `DEPLOYMENT/NODE`.
+    ///
+    /// # Errors
+    /// If no node or several nodes have this name.
+    pub fn find(model: &'m Model, name: &str) -> Result<Self, NodeLookupError> {
+        let full_names = |nodes: &[Self]| nodes.iter().map(Self::name).collect::<Vec<_>>();
+        let (matches, mut candidates): (Vec<_>, Vec<_>) =
+            Self::all(model).partition(|node| node.id().0 == name || node.name() == name);
+        match matches[..] {
+            [node] => return Ok(node),
+            [] => {}
+            _ => return Err(NodeLookupError::Ambiguous(full_names(&matches))),
+        }
+        // If the deployment exists, suggest only its nodes.
+        let in_group = |node: &Self| name.split_once('/').is_some_and(|(group, _)| node.group() == group);
+        if candidates.iter().any(in_group) {
+            candidates.retain(in_group);
+        }
+        let names = full_names(&candidates);
+        // `carts/a` is not a typo for `carts/a-6379`: the host has several nodes to choose from.
+        let lacks_port = names.iter().any(|full| full.starts_with(&format!("{name}-")));
+        let short_names = candidates.iter().map(|node| node.id().0.as_str());
+        Err(match nearest(name, names.iter().map(String::as_str).chain(short_names)) {
+            Some(similar) if !lacks_port => NodeLookupError::Misspelled(similar.to_owned()),
+            _ => NodeLookupError::NotFound(names),
+        })
+    }
+
+    pub fn target(&self) -> &'m Target {
+        match self {
+            AnyNode::Server(deployment, _) => &deployment.target,
+            AnyNode::Sentinel(set, _) => &set.target,
+            AnyNode::Memcached(deployment, _) => &deployment.target,
+        }
+    }
+
+    /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.
     pub fn group(&self) -> String {
         match self {
             AnyNode::Server(deployment, _) => deployment.name.value.clone(),
@@ -38,37 +84,27 @@ impl<'m> AnyNode<'m> {
         }
     }
 
-    /// The deployment or sentinel set whose `lints` apply to it.
-    pub fn owner(&self) -> Owner<&str> {
-        match self {
-            AnyNode::Sentinel(set, _) => Owner::Sentinels(&set.name.value),
-            _ => Owner::Deployment(&self.declared().value),
-        }
-    }
-
-    /// The server itself.
     pub fn node(&self) -> &'m Node {
         match self {
             AnyNode::Server(_, node) | AnyNode::Sentinel(_, node) | AnyNode::Memcached(_, node) => node,
         }
     }
 
-    /// Its name within its deployment or set.
+    /// The name within its deployment or set.
     pub fn id(&self) -> &'m NodeId {
         &self.node().id
     }
 
-    /// Its full name, `sessions/cache-a1`.
+    /// The full name, `sessions/cache-a1`.
     pub fn name(&self) -> String {
         format!("{}/{}", self.group(), self.id())
     }
 
-    /// The machine that it runs on.
     pub fn host(&self) -> HostId {
         self.node().host
     }
 
-    /// Where the spec declares its deployment or set.
+    /// The name of the deployment or sentinel set, with the span of its declaration.
     pub fn declared(&self) -> &'m At<String> {
         match self {
             AnyNode::Server(deployment, _) => &deployment.name,
@@ -77,7 +113,7 @@ impl<'m> AnyNode<'m> {
         }
     }
 
-    /// A setting of a server or a sentinel.
+    /// Looks up a redis.conf directive. Always `None` for memcached.
     pub fn setting(&self, name: &str) -> Option<&'m Setting> {
         match *self {
             AnyNode::Server(deployment, node) => deployment.setting(node, name),

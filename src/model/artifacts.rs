@@ -1,16 +1,14 @@
-//! The user's own templates and the files rendered from them.
+//! Custom templates and the artifacts rendered from them.
 
 use crate::diagnostic::At;
 use crate::spec::{ArtifactEngine, Per, TemplateFolder};
 
-/// The user's own templates, and the additional files rendered from them.
 #[derive(Debug, Clone, Default)]
 pub struct OwnTemplates {
-    /// The templates.
     pub folder: TemplateFolder,
-    /// The files, by name.
+    /// Sorted by name.
     pub artifacts: Vec<OwnArtifact>,
-    /// Some artifacts are missing because they could not be read, so a template without a use proves nothing.
+    /// Some artifacts could not be read, so a template that looks unused may not be.
     pub incomplete: bool,
 }
 
@@ -21,27 +19,25 @@ impl OwnTemplates {
     }
 }
 
-/// A file that the spec declares, or one for each node or deployment.
+/// An `[artifacts]` entry: a template rendered once, or once per node, deployment or user.
 #[derive(Debug, Clone)]
 pub struct OwnArtifact {
-    /// Its name in the spec.
     pub name: At<String>,
-    /// The template; it exists in the folder.
+    /// A file name that exists in the template directory.
     pub template: At<String>,
-    /// What it is rendered for.
     pub per: Per,
-    /// Its path below its folder.
+    /// Relative to the output directory of the node, deployment or spec.
     pub path: At<String>,
-    /// Its permissions.
+    /// Unix permission bits.
     pub mode: u32,
-    /// The kinds of servers that it is for; empty means all.
+    /// Empty means all engines.
     pub engines: Vec<ArtifactEngine>,
-    /// The deployments that it is for; `None` means all.
+    /// `None` means all deployments.
     pub deployments: Option<Vec<String>>,
 }
 
 impl OwnArtifact {
-    /// Whether it is for this deployment or set of sentinels.
+    /// Whether the filters select this deployment or sentinel set.
     pub fn is_for(&self, engine: ArtifactEngine, deployment: &str) -> bool {
         let named = match &self.deployments {
             None => true,

@@ -4,6 +4,7 @@
 mod any_node;
 mod artifacts;
 mod expected;
+mod explain;
 mod keyspace;
 mod lower;
 mod origin;
@@ -14,9 +15,10 @@ mod settings;
 mod topology;
 pub mod users;
 
-pub use any_node::AnyNode;
+pub use any_node::{AnyNode, NodeLookupError};
 pub use artifacts::{OwnArtifact, OwnTemplates};
 pub use expected::{Expected, Row, Surroundings, effective, hidden, readable};
+pub use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, Provenance};
 pub use keyspace::{Application, Grant, Keyspace, Tag, estimate, identifier};
 pub use lower::lower;
 pub use origin::{Derivation, Origin};
@@ -24,6 +26,6 @@ pub(crate) use running::{OUTPUT_LIMITS, Running, Servers};
 pub use service::Service;
 pub use settings::{Assigned, Setting, Settings};
 pub use topology::{
-    Deployment, Host, HostId, Login, Memcached, Model, Node, NodeId, Sentinel, SentinelSet, Shard, ShardId,
-    SlotRange, Slots, Tls, Topology, User, Watch,
+    ClusterMember, Deployment, Host, HostId, Login, Memcached, Model, Node, NodeId, Sentinel, SentinelSet,
+    Shard, ShardId, SlotRange, Slots, Tls, Topology, User, Watch,
 };

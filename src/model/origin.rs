@@ -1,10 +1,7 @@
 //! Where a value came from.
 
-use std::fmt;
-
 use crate::diagnostic::Span;
 
-/// Where a value came from. It is small, so that every value can have one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Origin {
     /// The server's own default.
@@ -15,12 +12,11 @@ pub enum Origin {
     Deployment(Span),
     /// The table of one node, at the setting's key.
     Node(Span),
-    /// cachewright derived it from the place at the span.
+    /// Derived from the part of the spec at the span.
     Derived(Derivation, Span),
 }
 
 impl Origin {
-    /// The place in the spec.
     pub fn span(self) -> Option<Span> {
         match self {
             Origin::Default => None,
@@ -32,42 +28,26 @@ impl Origin {
     }
 }
 
-/// What a derived value follows from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// The source of a derived value. Its `Display` text completes "derived from ...".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum Derivation {
-    /// The host's address.
+    #[strum(to_string = "the host's address")]
     HostAddress,
-    /// The deployment's port and the node's place on its host.
+    /// The deployment's base port plus the node's index on its host.
+    #[strum(to_string = "the deployment's port")]
     Port,
-    /// The topology.
+    #[strum(to_string = "the topology")]
     Topology,
-    /// The data folder.
+    #[strum(to_string = "the data folder")]
     DataDir,
-    /// The declared users.
+    #[strum(to_string = "the users")]
     Users,
-    /// The credentials for replication.
+    #[strum(to_string = "the replication credentials")]
     Replication,
-    /// The credentials of the sentinels.
+    #[strum(to_string = "the sentinels' credentials")]
     SentinelAuth,
-    /// The credentials of the observer.
+    #[strum(to_string = "the observer's credentials")]
     Observer,
-    /// The TLS table.
+    #[strum(to_string = "the TLS table")]
     Tls,
-}
-
-impl fmt::Display for Derivation {
-    /// Completes "derived from ...".
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Derivation::HostAddress => "the host's address",
-            Derivation::Port => "the deployment's port",
-            Derivation::Topology => "the topology",
-            Derivation::DataDir => "the data folder",
-            Derivation::Users => "the users",
-            Derivation::Replication => "the replication credentials",
-            Derivation::SentinelAuth => "the sentinels' credentials",
-            Derivation::Observer => "the observer's credentials",
-            Derivation::Tls => "the TLS table",
-        })
-    }
 }

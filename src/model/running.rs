@@ -1,5 +1,5 @@
-//! The settings in effect on a server: what the spec sets, under whatever name the version has for it, else the server's
-//! own default.
+//! The effective settings of a server: the spec's value under any of the directive's aliases, or else the version's
+//! default.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +9,11 @@ use crate::servers::catalog::{Directive, Target, directive};
 use crate::servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 use crate::spec::TlsSpec;
 
-/// The servers of a deployment or a set of sentinels, which read a redis.conf or a sentinel.conf.
+/// A common view of a Redis or Valkey deployment and a sentinel set.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Servers<'m> {
     pub(crate) name: &'m At<String>,
     pub(crate) target: &'m Target,
-    /// The place where the version is set.
     pub(crate) version_span: Span,
     pub(crate) shared: &'m Settings,
     pub(crate) nodes: &'m [Node],
@@ -33,7 +32,7 @@ impl<'m> Servers<'m> {
     /// Every deployment of Redis and Valkey, then every set of sentinels.
     pub(crate) fn all(model: &'m Model) -> impl Iterator<Item = Servers<'m>> {
         let deployments = model.deployments.iter().map(Servers::of_deployment);
-        deployments.chain(model.sentinels.iter().map(Servers::of_sentinels))
+        deployments.chain(model.sentinels.iter().map(Servers::from_sentinels))
     }
 
     pub(crate) fn of_deployment(deployment: &'m Deployment) -> Self {
@@ -52,7 +51,7 @@ impl<'m> Servers<'m> {
         }
     }
 
-    fn of_sentinels(set: &'m SentinelSet) -> Self {
+    fn from_sentinels(set: &'m SentinelSet) -> Self {
         let build = set.spec.build.as_ref();
         Servers {
             name: &set.name,
@@ -74,19 +73,18 @@ impl<'m> Servers<'m> {
         if self.deployment.is_some() { Owner::Deployment(name) } else { Owner::Sentinels(name) }
     }
 
-    /// One of the servers.
     pub(crate) fn on(&self, node: &'m Node) -> Running<'m> {
         Running { servers: *self, node }
     }
 
-    /// A directive by any of its names, with its name in this version, if the version has it.
+    /// Looks up a directive by any alias, and returns it with its canonical name in the target version.
     pub(crate) fn known(&self, name: &str) -> Option<(&'static Directive, &'static str)> {
         let directive = directive(self.target, name)?;
         Some((directive, directive.at(self.target.versions.last)?.name))
     }
 
-    /// Whether a missing setting may have been lost, because of a syntax error or a misspelled name.
-    fn may_be_lost(&self) -> bool {
+    /// Whether a setting that looks unset may have been dropped by a syntax error or a misspelled name.
+    fn may_have_dropped_settings(&self) -> bool {
         // These belong to the deployment's table, not to `config`.
         const KEYS: [&str; 4] = ["survives", "replicas", "replication", "users"];
         let misspelled =
@@ -105,17 +103,16 @@ impl<'m> Servers<'m> {
         names.iter().any(|name| self.invalid.contains(*name))
     }
 
-    /// The first `maxmemory-policy` that begins like this, on a server with a limit, and its place.
-    pub(crate) fn policy(self, start: &str) -> Option<At<&'static str>> {
-        Running::each(self).filter(|one| one.number("maxmemory").is_some_and(|limit| limit > 0)).find_map(
-            |one| {
-                let policy = one.word("maxmemory-policy").filter(|policy| policy.starts_with(start))?;
-                Some(At::new(policy, one.place_or_node("maxmemory-policy")))
-            },
-        )
+    /// The first `maxmemory-policy` that starts with `prefix`, among the servers with a memory limit.
+    pub(crate) fn policy(self, prefix: &str) -> Option<At<&'static str>> {
+        Running::each(self)
+            .filter(|server| server.number("maxmemory").is_some_and(|limit| limit > 0))
+            .find_map(|server| {
+                let policy = server.word("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
+                Some(At::new(policy, server.place_or_node("maxmemory-policy")))
+            })
     }
 
-    /// Whether the servers are nodes of a cluster.
     pub(crate) fn in_cluster(&self) -> bool {
         self.deployment.is_some_and(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
     }
@@ -124,12 +121,12 @@ impl<'m> Servers<'m> {
 /// The name of a deployment or a set for messages: `sessions`, or the sentinels `main`.
 impl std::fmt::Display for Servers<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let what = if self.deployment.is_none() { "the sentinels " } else { "" };
-        write!(f, "{what}`{}`", self.name.value)
+        let prefix = if self.deployment.is_none() { "the sentinels " } else { "" };
+        write!(f, "{prefix}`{}`", self.name.value)
     }
 }
 
-/// One server of a deployment or a set of sentinels.
+/// The effective configuration of one server or sentinel.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Running<'m> {
     pub(crate) servers: Servers<'m>,
@@ -142,21 +139,21 @@ impl<'m> Running<'m> {
     }
 
     pub(crate) fn of_sentinel(set: &'m SentinelSet, node: &'m Node) -> Self {
-        Servers::of_sentinels(set).on(node)
+        Servers::from_sentinels(set).on(node)
     }
 
     pub(crate) fn each(servers: Servers<'m>) -> impl Iterator<Item = Running<'m>> {
         servers.nodes.iter().map(move |node| servers.on(node))
     }
 
-    /// What the spec or what follows from it sets, by any of the directive's names.
+    /// Looks up an explicit or derived setting by any of the directive's aliases.
     pub(crate) fn setting(&self, name: &str) -> Option<&'m Setting> {
         // Settings of modules are not in the catalogue.
-        let name = self.servers.known(name).map_or(name, |(_, spelled)| spelled);
+        let name = self.servers.known(name).map_or(name, |(_, canonical)| canonical);
         self.node.own.get(name).or_else(|| self.servers.shared.get(name))
     }
 
-    /// Each setting that the spec makes.
+    /// All explicit and derived settings.
     pub(crate) fn settings(&self) -> impl Iterator<Item = &'m Setting> + use<'m> {
         self.servers.shared.overlaid(&self.node.own)
     }
@@ -166,17 +163,17 @@ impl<'m> Running<'m> {
         self.servers.known(name).is_some()
     }
 
-    /// Where the spec has the setting; `None` if the server's default applies.
+    /// The span of the setting's key; `None` if the server's default applies.
     pub(crate) fn place(&self, name: &str) -> Option<Span> {
         self.setting(name)?.origin.span()
     }
 
-    /// Where the spec has the setting; the node's own place if the server's default applies.
+    /// The span of the setting's key, or of the node if the server's default applies.
     pub(crate) fn place_or_node(&self, name: &str) -> Span {
         self.place(name).unwrap_or(self.node.span)
     }
 
-    /// The place of the value itself, for a fix.
+    /// The span of the setting's value, for fixes.
     pub(crate) fn value_place(&self, name: &str) -> Option<Span> {
         self.setting(name)?.value_span
     }
@@ -185,19 +182,18 @@ impl<'m> Running<'m> {
     /// is a secret or a list of lines, if the version does not have the directive, or if the default differs between the
     /// versions.
     pub(crate) fn value(&self, name: &str) -> Option<&'m Value> {
-        let (directive, spelled) = self.servers.known(name)?;
-        if self.servers.has_invalid(&[spelled, "config", "profiles"]) {
+        let (directive, canonical) = self.servers.known(name)?;
+        if self.servers.has_invalid(&[canonical, "config", "profiles"]) {
             return None;
         }
-        match self.setting(spelled).map(|setting| &setting.value) {
+        match self.setting(canonical).map(|setting| &setting.value) {
             Some(Assigned::Value(value)) => Some(value),
             Some(_) => None,
-            None if self.servers.may_be_lost() => None,
+            None if self.servers.may_have_dropped_settings() => None,
             None => self.servers.defaults.get(directive),
         }
     }
 
-    /// The state of a switch.
     pub(crate) fn switch(&self, name: &str) -> Option<bool> {
         self.value(name)?.as_switch()
     }
@@ -213,17 +209,17 @@ impl<'m> Running<'m> {
         Some(default.and_then(limits).map_or(set, |default| set.or(default)))
     }
 
-    /// Whether a switch is known to be on, or known to be off.
+    /// Whether a boolean directive is known to equal `on`. False if its value is unknown.
     pub(crate) fn is(&self, name: &str, on: bool) -> bool {
         self.value(name) == Some(&Value::Bool(on))
     }
 
-    /// A number or a number of bytes.
+    /// An integer or a memory size.
     pub(crate) fn number(&self, name: &str) -> Option<i128> {
         self.value(name)?.as_number()
     }
 
-    /// A number in effect, where the spec or what follows from it sets one.
+    /// An explicit or derived integer. Ignores the server's default.
     pub(crate) fn integer(&self, name: &str) -> Option<i128> {
         match self.setting(name)?.value {
             Assigned::Value(Value::Integer(number)) => Some(number),
@@ -231,17 +227,16 @@ impl<'m> Running<'m> {
         }
     }
 
-    /// A number of bytes.
     pub(crate) fn bytes(&self, name: &str) -> Option<u64> {
         self.value(name)?.as_bytes()
     }
 
-    /// A word of an enumeration.
+    /// The value of an enum directive.
     pub(crate) fn word(&self, name: &str) -> Option<&'static str> {
         self.value(name)?.as_word()
     }
 
-    /// A text that is not empty.
+    /// A string value; `None` if it is empty.
     pub(crate) fn text(&self, name: &str) -> Option<&'m str> {
         match self.value(name)? {
             Value::Text(text) => std::str::from_utf8(text).ok().filter(|text| !text.is_empty()),
@@ -258,7 +253,6 @@ impl<'m> Running<'m> {
         }
     }
 
-    /// When it saves snapshots automatically.
     pub(crate) fn save_points(&self) -> Option<&'m [SavePoint]> {
         match self.value("save")? {
             Value::Save(points) => Some(points.as_slice()),
@@ -266,24 +260,23 @@ impl<'m> Running<'m> {
         }
     }
 
-    /// Whether it saves snapshots automatically.
     pub(crate) fn saves_snapshots(&self) -> bool {
         self.save_points().is_some_and(|points| !points.is_empty())
     }
 
-    /// Whether its data outlast it.
+    /// Whether AOF or RDB snapshots are enabled; `None` if unknown.
     pub(crate) fn persists(&self) -> Option<bool> {
-        let log = *self.value("appendonly")? == Value::Bool(true);
-        Some(log || !self.save_points()?.is_empty())
+        let aof = *self.value("appendonly")? == Value::Bool(true);
+        Some(aof || !self.save_points()?.is_empty())
     }
 
-    /// Whether snapshots are all that it keeps.
+    /// Whether RDB snapshots are enabled and AOF is not.
     pub(crate) fn only_snapshots(&self) -> bool {
         self.is("appendonly", false) && self.saves_snapshots()
     }
 }
 
-/// What the spec sets and what follows from it, as a server finds it in its file.
+/// Only the values in the rendered file, without defaults.
 impl FileValues for Running<'_> {
     fn value(&self, name: &'static str) -> Option<&Value> {
         match &self.setting(name)?.value {

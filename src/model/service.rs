@@ -2,28 +2,28 @@
 
 use crate::servers::catalog::Engine;
 
-/// The user, program and folder of servers on their hosts.
+/// The account, binary and install directory of a deployment's servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
     /// The system user, a name or a number.
     pub user: String,
-    /// The group; `None` means the user's own.
+    /// `None` means the user's primary group.
     pub group: Option<String>,
-    /// The path of the program.
+    /// The absolute path of the server binary.
     pub program: String,
-    /// The folder on the host where rendered files are installed, one folder for each node.
+    /// Where rendered files are installed on the host, with one subdirectory per node.
     pub install_dir: String,
 }
 
 impl Service {
-    /// Files that a server reserves in addition to its clients (`CONFIG_MIN_RESERVED_FDS` in server.h, the same
-    /// number from Redis 6.0 to 8.0 and in Valkey): if they are not available, it lowers `maxclients`.
+    /// File descriptors that a server reserves besides those for clients (`CONFIG_MIN_RESERVED_FDS` in server.h; the
+    /// same in Redis 6.0 to 8.0 and Valkey). If they are not available, it lowers `maxclients`.
     pub const RESERVED_FILES: u64 = 32;
     /// No unit gets fewer open files than systemd's own default.
     pub const LEAST_FILES: u64 = 1024;
 
-    /// The defaults of an engine's Debian packages, for a folder of the output.
-    pub fn usual(engine: Engine, folder: &str) -> Self {
+    /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
+    pub fn usual(engine: Engine, dir: &str) -> Self {
         let (user, program) = match engine {
             Engine::Redis => ("redis", "/usr/bin/redis-server"),
             Engine::Valkey => ("valkey", "/usr/bin/valkey-server"),
@@ -33,7 +33,7 @@ impl Service {
             user: user.to_owned(),
             group: Some(user.to_owned()),
             program: program.to_owned(),
-            install_dir: format!("/etc/cachewright/{folder}"),
+            install_dir: format!("/etc/cachewright/{dir}"),
         }
     }
 }

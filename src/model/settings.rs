@@ -1,4 +1,4 @@
-//! The settings of a deployment and what its nodes change about them.
+//! Typed settings with their origins.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,23 +15,23 @@ use super::origin::Origin;
 pub enum Assigned {
     /// A canonical value.
     Value(Value),
-    /// The values of a directive whose lines add up (`rename-command`, `loadmodule`).
+    /// The values of a repeatable directive (`rename-command`, `loadmodule`).
     Values(Vec<Value>),
-    /// The arguments of each line as text: for Sentinel's own settings, options of memcached (each time that one is
-    /// given, with its value if it has one), and settings of modules.
+    /// Untyped arguments, one list per line. Used for `sentinel` directives, module settings and memcached options
+    /// (one list per occurrence, empty for a flag).
     Lines(Vec<Vec<String>>),
-    /// A secret, to be put in where the server reads it.
+    /// A reference to a secret.
     Secret(SecretRef),
 }
 
-/// The value for people; for a secret, where it is.
+/// Shows a secret as its reference, never its value.
 impl fmt::Display for Assigned {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let texts: Vec<String> = match self {
             Assigned::Value(value) => return value.fmt(f),
             Assigned::Secret(secret) => return write!(f, "the secret {secret}"),
             Assigned::Values(values) => values.iter().map(ToString::to_string).collect(),
-            // A switch of memcached has no argument.
+            // A memcached flag has no argument.
             Assigned::Lines(lines) => {
                 let line =
                     |args: &Vec<String>| if args.is_empty() { "on".to_owned() } else { args.join(" ") };
@@ -45,27 +45,25 @@ impl fmt::Display for Assigned {
 /// One setting of a server, a sentinel or a memcached, or of all in a deployment.
 #[derive(Debug, Clone)]
 pub struct Setting {
-    /// Its name as the version spells it.
+    /// The canonical name in the target version.
     pub name: String,
-    /// The directive of redis.conf; `None` for others.
+    /// `None` unless it is a redis.conf directive.
     pub directive: Option<&'static Directive>,
-    /// The value.
     pub value: Assigned,
-    /// Where the value came from.
     pub origin: Origin,
-    /// The place of the value itself, if it is in the spec.
+    /// `None` for derived values.
     pub value_span: Option<Span>,
-    /// What it overrode, nearest first.
+    /// The origins of the values that it overrides, highest precedence first.
     pub overrode: Vec<Origin>,
 }
 
 impl Setting {
-    /// Where the value came from, then what it overrode, nearest first.
+    /// `origin`, followed by the origins that it overrides.
     pub fn origins(&self) -> impl Iterator<Item = Origin> {
         std::iter::once(self.origin).chain(self.overrode.iter().copied())
     }
 
-    /// The port that it is, where it is one and open.
+    /// The value as a TCP port; `None` for 0, which disables the listener.
     pub fn port(&self) -> Option<u16> {
         match self.value {
             Assigned::Value(Value::Integer(port)) => u16::try_from(port).ok().filter(|port| *port != 0),
@@ -73,7 +71,7 @@ impl Setting {
         }
     }
 
-    /// The arguments of each line, where they are kept as text.
+    /// The arguments of each line. Empty unless the value is stored as untyped lines.
     pub fn lines(&self) -> &[Vec<String>] {
         match &self.value {
             Assigned::Lines(lines) => lines,
@@ -81,7 +79,7 @@ impl Setting {
         }
     }
 
-    /// The first argument, where it is kept as text.
+    /// The first argument of [`Setting::lines`].
     pub fn text(&self) -> Option<&str> {
         self.lines().first()?.first().map(String::as_str)
     }
@@ -102,44 +100,42 @@ impl Setting {
 
 /// Settings sorted by name, each name once.
 ///
-/// Clones share each setting: deployments that take the same profile hold it once.
+/// Clones share their entries, so a profile is stored once however many deployments use it.
 #[derive(Debug, Clone, Default)]
 pub struct Settings(Vec<Arc<Setting>>);
 
 impl Settings {
     /// Adds a setting, or replaces the one of the same name.
     pub fn set(&mut self, setting: Setting) {
-        self.share(Arc::new(setting));
+        self.set_shared(Arc::new(setting));
     }
 
-    /// As [`Settings::set`], a setting that others have too.
-    pub fn share(&mut self, setting: Arc<Setting>) {
-        match self.place(&setting.name) {
-            Ok(at) => self.0[at] = setting,
-            Err(at) => self.0.insert(at, setting),
+    /// Like [`Settings::set`], without copying the setting.
+    pub fn set_shared(&mut self, setting: Arc<Setting>) {
+        match self.search(&setting.name) {
+            Ok(index) => self.0[index] = setting,
+            Err(index) => self.0.insert(index, setting),
         }
     }
 
-    /// Removes the setting of a name.
     pub fn remove(&mut self, name: &str) -> Option<Arc<Setting>> {
-        Some(self.0.remove(self.place(name).ok()?))
+        Some(self.0.remove(self.search(name).ok()?))
     }
 
-    /// The setting of a name.
     pub fn get(&self, name: &str) -> Option<&Setting> {
-        Some(&self.0[self.place(name).ok()?])
+        Some(&self.0[self.search(name).ok()?])
     }
 
-    fn place(&self, name: &str) -> Result<usize, usize> {
+    fn search(&self, name: &str) -> Result<usize, usize> {
         self.0.binary_search_by(|setting| setting.name.as_str().cmp(name))
     }
 
-    /// Each setting, by name.
+    /// Iterates in name order.
     pub fn list(&self) -> impl Iterator<Item = &Setting> {
         self.0.iter().map(AsRef::as_ref)
     }
 
-    /// Each line of a setting whose arguments are kept as text, with its first argument.
+    /// The name and first argument of each untyped line, such as the options on a memcached command line.
     pub fn given(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
         self.list().flat_map(|setting| {
             let lines = setting.lines().iter();
@@ -147,20 +143,18 @@ impl Settings {
         })
     }
 
-    /// The number of settings.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Every setting that holds with `own` laid over `self`, by name.
-    pub fn overlaid<'s>(&'s self, own: &'s Settings) -> impl Iterator<Item = &'s Setting> {
-        let below = self.list().filter(|setting| own.get(&setting.name).is_none());
-        let mut all: Vec<&Setting> = below.chain(own.list()).collect();
+    /// Merges `overrides` over `self`, in name order.
+    pub fn overlaid<'s>(&'s self, overrides: &'s Settings) -> impl Iterator<Item = &'s Setting> {
+        let inherited = self.list().filter(|setting| overrides.get(&setting.name).is_none());
+        let mut all: Vec<&Setting> = inherited.chain(overrides.list()).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));
         all.into_iter()
     }

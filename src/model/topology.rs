@@ -9,7 +9,8 @@ use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
 use crate::spec::{
-    HostSpec, Lint, McpSpec, MemcachedSpec, Named, Purpose, RedisSpec, SecretRef, SentinelsSpec, UserPassword,
+    HostSpec, Lint, McpSpec, MemcachedSpec, Named, PinRole, Purpose, RedisSpec, SecretRef, SentinelsSpec,
+    UserPassword,
 };
 
 use super::artifacts::OwnTemplates;
@@ -18,28 +19,23 @@ use super::service::Service;
 use super::settings::{Assigned, Setting, Settings};
 use super::users::{Rights, rights};
 
-/// A resolved spec.
+/// A resolved spec. All lists are sorted by name.
 #[derive(Debug, Clone)]
 pub struct Model {
     /// False if the model was built from a server's own configuration files.
     pub has_spec: bool,
-    /// The spec's name.
     pub name: String,
-    /// The machines, by name.
     pub hosts: Vec<Host>,
-    /// Redis and Valkey, by name.
+    /// Redis and Valkey deployments.
     pub deployments: Vec<Deployment>,
-    /// Sets of sentinels, by name.
     pub sentinels: Vec<SentinelSet>,
-    /// Deployments of memcached, by name.
     pub memcached: Vec<Memcached>,
-    /// The keyspaces without errors, by name.
+    /// Only the keyspaces without errors.
     pub keyspaces: Vec<Keyspace>,
-    /// The user's own templates, and the files rendered from them.
     pub own: OwnTemplates,
-    /// Whether files for Prometheus and Grafana are wanted.
+    /// Whether to render files for Prometheus and Grafana.
     pub monitoring: bool,
-    /// What `.mcp.json` has, if it is wanted.
+    /// The settings for `.mcp.json`; `None` if it is not rendered.
     pub mcp: Option<McpSpec>,
     /// Lint levels for the whole spec.
     pub lints: Named<Lint>,
@@ -48,13 +44,12 @@ pub struct Model {
 }
 
 impl Model {
-    /// The host with this id.
     pub fn host(&self, id: HostId) -> &Host {
         &self.hosts[id.0]
     }
 
-    /// The machine of a host, by its address: hosts with the same address are one machine. Different loopback addresses
-    /// stand for different machines, to try out a deployment on a single one.
+    /// Identifies a host's machine by its address: hosts with the same address are one machine. Different loopback
+    /// addresses count as different machines, so that a deployment can be tried locally.
     pub fn machine(&self, host: HostId) -> &str {
         match self.host(host).address.value.as_str() {
             "localhost" => "127.0.0.1",
@@ -62,8 +57,11 @@ impl Model {
         }
     }
 
-    /// The deployments that a set of sentinels watches, each with the index of its initial primary and how it is
-    /// watched.
+    pub fn clusters(&self) -> impl Iterator<Item = &Deployment> {
+        self.deployments.iter().filter(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
+    }
+
+    /// The deployments that a sentinel set monitors, each with the index of its initial primary.
     pub fn watches(&self, set: &SentinelSet) -> impl Iterator<Item = (&Deployment, usize, &Watch)> {
         self.deployments.iter().filter_map(|deployment| match &deployment.topology {
             Topology::Sentinel { primary, watch } if watch.set.value == set.name.value => {
@@ -78,19 +76,15 @@ impl Model {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostId(pub usize);
 
-/// A machine.
 #[derive(Debug, Clone)]
 pub struct Host {
-    /// Its name in the spec.
     pub name: At<String>,
     /// The address that others use: an IP address or a host name.
     pub address: At<String>,
-    /// Its declaration in the spec.
     pub spec: HostSpec,
 }
 
 impl Host {
-    /// Its zone, if one is declared.
     pub fn zone(&self) -> Option<&str> {
         self.spec.zone.as_ref().map(|zone| zone.value.as_str())
     }
@@ -100,14 +94,13 @@ impl Host {
         self.address.value.parse().ok()
     }
 
-    /// Whether the address is a loopback address.
     pub fn is_loopback(&self) -> bool {
         self.address.value == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
     }
 }
 
-/// The name of a node and of its folder: the host's name, or `HOST-PORT` in clusters and if a deployment has several
-/// nodes on one host. It does not change with edits elsewhere.
+/// The name of a node and of its output directory: the host's name, or `HOST-PORT` in clusters and if a deployment
+/// has several nodes on one host. Unrelated edits to the spec do not change it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub String);
 
@@ -120,34 +113,27 @@ impl fmt::Display for NodeId {
 /// A deployment of Redis or Valkey.
 #[derive(Debug, Clone)]
 pub struct Deployment {
-    /// Its name.
     pub name: At<String>,
-    /// Engine, versions and build.
     pub target: Target,
-    /// The place where the version is set.
     pub version_span: Span,
-    /// How its nodes work together.
     pub topology: Topology,
     /// The settings that its nodes share.
     pub shared: Arc<Settings>,
-    /// Its nodes, in the order of the spec's hosts; in a cluster by shard, the initial primary first.
+    /// The nodes, in the order of the spec's hosts; in a cluster by shard, the initial primary first.
     pub nodes: Vec<Node>,
-    /// Whether all nodes of the spec are there. If not, the cause is already reported, and conclusions from the nodes
-    /// would be wrong.
+    /// Whether every declared node was resolved. If not, the error is already reported, and rules must not rely on
+    /// `nodes`.
     pub complete: bool,
-    /// A text of the spec had syntax errors or could not be read, so a missing setting proves nothing.
+    /// A spec file was unreadable or had syntax errors, so a setting that looks unset may not be.
     pub lossy: bool,
-    /// Its ACL users by name, including `default`; empty if none are declared.
+    /// The ACL users by name, including `default`; empty if none are declared.
     pub users: Vec<User>,
     /// The user that replicas log in as.
     pub replication: Option<Login>,
     /// The user that drift logs in as.
     pub observer: Option<Login>,
-    /// Certificates, and which connections use TLS.
     pub tls: Option<Tls>,
-    /// How its servers run on their hosts.
     pub service: Service,
-    /// Its declaration in the spec.
     pub spec: Arc<RedisSpec>,
     /// The names of directives with invalid values, and of `survives` and `replicas` if they could not be read. Later
     /// rules ignore them.
@@ -160,12 +146,11 @@ impl Deployment {
         self.shared.overlaid(&node.own)
     }
 
-    /// One setting of one node.
     pub fn setting<'d>(&'d self, node: &'d Node, name: &str) -> Option<&'d Setting> {
         node.own.get(name).or_else(|| self.shared.get(name))
     }
 
-    /// The rights of a user on the first of its versions. They are computed once.
+    /// A user's permissions on the oldest target version. The result is cached.
     pub fn rights<'u>(&self, user: &'u User) -> &'u Rights {
         user.rights.get_or_init(|| {
             let rules = user.rules.iter().map(|rule| &rule.value);
@@ -183,7 +168,31 @@ impl Deployment {
         known.is_some_and(|behaviour| behaviour.channels_open)
     }
 
-    /// Whether servers hold copies of each other's data.
+    /// The port that replicas and sentinels connect to: the TLS port if replication uses TLS.
+    pub fn replication_port(&self, node: &Node) -> u16 {
+        let tls = self.tls.filter(|tls| tls.replication);
+        tls.and_then(|_| self.setting(node, "tls-port")?.port()).unwrap_or(node.port)
+    }
+
+    /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.
+    pub fn cluster_members(&self) -> Vec<ClusterMember<'_>> {
+        let Topology::Cluster { shards } = &self.topology else { return Vec::new() };
+        let mut members = Vec::new();
+        for shard in shards {
+            let replicas = shard.replicas.iter().map(|&index| (index, PinRole::Replica));
+            for (index, role) in std::iter::once((shard.primary, PinRole::Primary)).chain(replicas) {
+                let node = &self.nodes[index];
+                members.push(ClusterMember {
+                    node,
+                    shard,
+                    role,
+                    is_pinned: self.spec.pins.declares(&node.id.0),
+                });
+            }
+        }
+        members
+    }
+
     pub fn has_replicas(&self) -> bool {
         match &self.topology {
             Topology::Standalone => false,
@@ -207,12 +216,12 @@ impl Deployment {
         }
     }
 
-    /// Whether the spec says that all its data can be computed again.
+    /// Whether it is declared with `purpose = "cache"`, so that its data can be recomputed.
     pub fn is_cache(&self) -> bool {
         self.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache)
     }
 
-    /// The number of servers that share its data.
+    /// The number of primaries. Every standalone server counts as one.
     pub fn primaries(&self) -> usize {
         match &self.topology {
             Topology::Standalone => self.nodes.len(),
@@ -221,19 +230,18 @@ impl Deployment {
         }
     }
 
-    /// The user with a name.
     pub fn user(&self, name: &str) -> Option<&User> {
         self.users.iter().find(|user| user.name.value == name)
     }
 
-    /// The node with a name.
     pub fn node(&self, name: &str) -> Option<&Node> {
         self.nodes.iter().find(|node| node.id.0 == name)
     }
 }
 
 /// How the nodes of a deployment work together. Numbers are indexes in [`Deployment::nodes`].
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Topology {
     /// Independent servers.
     Standalone,
@@ -249,7 +257,6 @@ pub enum Topology {
         /// The sentinels that watch it.
         watch: Watch,
     },
-    /// A cluster with shards.
     Cluster {
         /// The shards, in order.
         shards: Vec<Shard>,
@@ -270,14 +277,9 @@ impl Topology {
         }
     }
 
-    /// Its name in the spec.
-    pub const fn name(&self) -> &'static str {
-        match self {
-            Topology::Standalone => "standalone",
-            Topology::Replicated { .. } => "replicated",
-            Topology::Sentinel { .. } => "sentinel",
-            Topology::Cluster { .. } => "cluster",
-        }
+    /// The value of `topology` in the spec.
+    pub fn name(&self) -> &'static str {
+        self.into()
     }
 }
 
@@ -290,7 +292,7 @@ pub struct Watch {
     pub quorum: At<i64>,
     /// The name of the deployment in Sentinel and its clients.
     pub master_name: String,
-    /// Sentinel's settings for it, by option.
+    /// Per-primary `sentinel` directives, such as `down-after-milliseconds`.
     pub settings: Settings,
 }
 
@@ -301,33 +303,38 @@ pub struct ShardId(pub u16);
 /// A shard of a cluster. Nodes are indexes in [`Deployment::nodes`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shard {
-    /// Its number.
     pub id: ShardId,
     /// The initial primary.
     pub primary: usize,
     /// The initial replicas.
     pub replicas: Vec<usize>,
-    /// Its slots.
     pub slots: Slots,
 }
 
-/// Slots of a cluster, 0 to 16383, as sorted ranges that do not touch.
+/// A node's position in its cluster when the cluster is created.
+#[derive(Debug, Clone, Copy)]
+pub struct ClusterMember<'d> {
+    pub node: &'d Node,
+    pub shard: &'d Shard,
+    pub role: PinRole,
+    pub is_pinned: bool,
+}
+
+/// Hash slots (0 to 16383) as sorted, non-adjacent ranges.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Slots(pub Vec<SlotRange>);
 
-/// Slots from first to last, both included.
+/// An inclusive range of hash slots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SlotRange {
-    /// The first slot.
     pub first: u16,
-    /// The last slot.
     pub last: u16,
 }
 
 impl fmt::Display for Slots {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, range) in self.0.iter().enumerate() {
-            let comma = if at == 0 { "" } else { "," };
+        for (index, range) in self.0.iter().enumerate() {
+            let comma = if index == 0 { "" } else { "," };
             write!(f, "{comma}{}", range.first)?;
             if range.first != range.last {
                 write!(f, "-{}", range.last)?;
@@ -340,11 +347,9 @@ impl fmt::Display for Slots {
 /// A server of a deployment, a sentinel or a memcached.
 #[derive(Debug, Clone)]
 pub struct Node {
-    /// Its name.
     pub id: NodeId,
-    /// The machine.
     pub host: HostId,
-    /// The place in the spec that puts it there.
+    /// The host reference or pin that declares the node.
     pub span: Span,
     /// The port for clients: the TLS port if no plain one is open.
     pub port: u16,
@@ -355,23 +360,20 @@ pub struct Node {
 /// An ACL user.
 #[derive(Debug, Clone)]
 pub struct User {
-    /// Its name, at the place that declares it or that it is derived from.
+    /// Spans the user's declaration, or the login that it is derived from.
     pub name: At<String>,
-    /// Its passwords.
     pub passwords: Vec<At<UserPassword>>,
-    /// Its rules in order, `on` or `off` first, without passwords. Each has the place where it is written or that it
-    /// is derived from.
+    /// The ACL rules in order, starting with `on` or `off`, without passwords.
     pub rules: Vec<At<AclRule>>,
-    /// Whether all of its rules are valid. If not, the cause is already reported, and its rights are unknown.
+    /// Whether all rules are valid. If not, the error is already reported and the permissions are unknown.
     pub complete: bool,
     /// What it is derived from; `None` if the spec declares it.
     pub derived: Option<super::origin::Derivation>,
-    /// Its rights, computed on demand by [`Deployment::rights`].
+    /// Computed on first use.
     rights: OnceLock<Rights>,
 }
 
 impl User {
-    /// A user whose rules are all known.
     pub(crate) fn new(
         name: At<String>,
         passwords: Vec<At<UserPassword>>,
@@ -381,7 +383,7 @@ impl User {
         User { name, passwords, rules, complete: true, derived, rights: OnceLock::new() }
     }
 
-    /// A password to log in with: not one of which only the hash is known.
+    /// The first password that is not a hash, and can therefore be used to log in.
     pub fn plain_password(&self) -> Option<&SecretRef> {
         self.passwords.iter().find(|password| !password.value.hashed).map(|password| &password.value.secret)
     }
@@ -392,7 +394,6 @@ impl User {
 pub struct Login {
     /// The user; `None` means the default user.
     pub user: Option<At<String>>,
-    /// The password.
     pub password: At<SecretRef>,
 }
 
@@ -405,26 +406,20 @@ pub struct Tls {
     pub replication: bool,
     /// Whether the cluster bus uses TLS.
     pub cluster_bus: bool,
-    /// Where it is declared.
     pub span: Span,
 }
 
-/// A set of sentinels.
 #[derive(Debug, Clone)]
 pub struct SentinelSet {
-    /// Its name.
     pub name: At<String>,
-    /// Engine, versions and build.
     pub target: Target,
-    /// The place where the version is set.
     pub version_span: Span,
-    /// The plain directives that its sentinels share (`port`, `loglevel`).
+    /// The redis.conf directives that all sentinels share (`port`, `loglevel`).
     pub shared: Arc<Settings>,
-    /// Sentinel's own settings for the whole sentinel.
+    /// The `sentinel` directives that do not refer to a primary, such as `announce-ip`.
     pub global: Settings,
-    /// Sentinel's own settings of single sentinels; see [`SentinelSet::globals`].
+    /// Per-node overrides of `global`.
     pub own_global: BTreeMap<NodeId, Settings>,
-    /// The sentinels.
     pub nodes: Vec<Sentinel>,
     /// The user that they log in as on the servers that they watch.
     pub auth: Option<Login>,
@@ -432,23 +427,20 @@ pub struct SentinelSet {
     pub observer: Option<Login>,
     /// Their ACL users by name, including `default`; empty without an observer.
     pub users: Vec<User>,
-    /// Certificates, and which connections use TLS.
     pub tls: Option<Tls>,
-    /// How its servers run on their hosts.
     pub service: Service,
-    /// Its declaration in the spec.
     pub spec: Arc<SentinelsSpec>,
     /// Directives with invalid values.
     pub invalid: BTreeSet<String>,
 }
 
 impl SentinelSet {
-    /// The output folder of a set of sentinels. No deployment can have the same name.
+    /// The output directory of a sentinel set. No deployment may have this name.
     pub fn folder(name: &str) -> String {
         format!("sentinels-{name}")
     }
 
-    /// Sentinel's own settings of one sentinel, by name.
+    /// The global `sentinel` directives of one node, in name order.
     pub fn globals(&self, sentinel: &Sentinel) -> Vec<&Setting> {
         match self.own_global.get(&sentinel.id) {
             Some(own) => self.global.overlaid(own).collect(),
@@ -456,12 +448,12 @@ impl SentinelSet {
         }
     }
 
-    /// Every plain directive of one sentinel, by name.
+    /// The redis.conf directives of one node, in name order.
     pub fn settings<'s>(&'s self, sentinel: &'s Sentinel) -> impl Iterator<Item = &'s Setting> {
         self.shared.overlaid(&sentinel.own)
     }
 
-    /// One plain directive of one sentinel.
+    /// Looks up a redis.conf directive of one node.
     pub fn setting<'s>(&'s self, sentinel: &'s Sentinel, name: &str) -> Option<&'s Setting> {
         sentinel.own.get(name).or_else(|| self.shared.get(name))
     }
@@ -473,20 +465,14 @@ pub type Sentinel = Node;
 /// A deployment of memcached.
 #[derive(Debug, Clone)]
 pub struct Memcached {
-    /// Its name.
     pub name: At<String>,
-    /// Engine, versions and build.
     pub target: Target,
-    /// The place where the version is set.
     pub version_span: Span,
-    /// Its servers.
     pub nodes: Vec<Node>,
-    /// How its servers run on their hosts.
     pub service: Service,
-    /// Its declaration in the spec.
     pub spec: Arc<MemcachedSpec>,
     /// Options with invalid values.
     pub invalid: BTreeSet<String>,
-    /// Options whose value memcached does not read as written. They are reported.
+    /// Options already reported because memcached would misinterpret their value.
     pub doubtful: BTreeSet<String>,
 }

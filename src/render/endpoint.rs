@@ -1,6 +1,6 @@
 //! Addresses and ports at which nodes are reached: by clients, by each other, on the cluster bus.
 
-use crate::model::{Assigned, Deployment, Model, Node, Topology};
+use crate::model::{Assigned, Deployment, Node};
 
 /// The bus port of a cluster node is this far above its own (`CLUSTER_PORT_INCR` in cluster.h).
 pub(super) const BUS_OFFSET: u16 = 10_000;
@@ -25,8 +25,7 @@ pub(super) fn text(value: &Assigned) -> Option<String> {
 
 /// The port for replicas and sentinels: the TLS port where replication speaks TLS.
 pub(crate) fn link_port(deployment: &Deployment, node: &Node) -> u16 {
-    let tls = deployment.tls.is_some_and(|tls| tls.replication);
-    tls.then(|| port_setting(deployment, node, "tls-port")).flatten().unwrap_or(node.port)
+    deployment.replication_port(node)
 }
 
 /// The port, plain or TLS, that is not the one for replicas and sentinels, where there is one.
@@ -34,15 +33,6 @@ pub(super) fn other_port(deployment: &Deployment, node: &Node) -> Option<u16> {
     let link = link_port(deployment, node);
     let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
     ports.into_iter().flatten().find(|port| *port != link)
-}
-
-/// The first primary of a replica: address and port. `None` for that primary itself, and in other topologies.
-pub(crate) fn first_primary(model: &Model, deployment: &Deployment, node: &Node) -> Option<String> {
-    let (Topology::Replicated { primary } | Topology::Sentinel { primary, .. }) = &deployment.topology else {
-        return None;
-    };
-    let primary = deployment.nodes.get(*primary).filter(|primary| primary.id != node.id)?;
-    Some(format!("{} {}", model.host(primary.host).address.value, link_port(deployment, primary)))
 }
 
 /// Where the other nodes of a cluster meet a node.

@@ -45,7 +45,7 @@ mod users_acl;
 pub use artifact::{Artifact, Install, SecretPlace, SecretSlot};
 pub use bootstrap::client;
 pub use bytes::{Bytes, sha256_hex};
-pub(crate) use endpoint::{first_primary, link_port, meeting, port_setting, text_setting};
+pub(crate) use endpoint::{link_port, meeting, port_setting, text_setting};
 pub use error::{Problem, RenderError};
 pub use manifest::{Manifest, Versions, versions};
 pub use reference::markdown as templates_markdown;

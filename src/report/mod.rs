@@ -13,8 +13,10 @@ pub(crate) mod help;
 pub mod human;
 pub mod json;
 mod messages;
+pub(crate) mod placement;
 pub mod reference;
 pub mod table;
+pub(crate) mod why;
 
 use crate::diagnostic::{Diagnostics, Level, Span, counted};
 

@@ -1,21 +1,21 @@
-//! The user's own artifacts: looks up their templates and deployments.
+//! Resolves the templates and deployments that `[artifacts]` entries refer to.
 
 use super::Lowering;
+use super::references::MAX_LISTED_NAMES;
 use crate::diagnostic::{At, Diagnostic, builtin, listed, nearest};
 use crate::model::artifacts::{OwnArtifact, OwnTemplates};
 use crate::spec::raw::Raw;
 use crate::spec::{ArtifactSpec, Layers, Per};
 
-/// The default permissions of an artifact.
-const MODE: u32 = 0o644;
+const DEFAULT_MODE: u32 = 0o644;
 
 /// Resolves the artifacts. Those that cannot be rendered are reported and left out.
-pub(super) fn own_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> OwnTemplates {
+pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> OwnTemplates {
     let spec = lowering.spec;
     let folder = layers.templates.clone();
     let mut artifacts = Vec::new();
     for (name, artifact) in spec.artifacts.iter() {
-        artifacts.extend(own_artifact(lowering, layers, name, artifact));
+        artifacts.extend(lower_artifact(lowering, layers, name, artifact));
     }
     let declared = match layers.root.get("artifacts").map(|node| &node.value) {
         Some(Raw::Table(table)) => table.entries.len(),
@@ -26,35 +26,35 @@ pub(super) fn own_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> Own
     OwnTemplates { folder, artifacts, incomplete }
 }
 
-fn own_artifact(
+fn lower_artifact(
     lowering: &mut Lowering<'_>,
     layers: &Layers,
     name: &At<String>,
     artifact: &ArtifactSpec,
 ) -> Option<OwnArtifact> {
-    let there =
-        artifact.template.as_ref().is_some_and(|template| template_is_there(lowering, layers, template));
-    let fits = filters_fit(lowering, name, artifact);
+    let has_template =
+        artifact.template.as_ref().is_some_and(|template| check_template(lowering, layers, template));
+    let filters_valid = check_filters(lowering, name, artifact);
     let deployments = deployments(lowering, artifact);
-    let own = OwnArtifact {
+    let lowered = OwnArtifact {
         name: name.clone(),
         template: artifact.template.clone()?,
         per: artifact.per?.value,
         path: artifact.path.clone()?.map(|path| path.0),
-        mode: artifact.mode.map_or(MODE, |mode| mode.value.0),
+        mode: artifact.mode.map_or(DEFAULT_MODE, |mode| mode.value.0),
         engines: artifact.engines.iter().flat_map(|list| &list.value).map(|engine| engine.value).collect(),
         deployments: deployments?,
     };
-    (there && fits).then_some(own)
+    (has_template && filters_valid).then_some(lowered)
 }
 
-/// Whether the folder has the template. Reports it if not.
-fn template_is_there(lowering: &mut Lowering<'_>, layers: &Layers, template: &At<String>) -> bool {
-    let folder = &layers.templates;
-    if folder.get(template).is_some() {
+/// Returns whether the template exists, and reports it if not.
+fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &At<String>) -> bool {
+    let dir = &layers.templates;
+    if dir.get(template).is_some() {
         return true;
     }
-    let Some(place) = &folder.place else {
+    let Some(dir_path) = &dir.place else {
         if !layers.lossy && !layers.root.entries.contains_key("templates") {
             let title = format!("`{}` needs a template folder", template.value.escape_debug());
             lowering.findings.push(
@@ -64,16 +64,16 @@ fn template_is_there(lowering: &mut Lowering<'_>, layers: &Layers, template: &At
         }
         return false;
     };
-    if !folder.lossy {
-        let title = format!("there is no file `{}` in `{}`", template.value.escape_debug(), place.value);
-        let names = || folder.files.iter().map(|file| file.name.as_str());
+    if !dir.lossy {
+        let title = format!("there is no file `{}` in `{}`", template.value.escape_debug(), dir_path.value);
+        let names = || dir.files.iter().map(|file| file.name.as_str());
         let finding = Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
-            .related(place.span, "the folder");
-        let known: Vec<&str> = names().take(12).collect();
+            .related(dir_path.span, "the folder");
+        let known: Vec<&str> = names().take(MAX_LISTED_NAMES).collect();
         lowering.findings.push(match nearest(template, names()) {
-            Some(near) => {
-                finding.help(format!("did you mean `{near}`?")).guess(template.span, format!("\"{near}\""))
-            }
+            Some(similar) => finding
+                .help(format!("did you mean `{similar}`?"))
+                .guess(template.span, format!("\"{similar}\"")),
             None if known.is_empty() => finding.help("add the file: the folder has no templates yet"),
             None => finding.help(format!("add the file, or use one of {}", listed(&known))),
         });
@@ -81,16 +81,17 @@ fn template_is_there(lowering: &mut Lowering<'_>, layers: &Layers, template: &At
     false
 }
 
-/// Whether an artifact for everything has no filters. Reports them if it does.
-fn filters_fit(lowering: &mut Lowering<'_>, name: &At<String>, artifact: &ArtifactSpec) -> bool {
+/// Reports `engines` and `deployments` filters on an artifact that covers all deployments. Returns whether there are
+/// none.
+fn check_filters(lowering: &mut Lowering<'_>, name: &At<String>, artifact: &ArtifactSpec) -> bool {
     let Some(per) = artifact.per.filter(|per| matches!(per.value, Per::Architecture | Per::User)) else {
         return true;
     };
     let engines = artifact.engines.as_ref().map(|engines| ("engines", engines.span));
     let deployments = artifact.deployments.as_ref().map(|deployments| ("deployments", deployments.span));
-    let mut fits = true;
+    let mut filters_valid = true;
     for (key, span) in engines.into_iter().chain(deployments) {
-        fits = false;
+        filters_valid = false;
         let title =
             format!("`{key}` of `{}` has no meaning with `per = \"{}\"`", name.value, per.value.name());
         lowering.findings.push(
@@ -99,7 +100,7 @@ fn filters_fit(lowering: &mut Lowering<'_>, name: &At<String>, artifact: &Artifa
                 .help("remove it, and filter in the template: it has all deployments"),
         );
     }
-    fits
+    filters_valid
 }
 
 /// The deployments that an artifact names; `None` if one of them does not exist, which is reported.

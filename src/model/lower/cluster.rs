@@ -4,51 +4,51 @@ use std::collections::BTreeMap;
 
 use super::Lowering;
 use super::nodes::{BareNode, report_no_hosts};
-use super::redis::{PORT, Placed, required};
+use super::redis::{DEFAULT_PORT, NodeLayout, required};
 use crate::diagnostic::{At, Diagnostic, Span, builtin};
-use crate::model::placement::{self, PlaceHost, Placement, Problem, Request};
+use crate::model::placement::{self, Placement, PlacementHost, PlacementProblem, PlacementRequest};
 use crate::model::topology::{NodeId, Shard, ShardId, Topology};
 use crate::spec::{RedisSpec, Replicas, Survives, TopologyKind};
 
-/// Places the nodes of a cluster.
 pub(super) fn place(
     lowering: &mut Lowering<'_>,
     name: &At<String>,
     spec: &RedisSpec,
     topology: At<TopologyKind>,
-) -> Option<Placed> {
+) -> Option<NodeLayout> {
     let hosts = required(lowering, spec.hosts.as_ref(), "hosts", name, topology);
     let shards = required(lowering, spec.shards.as_ref(), "shards", name, topology);
     let replicas = replicas(lowering, spec, name);
     let listed: Vec<_> = hosts?.value.iter().map(|host| (host, lowering.host(host))).collect();
     report_no_hosts(lowering, name, hosts?);
-    // Without one of the hosts, all nodes would be placed differently.
+    // An undefined host would shift every node, so nothing is placed.
     let known: Option<Vec<_>> = listed.into_iter().map(|(host, id)| Some((host, id?))).collect();
     let known = known.filter(|known| !known.is_empty())?;
-    let shards = u16::try_from(shards?.value).ok().filter(|shards| (1..=1000).contains(shards))?;
-    let place_hosts: Vec<PlaceHost<'_>> = known
+    let shards =
+        u16::try_from(shards?.value).ok().filter(|shards| (1..=placement::MAX_SHARDS).contains(shards))?;
+    let placement_hosts: Vec<PlacementHost<'_>> = known
         .iter()
         .map(|(name, id)| {
             let host = &lowering.hosts[id.0];
-            PlaceHost { id: *id, name: &name.value, address: &host.address.value, zone: host.zone() }
+            PlacementHost { id: *id, name: &name.value, address: &host.address.value, zone: host.zone() }
         })
         .collect();
-    let request = Request {
-        hosts: &place_hosts,
+    let request = PlacementRequest {
+        hosts: &placement_hosts,
         shards,
         replicas: replicas?,
-        port: spec.port.map_or(PORT, |port| port.value.0),
+        port: spec.port.map_or(DEFAULT_PORT, |port| port.value.0),
         pins: &spec.pins,
     };
     let placement = placement::place(&request);
     let names: Vec<&str> = known.iter().map(|(name, _)| name.value.as_str()).collect();
-    let intended = lowering.survives_lost(name, spec)
+    let colocation_allowed = lowering.survives_unreadable(name, spec)
         || spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
     for problem in &placement.problems {
         // Zones matter only with `survives`, which has its own rule.
-        let own_rule = matches!(problem, Problem::SharedZone { .. });
-        let meant = intended && matches!(problem, Problem::SharedMachine { .. });
-        if !own_rule && !meant {
+        let reported_by_rule = matches!(problem, PlacementProblem::SharedZone { .. });
+        let is_allowed = colocation_allowed && matches!(problem, PlacementProblem::SharedMachine { .. });
+        if !reported_by_rule && !is_allowed {
             lowering.findings.extend(problem.finding(name, hosts?.span, &names));
         }
     }
@@ -56,12 +56,12 @@ pub(super) fn place(
         return None;
     }
     let base = At::new(request.port, spec.port.map_or(hosts?.span, |port| port.span));
-    Some(placed(&placement, &known.iter().map(|(name, _)| *name).collect::<Vec<_>>(), base, lowering))
+    Some(node_layout(&placement, &known.iter().map(|(name, _)| *name).collect::<Vec<_>>(), base, lowering))
 }
 
 fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &At<String>) -> Option<u16> {
     match &spec.replicas {
-        None if lowering.mentions(name, "replicas") => None,
+        None if lowering.has_raw_key(name, "replicas") => None,
         None => Some(0),
         Some(At { value: Replicas::PerShard(number), .. }) => Some(*number),
         Some(At { value: Replicas::Hosts(_), span }) => {
@@ -75,29 +75,34 @@ fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &At<String>) ->
     }
 }
 
-fn placed(placement: &Placement, hosts: &[&At<String>], base: At<u16>, lowering: &Lowering<'_>) -> Placed {
+fn node_layout(
+    placement: &Placement,
+    hosts: &[&At<String>],
+    base: At<u16>,
+    lowering: &Lowering<'_>,
+) -> NodeLayout {
     let port_span = base.span;
-    let mut mentions: BTreeMap<&str, Span> = BTreeMap::new();
+    let mut host_spans: BTreeMap<&str, Span> = BTreeMap::new();
     for host in hosts {
-        mentions.entry(&host.value).or_insert(host.span);
+        host_spans.entry(&host.value).or_insert(host.span);
     }
     let bare_nodes = placement
         .nodes
         .iter()
         .map(|node| {
             let name = lowering.hosts[node.host.0].name.value.as_str();
-            let mention = mentions.get(name).copied().unwrap_or(port_span);
-            let span = node.pin.as_ref().map_or(mention, |pin| pin.span);
+            let host_span = host_spans.get(name).copied().unwrap_or(port_span);
+            let span = node.pin.as_ref().map_or(host_span, |pin| pin.span);
             let port_span = node.pin.as_ref().map_or(port_span, |pin| pin.span);
-            // A pin can have a port below the deployment's: it was there first.
-            let step = node.port.saturating_sub(base.value);
+            // A pin may predate the deployment's current base port, and be below it.
+            let port_offset = node.port.saturating_sub(base.value);
             BareNode {
                 id: NodeId(node.name.clone()),
                 host: node.host,
                 span,
                 port: node.port,
                 port_span,
-                step,
+                port_offset,
             }
         })
         .collect();
@@ -110,5 +115,5 @@ fn placed(placement: &Placement, hosts: &[&At<String>], base: At<u16>, lowering:
             Some(Shard { id, primary: *primary, replicas: replicas.to_vec(), slots: shard.slots.clone() })
         })
         .collect();
-    Placed { bare_nodes, topology: Topology::Cluster { shards }, complete: true }
+    NodeLayout { bare_nodes, topology: Topology::Cluster { shards }, complete: true }
 }

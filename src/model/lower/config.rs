@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::named::{self, Named};
+use super::resolve::{self, ResolvedName};
 use super::setting;
 use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, builtin};
 use crate::model::origin::Origin;
@@ -14,162 +14,162 @@ use crate::spec::{Config, ConfigEntry};
 
 /// Which `config` table a setting comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Level {
+pub(super) enum ConfigLevel {
     Profile,
     Deployment,
     Node,
 }
 
-impl Level {
+impl ConfigLevel {
     pub(super) fn origin(self, span: Span) -> Origin {
         match self {
-            Level::Profile => Origin::Profile(span),
-            Level::Deployment => Origin::Deployment(span),
-            Level::Node => Origin::Node(span),
+            ConfigLevel::Profile => Origin::Profile(span),
+            ConfigLevel::Deployment => Origin::Deployment(span),
+            ConfigLevel::Node => Origin::Node(span),
         }
     }
 }
 
-/// Whose settings a `config` table has. This is all that differs when tables are merged.
+/// The kind of settings in a `config` table.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Kind<'a> {
+pub(super) enum ConfigKind<'a> {
     /// Directives of redis.conf.
     Server,
-    /// Sentinel's own settings of one scope, for the set with this name.
+    /// `sentinel` directives of one scope, for the named sentinel set.
     Sentinel(&'a str, Scope),
     /// Options of memcached.
     Memcached,
 }
 
-/// The deployment whose settings are typed.
+/// The deployment and target version that a `config` table is validated against.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Subject<'a> {
-    pub(super) deployment: Owner<&'a str>,
+pub(super) struct ConfigContext<'a> {
+    pub(super) owner: Owner<&'a str>,
     pub(super) target: &'a Target,
     pub(super) version_span: Span,
     pub(super) sources: &'a Sources,
-    pub(super) kind: Kind<'a>,
+    pub(super) kind: ConfigKind<'a>,
 }
 
-impl Subject<'_> {
-    /// Who reads the settings.
-    pub(super) fn reader(&self) -> &'static str {
+impl ConfigContext<'_> {
+    /// The product that reads the settings, for messages.
+    pub(super) fn product(&self) -> &'static str {
         match self.kind {
-            Kind::Sentinel(..) => "Sentinel",
-            Kind::Server | Kind::Memcached => self.target.engine.title(),
+            ConfigKind::Sentinel(..) => "Sentinel",
+            ConfigKind::Server | ConfigKind::Memcached => self.target.engine.title(),
         }
     }
 
-    /// What its settings are called.
-    pub(super) fn word(&self) -> &'static str {
+    /// The product's term for a setting.
+    pub(super) fn setting_noun(&self) -> &'static str {
         match self.kind {
-            Kind::Server => "directive",
-            Kind::Sentinel(..) => "setting",
-            Kind::Memcached => "option",
+            ConfigKind::Server => "directive",
+            ConfigKind::Sentinel(..) => "setting",
+            ConfigKind::Memcached => "option",
         }
     }
 
-    /// The label for the place of the version.
-    pub(super) fn version_here(&self) -> &'static str {
+    /// The diagnostic label for `version_span`.
+    pub(super) fn version_label(&self) -> &'static str {
         match self.kind {
-            Kind::Sentinel(..) => "the version of the sentinels is set here",
-            Kind::Server | Kind::Memcached => "the version is set here",
+            ConfigKind::Sentinel(..) => "the version of the sentinels is set here",
+            ConfigKind::Server | ConfigKind::Memcached => "the version is set here",
         }
     }
 }
 
-/// The settings of one or several levels, while they are merged.
+/// The result of merging one or more `config` tables.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Typed {
+pub(super) struct MergedConfig {
     pub(super) settings: Settings,
-    /// Values that override derived ones: `{ override = … }`.
-    pub(super) insisted: Vec<String>,
+    /// Names set with `{ override = … }`, which take precedence over derived values.
+    pub(super) forced: Vec<String>,
     /// Names with invalid values.
     pub(super) invalid: BTreeSet<String>,
-    /// Options whose value memcached does not read as written, and its place. Rules for several options still apply.
+    /// Options whose value memcached misinterprets. They are still checked for conflicts with other options.
     pub(super) misread: BTreeMap<String, Span>,
 }
 
 /// Merges a `config` table into the settings.
-pub(super) fn lay_over(
-    typed: &mut Typed,
-    below: Option<&Settings>,
-    level: Level,
+pub(super) fn merge_config(
+    merged: &mut MergedConfig,
+    parent: Option<&Settings>,
+    level: ConfigLevel,
     config: &Config,
-    subject: Subject<'_>,
+    context: ConfigContext<'_>,
     findings: &mut Diagnostics,
 ) {
     for unset in &config.unset {
-        let known = named::newest_name(&unset.name, subject);
+        let known = resolve::canonical_name(&unset.name, context);
         let name = known.unwrap_or(&unset.name);
-        let taken = typed.settings.remove(name).is_some();
-        let inherited = below.is_some_and(|below| below.get(name).is_some());
-        if !taken && !inherited && !unset.used {
+        let removed = merged.settings.remove(name).is_some();
+        let inherited = parent.is_some_and(|parent| parent.get(name).is_some());
+        if !removed && !inherited && !unset.used {
             let title = format!("`unset` removes `{}`, but nothing sets it", unset.name.value);
             let finding = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
                 .help("remove the name, or correct its spelling")
-                .of(subject.deployment);
+                .of(context.owner);
             let is_known = known.is_some();
             findings.push(if is_known { finding.fix_by_removing(unset.name.span) } else { finding });
         }
     }
-    let mut first: BTreeMap<String, &ConfigEntry> = BTreeMap::new();
+    let mut seen: BTreeMap<String, &ConfigEntry> = BTreeMap::new();
     for entry in &config.entries {
-        let named = match named::resolve(&entry.name, subject, findings) {
-            Ok(named) => named,
+        let resolved = match resolve::resolve(&entry.name, context, findings) {
+            Ok(resolved) => resolved,
             Err(name) => {
-                typed.invalid.insert(name);
+                merged.invalid.insert(name);
                 continue;
             }
         };
-        if let Some(other) = first.insert(named.name().to_owned(), entry) {
+        if let Some(other) = seen.insert(resolved.name().to_owned(), entry) {
             let both = [Some(entry.name.span), Some(other.name.span)];
             findings.retain_mut(|found| {
                 found.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&found.span())
             });
-            findings.push(contradiction(entry, other, subject));
-            typed.invalid.insert(named.name().to_owned());
+            findings.push(alias_conflict(entry, other, context));
+            merged.invalid.insert(resolved.name().to_owned());
             continue;
         }
-        place(typed, below, level, entry, &named, subject, findings);
+        merge_entry(merged, parent, level, entry, &resolved, context, findings);
     }
 }
 
-fn place(
-    typed: &mut Typed,
-    below: Option<&Settings>,
-    level: Level,
+fn merge_entry(
+    merged: &mut MergedConfig,
+    parent: Option<&Settings>,
+    level: ConfigLevel,
     entry: &ConfigEntry,
-    named: &Named,
-    subject: Subject<'_>,
+    resolved: &ResolvedName,
+    context: ConfigContext<'_>,
     findings: &mut Diagnostics,
 ) {
-    let name = named.name().to_owned();
-    let Some(value) = setting::value(entry, named, subject, findings) else {
-        typed.invalid.insert(name);
+    let name = resolved.name().to_owned();
+    let Some(value) = setting::value(entry, resolved, context, findings) else {
+        merged.invalid.insert(name);
         return;
     };
-    let taken = typed.settings.remove(&name);
-    let previous = taken.as_deref().or_else(|| below.and_then(|below| below.get(&name)));
-    // Nearest first: values of lower layers, then what is set already.
+    let removed = merged.settings.remove(&name);
+    let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
+    // Highest precedence first: lower layers of the same table, then earlier tables.
     let layers = entry.overrode.iter().rev().map(|span| level.origin(*span));
     let overrode = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
-    if value.doubtful {
-        typed.invalid.insert(name.clone());
+    if value.is_suspect {
+        merged.invalid.insert(name.clone());
     }
-    typed.insisted.retain(|other| *other != name);
-    if value.insisted {
-        typed.insisted.push(name.clone());
+    merged.forced.retain(|other| *other != name);
+    if value.forced {
+        merged.forced.push(name.clone());
     }
-    typed.misread.remove(&name);
-    typed.misread.extend(value.misread.map(|place| (name.clone(), place)));
-    // A switch of memcached that is off is not given.
+    merged.misread.remove(&name);
+    merged.misread.extend(value.misread.map(|span| (name.clone(), span)));
+    // A memcached flag set to `false` is left off the command line.
     if value.assigned == Assigned::Lines(Vec::new()) {
         return;
     }
-    typed.settings.set(Setting {
+    merged.settings.set(Setting {
         name,
-        directive: named.directive(),
+        directive: resolved.directive(),
         value: value.assigned,
         origin: level.origin(entry.name.span),
         value_span: Some(entry.value.span),
@@ -177,17 +177,17 @@ fn place(
     });
 }
 
-fn contradiction(entry: &ConfigEntry, other: &ConfigEntry, subject: Subject<'_>) -> Diagnostic {
+fn alias_conflict(entry: &ConfigEntry, other: &ConfigEntry, context: ConfigContext<'_>) -> Diagnostic {
     let title = format!("`{}` and `{}` are the same directive", other.name.value, entry.name.value);
-    let best = named::newest_name(&entry.name, subject).unwrap_or(&entry.name);
+    let canonical = resolve::canonical_name(&entry.name, context).unwrap_or(&entry.name);
     let finding = Diagnostic::new(builtin::ALIAS_CONTRADICTION, entry.name.span, title)
         .related(other.name.span, "also set here")
-        .help(format!("keep one of them, preferably `{best}`"))
+        .help(format!("keep one of them, preferably `{canonical}`"))
         .note("in a file, the last line would win, but a table has no order")
-        .of(subject.deployment);
+        .of(context.owner);
     let same = entry.value.value == other.value.value;
-    match [entry, other].into_iter().find(|one| same && one.name.value != best) {
-        Some(needless) => finding.fix_by_removing(needless.name.span),
+    match [entry, other].into_iter().find(|candidate| same && candidate.name.value != canonical) {
+        Some(redundant) => finding.fix_by_removing(redundant.name.span),
         None => finding,
     }
 }

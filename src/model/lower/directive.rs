@@ -1,45 +1,49 @@
 //! Looks up a directive of redis.conf, and whether the target has it.
 
-use super::config::Subject;
-use super::named::{Named, available, old_name, refusal, short, unknown};
+use super::config::ConfigContext;
+use super::resolve::{
+    ResolvedName, check_available, check_old_name, report_unknown, short_version, startup_failure_note,
+};
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 use crate::servers::catalog::{self, Directive, Engine, Facts, Kind, Owner, Target, WithoutFeature};
 use crate::servers::value::{Unknown, unknown_directive};
 
 /// The facts of the newest version of the target that has the directive.
-pub(super) fn newest(directive: &'static Directive, target: &Target) -> Option<&'static Facts> {
+pub(super) fn newest_facts(directive: &'static Directive, target: &Target) -> Option<&'static Facts> {
     directive.within(target.versions).last()
 }
 
 /// Finds the directive, or reports why the target has none; the error is the invalid name.
 pub(super) fn resolve(
     name: &At<String>,
-    subject: Subject<'_>,
+    context: ConfigContext<'_>,
     findings: &mut Diagnostics,
-) -> Result<Named, String> {
-    let target = subject.target;
+) -> Result<ResolvedName, String> {
+    let target = context.target;
     let Some(directive) = catalog::directive(target, name) else {
         if unknown_directive(name, 1, target) == Unknown::PerhapsAModules {
-            return Ok(Named::Foreign(name.value.clone()));
+            return Ok(ResolvedName::Unchecked(name.value.clone()));
         }
-        return unknown(name, &catalog::suggest(target, target.versions, name), subject, findings);
+        return report_unknown(name, &catalog::suggest(target, target.versions, name), context, findings);
     };
-    let (invalid, finding) = match available(directive, name, subject).and_then(|facts| {
-        missing_feature(directive, facts, name, subject).map_or(Ok(facts), |finding| Err(Box::new(finding)))
+    let (invalid, finding) = match check_available(directive, name, context).and_then(|facts| {
+        missing_feature(directive, facts, name, context).map_or(Ok(facts), |finding| Err(Box::new(finding)))
     }) {
-        Ok(facts) if directive.owner == Owner::Server => (facts.name, servers_own(name)),
+        Ok(facts) if directive.owner == Owner::Server => (facts.name, managed_by_server(name)),
         Ok(facts) => {
-            findings.extend(remark(facts, name, subject).map(|finding| finding.of(subject.deployment)));
-            return Ok(Named::Directive(directive, facts));
+            findings.extend(check_deprecated(facts, name, context).map(|finding| finding.of(context.owner)));
+            return Ok(ResolvedName::Directive(directive, facts));
         }
-        Err(finding) => (newest(directive, target).map_or(directive.name, |facts| facts.name), *finding),
+        Err(finding) => {
+            (newest_facts(directive, target).map_or(directive.name, |facts| facts.name), *finding)
+        }
     };
-    findings.push(finding.of(subject.deployment));
+    findings.push(finding.of(context.owner));
     Err(invalid.to_owned())
 }
 
 /// `replicaof` and the like change while servers run, so a file must not set them.
-fn servers_own(name: &At<String>) -> Diagnostic {
+fn managed_by_server(name: &At<String>) -> Diagnostic {
     Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, format!("`{}` cannot be set by hand", name.value))
         .help("set the initial roles with `initial-primary` and `replicas`")
         .note("servers change it at every failover; a fixed value would demote a promoted primary")
@@ -47,27 +51,27 @@ fn servers_own(name: &At<String>) -> Diagnostic {
 
 /// Checks that every version of the target supports a setting derived from a key of the spec. The error names the
 /// key.
-pub(super) fn follows_in_all_versions(
+pub(super) fn check_derived_available(
     directive: &'static Directive,
     key: Span,
-    subject: Subject<'_>,
+    context: ConfigContext<'_>,
 ) -> Result<(), Box<Diagnostic>> {
-    let target = subject.target;
+    let target = context.target;
     let Some(later) = directive.revisions.iter().find(|facts| facts.since > target.versions.first) else {
         return Ok(());
     };
     if directive.at(target.versions.first).is_some() {
         return Ok(());
     }
-    let word = directive.from_spec.map_or_else(|| format!("`{}`", directive.name), str::to_owned);
-    let (engine, since) = (target.engine.title(), short(later.since));
+    let spec_key = directive.from_spec.map_or_else(|| format!("`{}`", directive.name), str::to_owned);
+    let (engine, since) = (target.engine.title(), short_version(later.since));
     let title =
-        format!("{word} needs {engine} {since}, and `{}` runs {}", subject.deployment, target.versions);
+        format!("{spec_key} needs {engine} {since}, and `{}` runs {}", context.owner, target.versions);
     let finding = Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, key, title)
-        .related(subject.version_span, "the version is set here")
+        .related(context.version_span, "the version is set here")
         .help(format!("raise `version` to {since} or later, or remove it"))
-        .note(format!("it sets `{}`: {}", directive.name, refusal(subject)));
-    Err(Box::new(finding.of(subject.deployment)))
+        .note(format!("it sets `{}`: {}", directive.name, startup_failure_note(context)));
+    Err(Box::new(finding.of(context.owner)))
 }
 
 /// Reports a directive that the build does not know.
@@ -75,9 +79,9 @@ fn missing_feature(
     directive: &'static Directive,
     last: &'static Facts,
     name: &At<String>,
-    subject: Subject<'_>,
+    context: ConfigContext<'_>,
 ) -> Option<Diagnostic> {
-    let target = subject.target;
+    let target = context.target;
     let all = directive.at(target.versions.first).into_iter().chain([last]);
     let unknown_without = all.filter(|facts| facts.without_feature == WithoutFeature::Unknown);
     let feature =
@@ -88,12 +92,16 @@ fn missing_feature(
 }
 
 /// Reports a directive that the target ignores or has renamed.
-fn remark(facts: &'static Facts, name: &At<String>, subject: Subject<'_>) -> Option<Diagnostic> {
-    let engine = subject.target.engine.title();
-    let versions = subject.target.versions;
+fn check_deprecated(
+    facts: &'static Facts,
+    name: &At<String>,
+    context: ConfigContext<'_>,
+) -> Option<Diagnostic> {
+    let engine = context.target.engine.title();
+    let versions = context.target.versions;
     if facts.kind != Kind::Ignored {
         let note = format!("{engine} {versions} accepts and shows both names");
-        return old_name(facts, name).map(|finding| finding.note(note));
+        return check_old_name(facts, name).map(|finding| finding.note(note));
     }
     let title = format!("{engine} {versions} accepts `{}` and ignores it", name.value);
     let finding = Diagnostic::new(builtin::IGNORED_DIRECTIVE, name.span, title);
@@ -107,11 +115,12 @@ fn remark(facts: &'static Facts, name: &At<String>, subject: Subject<'_>) -> Opt
 }
 
 /// The other engine, if the name is a directive there.
-pub(super) fn of_another_engine(name: &str, subject: Subject<'_>) -> Option<Engine> {
+pub(super) fn other_engine_with(name: &str, context: ConfigContext<'_>) -> Option<Engine> {
     let mut others =
-        [Engine::Redis, Engine::Valkey].into_iter().filter(|other| *other != subject.target.engine);
+        [Engine::Redis, Engine::Valkey].into_iter().filter(|other| *other != context.target.engine);
     others.find(|other| {
-        matches!(subject.kind, super::config::Kind::Server) && catalog::directive(*other, name).is_some()
+        matches!(context.kind, super::config::ConfigKind::Server)
+            && catalog::directive(*other, name).is_some()
     })
 }
 
@@ -121,7 +130,7 @@ mod tests {
     use crate::render::{RenderOptions, emit};
 
     #[test]
-    fn what_a_new_version_may_know_is_written_as_given() {
+    fn unknown_settings_of_a_newer_version_are_rendered_verbatim() {
         let text = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
             c = { address = \"10.0.0.3\" }\n[redis.s]\nversion = \"99.2\"\ntopology = \"sentinel\"\n\
             initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nsentinel = { set = \"main\", quorum = 2, frob-watch = [1, \"x\"] }\nconfig = { frob-server = true, protected-mode = false }\n\
@@ -137,7 +146,8 @@ mod tests {
         assert_eq!(unknown, ["frob-watch", "frob-server", "frob-all", "frob_size", "frob-mode", "frob_on"]);
         let checked = compiled.checked().unwrap_or_else(|| panic!("{:?}", compiled.findings));
         let artifacts = emit(&checked, &RenderOptions::default()).unwrap();
-        let text: String = artifacts.iter().map(|one| String::from_utf8_lossy(&one.bytes)).collect();
+        let text: String =
+            artifacts.iter().map(|artifact| String::from_utf8_lossy(&artifact.bytes)).collect();
         for line in [
             "\nfrob-server yes\n",
             "\nsentinel frob-watch s 1 x\n",

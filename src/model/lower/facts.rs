@@ -1,4 +1,4 @@
-//! Facts from the spec, for the deployments with the same version.
+//! Loads the spec's `facts` files (written by `cachewright learn`), which extend the built-in catalog.
 
 use serde_json::{Map, Value};
 
@@ -7,29 +7,29 @@ use crate::servers::catalog::{Catalog, Changes, Engine, Learned, Version, Versio
 use crate::spec::raw::{Node, Raw};
 use crate::spec::{Config, FactsSpec, Layers};
 
-/// Facts from the spec, in addition to the built-in ones.
+/// One catalog for each facts file.
 #[derive(Debug, Default)]
-pub(super) struct Facts {
+pub(super) struct LearnedCatalogs {
     learned: Vec<(Version, Catalog)>,
-    /// Some facts could not be read.
-    pub(super) lost: bool,
+    /// Some files were unreadable or invalid.
+    pub(super) incomplete: bool,
 }
 
-impl Facts {
+impl LearnedCatalogs {
     /// Merges each file into the built-in facts.
     pub(super) fn read(layers: &Layers, findings: &mut Diagnostics) -> Self {
         let before = findings.len();
         let learned = layers.facts.iter().filter_map(|file| catalog(file, findings)).collect();
-        Facts { learned, lost: layers.facts_lost || findings.len() > before }
+        LearnedCatalogs { learned, incomplete: layers.facts_lost || findings.len() > before }
     }
 
-    /// The facts for a declared version: those of the newest matching release.
-    pub(super) fn of(&self, engine: Engine, versions: VersionRange) -> Catalog {
-        let own = self
+    /// The catalog of the newest learned release in `versions`, or else the built-in one.
+    pub(super) fn catalog_for(&self, engine: Engine, versions: VersionRange) -> Catalog {
+        let matching = self
             .learned
             .iter()
             .filter(|(release, catalog)| catalog.engine() == engine && versions.contains(*release));
-        own.max_by_key(|(release, _)| *release).map_or_else(|| engine.into(), |(_, catalog)| *catalog)
+        matching.max_by_key(|(release, _)| *release).map_or_else(|| engine.into(), |(_, catalog)| *catalog)
     }
 }
 
@@ -51,11 +51,11 @@ fn catalog(file: &FactsSpec, findings: &mut Diagnostics) -> Option<(Version, Cat
         return None;
     }
     let before = findings.len();
-    let settings = changes(file.settings.as_ref().map(|at| &at.value), findings, |value| match value {
+    let settings = changes(file.settings.as_ref().map(|table| &table.value), findings, |value| match value {
         Raw::Table(_) => json(value).as_object().cloned(),
         _ => None,
     });
-    let commands = changes(file.commands.as_ref().map(|at| &at.value), findings, |value| match value {
+    let commands = changes(file.commands.as_ref().map(|table| &table.value), findings, |value| match value {
         Raw::Text(_) => Some(Map::from_iter([("categories".to_owned(), json(value))])),
         _ => None,
     });
@@ -113,17 +113,17 @@ fn changes(
 }
 
 fn json(value: &Raw) -> Value {
-    let of = |node: &Node| json(&node.value);
+    let convert = |node: &Node| json(&node.value);
     match value {
         Raw::Null => Value::Null,
         Raw::Bool(flag) => (*flag).into(),
         Raw::Integer(number) => (*number).into(),
         Raw::Float(number) => (*number).into(),
         Raw::Text(text) | Raw::Datetime(text) => text.as_str().into(),
-        Raw::List(items) => items.iter().map(of).collect(),
-        Raw::Table(table) => {
-            Value::Object(table.entries.iter().map(|(key, entry)| (key.clone(), of(&entry.value))).collect())
-        }
+        Raw::List(items) => items.iter().map(convert).collect(),
+        Raw::Table(table) => Value::Object(
+            table.entries.iter().map(|(key, entry)| (key.clone(), convert(&entry.value))).collect(),
+        ),
     }
 }
 
@@ -137,27 +137,28 @@ mod tests {
     const FACTS: &str = "format = 1\nengine = \"redis\"\nversion = \"99.2.5\"\n[settings]\n\
         frob-level = { kind = { enum = [\"low\", \"high\"] }, default = \"low\" }\nhz = false\n[commands]\nfrob = \"fast read\"\n";
 
-    fn found(config: &str, facts: &str) -> Vec<(&'static str, String)> {
+    fn rules_and_lines(config: &str, facts: &str) -> Vec<(&'static str, String)> {
         let compiled = compile_example(&format!("{SPEC}{config}"), &[("redis.toml", facts)]);
-        let place = |finding: &crate::diagnostic::Diagnostic| {
-            let place = compiled.sources.locate(finding.span().unwrap());
-            format!("{}:{}", place.file, place.at.line)
+        let location = |finding: &crate::diagnostic::Diagnostic| {
+            let location = compiled.sources.locate(finding.span().unwrap());
+            format!("{}:{}", location.file, location.at.line)
         };
-        compiled.findings.iter().map(|finding| (finding.rule.name, place(finding))).collect()
+        compiled.findings.iter().map(|finding| (finding.rule.name, location(finding))).collect()
     }
 
     #[test]
     fn settings_and_commands_from_fact_files_are_known() {
-        assert_eq!(found("frob-level = \"high\"\n", FACTS), []);
+        assert_eq!(rules_and_lines("frob-level = \"high\"\n", FACTS), []);
         let at = |line: &str| format!("shop.toml:{line}");
-        assert_eq!(found("frob-level = \"hihg\"\n", FACTS), [("invalid-value", at("12"))]);
-        assert_eq!(found("frob-levle = \"high\"\n", FACTS), [("unknown-directive", at("12"))]);
-        assert_eq!(found("hz = 10\n", FACTS), [("unavailable-directive", at("12"))]);
+        assert_eq!(rules_and_lines("frob-level = \"hihg\"\n", FACTS), [("invalid-value", at("12"))]);
+        assert_eq!(rules_and_lines("frob-levle = \"high\"\n", FACTS), [("unknown-directive", at("12"))]);
+        assert_eq!(rules_and_lines("hz = 10\n", FACTS), [("unavailable-directive", at("12"))]);
     }
 
     #[test]
-    fn mistakes_in_facts_are_reported_at_their_place() {
-        let changed = |from: &str, to: &str| found("frob-level = \"low\"\n", &FACTS.replace(from, to));
+    fn errors_in_facts_files_point_at_their_line() {
+        let changed =
+            |from: &str, to: &str| rules_and_lines("frob-level = \"low\"\n", &FACTS.replace(from, to));
         let at = |line: &str| format!("redis.toml:{line}");
         assert_eq!(changed("default =", "defualt ="), [("unknown-key", at("5"))]);
         assert_eq!(changed("kind = {", "default = \"low\", k = {"), [("syntax", at("5"))]);
@@ -167,8 +168,6 @@ mod tests {
             changed("hz = false", "hz = true\n\"a.b\" = {}"),
             [("wrong-type", at("6")), ("invalid-field", at("7"))]
         );
-        let compiled = compile_example(SPEC, &[]);
-        let codes: Vec<&str> = compiled.findings.iter().map(|finding| finding.rule.name).collect();
-        assert_eq!(codes, ["unreadable-layer"]);
+        assert_eq!(crate::testing::rule_names(SPEC), ["unreadable-layer"]);
     }
 }

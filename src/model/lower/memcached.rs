@@ -6,7 +6,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::config::{Kind, Level, Subject, lay_over};
+use super::config::{ConfigContext, ConfigKind, ConfigLevel, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
 use super::redis::profile_configs;
 use super::service::service;
@@ -19,8 +19,7 @@ use crate::model::topology::{Host, Memcached, Node};
 use crate::servers::catalog::Engine;
 use crate::spec::MemcachedSpec;
 
-/// The default port.
-const PORT: u16 = 11211;
+const DEFAULT_PORT: u16 = 11211;
 
 /// Lowers every deployment whose version is known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Memcached> {
@@ -38,7 +37,7 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
     // Look up names even if the version is unknown, so that their hosts count as used.
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
-        let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, PORT, &spec.nodes);
+        let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, DEFAULT_PORT, &spec.nodes);
         let complete = bare_nodes.len() == hosts.value.len();
         (bare_nodes, complete)
     });
@@ -47,45 +46,52 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
     let build = spec.build.as_ref().map(|build| &build.value);
     let target = target(Engine::Memcached, version, build, &lowering.facts, lowering.findings)?;
     let (bare_nodes, complete) = bare_nodes?;
-    let subject = Subject {
-        deployment: name.into(),
+    let context = ConfigContext {
+        owner: name.into(),
         target: &target,
         version_span: version.span,
         sources: lowering.sources,
-        kind: Kind::Memcached,
+        kind: ConfigKind::Memcached,
     };
-    let mut shared = lowering.typed.profiles(&profiles, subject, lowering.findings);
+    let mut shared = lowering.profile_cache.merge(&profiles, context, lowering.findings);
     if let Some(config) = &spec.config {
-        lay_over(&mut shared, None, Level::Deployment, config, subject, lowering.findings);
+        merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.findings);
     }
     let mut invalid = shared.invalid.clone();
     let mut doubtful = BTreeSet::new();
     let mut nodes = Vec::new();
     for bare in &bare_nodes {
-        let mut written = shared.clone();
-        if let Some(own) = spec.nodes.get(&bare.id.0) {
-            if let Some(config) = &own.config {
-                lay_over(&mut written, None, Level::Node, config, subject, lowering.findings);
+        let mut explicit = shared.clone();
+        if let Some(node_spec) = spec.nodes.get(&bare.id.0) {
+            if let Some(config) = &node_spec.config {
+                merge_config(&mut explicit, None, ConfigLevel::Node, config, context, lowering.findings);
             }
-            if let Some(folder) = &own.data_dir {
-                lowering.findings.push(no_data_dir(folder.span, subject));
+            if let Some(dir) = &node_spec.data_dir {
+                lowering.findings.push(no_data_dir(dir.span, context));
             }
         }
-        let mut typed = written.clone();
+        let mut merged = explicit.clone();
         let derived = (!lowering.existing).then(|| derived(bare, &lowering.hosts[bare.host.0]));
         for setting in derived.into_iter().flatten() {
-            derived::place(&mut typed, &[&written], setting.into(), false, subject, lowering.findings);
+            derived::add_setting(
+                &mut merged,
+                &[&explicit],
+                setting.into(),
+                false,
+                context,
+                lowering.findings,
+            );
         }
-        memcached_option::report_together(&typed, subject, lowering.findings);
-        invalid.extend(typed.invalid);
-        doubtful.extend(typed.misread.into_keys());
-        let port = typed.settings.get("port").and_then(|port| port.text()?.parse().ok());
+        memcached_option::report_conflicts(&merged, context, lowering.findings);
+        invalid.extend(merged.invalid);
+        doubtful.extend(merged.misread.into_keys());
+        let port = merged.settings.get("port").and_then(|port| port.text()?.parse().ok());
         nodes.push(Node {
             id: bare.id.clone(),
             host: bare.host,
             span: bare.span,
             port: port.unwrap_or(bare.port),
-            own: typed.settings,
+            own: merged.settings,
         });
     }
     if complete {
@@ -112,17 +118,17 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
     })
 }
 
-/// The account in the options of all nodes, if it is the same: the service then runs as this user.
+/// The `user` option, if all nodes agree on it. The service then runs as this user.
 fn common_user(nodes: &[Node]) -> Option<String> {
     let user = |node: &Node| node.own.get("user")?.text().map(str::to_owned);
     let first = user(nodes.first()?)?;
     nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
 }
 
-fn no_data_dir(span: Span, subject: Subject<'_>) -> Diagnostic {
+fn no_data_dir(span: Span, context: ConfigContext<'_>) -> Diagnostic {
     Diagnostic::new(builtin::MISPLACED_KEY, span, "memcached has no data folder")
         .help("remove `data-dir`; for storage on disk, use `ext_path` under `config`")
-        .of(subject.deployment)
+        .of(context.owner)
 }
 
 /// The options derived from the host's address and the node's port.

@@ -11,11 +11,11 @@ mod hosts;
 mod keyspaces;
 mod memcached;
 mod memcached_option;
-mod named;
-mod names;
 mod nodes;
 mod profiles;
 mod redis;
+mod references;
+mod resolve;
 mod sentinel_setting;
 mod sentinels;
 mod service;
@@ -23,11 +23,11 @@ mod setting;
 mod target;
 mod user_line;
 
-use derived::Judged;
-use facts::Facts;
-pub(super) use named::perhaps_new;
-use names::{Kind, Uses};
-use profiles::TypedProfiles;
+use derived::DerivedCache;
+use facts::LearnedCatalogs;
+use profiles::ProfileCache;
+use references::{ReferenceKind, References};
+pub(super) use resolve::{last_known, unverified_name};
 
 use super::keyspace::Keyspace;
 use super::topology::{Host, HostId, Model, SentinelSet};
@@ -39,7 +39,7 @@ use crate::spec::{Layers, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec
 pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model {
     let span = layers.main.map(Span::start_only).unwrap_or_default();
     let hosts = hosts::hosts(spec, findings);
-    let facts = Facts::read(layers, findings);
+    let facts = LearnedCatalogs::read(layers, findings);
     let mut lowering = Lowering {
         spec,
         facts,
@@ -50,23 +50,23 @@ pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model 
         root: &layers.root,
         hosts,
         keyspaces: Vec::new(),
-        uses: Uses::default(),
-        typed: TypedProfiles::default(),
-        judged: Judged::default(),
-        unsure: names_lost(spec, layers),
+        references: References::default(),
+        profile_cache: ProfileCache::default(),
+        derived_cache: DerivedCache::default(),
+        unreadable_references: has_unreadable_references(spec, layers),
     };
     lowering.report_duplicate_names();
     lowering.keyspaces = keyspaces::keyspaces(&mut lowering);
     let mut deployments = redis::deployments(&mut lowering);
     let sentinels = sentinels::sets(&mut lowering, &mut deployments);
     let memcached = memcached::deployments(&mut lowering);
-    let own = artifacts::own_templates(&mut lowering, layers);
+    let own = artifacts::custom_templates(&mut lowering, layers);
     lowering.report_names();
-    if lowering.facts.lost {
+    if lowering.facts.incomplete {
         // Skip findings that are only caused by the missing facts.
-        let follow =
+        let consequences =
             [builtin::UNVERIFIED_VERSION, builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE];
-        lowering.findings.retain_mut(|finding| !follow.contains(&finding.rule));
+        lowering.findings.retain_mut(|finding| !consequences.contains(&finding.rule));
     }
     let integrations = spec.integrations.as_ref();
     Model {
@@ -87,85 +87,81 @@ pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model 
 
 /// The state shared by all lowering functions.
 struct Lowering<'a> {
-    /// The spec as written.
     spec: &'a Spec,
-    /// The texts of the spec.
     sources: &'a Sources,
-    /// Where findings go.
     findings: &'a mut Diagnostics,
-    /// Parts of the spec were lost, so a missing entry proves nothing.
+    /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
     lossy: bool,
-    /// The settings are those of existing servers: none are derived.
+    /// The spec was built from an existing server's configuration, so nothing is derived.
     existing: bool,
     root: &'a Table,
-    /// Facts from the spec, in addition to the built-in ones.
-    facts: Facts,
+    facts: LearnedCatalogs,
     /// The hosts that have an address, sorted by name.
     hosts: Vec<Host>,
     /// The keyspaces without errors.
     keyspaces: Vec<Keyspace>,
-    /// The names that the spec uses.
-    uses: Uses,
-    /// Profiles that were typed already.
-    typed: TypedProfiles<'a>,
-    /// Derived values that were judged already.
-    judged: Judged,
-    /// A list of names could not be read, so unused names prove nothing.
-    unsure: bool,
+    references: References,
+    profile_cache: ProfileCache<'a>,
+    derived_cache: DerivedCache,
+    /// A list of references could not be read, so a declaration that looks unused may not be.
+    unreadable_references: bool,
 }
 
 impl Lowering<'_> {
-    /// The host with a name. `None` is reported here or later, with all undefined names.
+    /// Looks up a host and records the reference. Undefined hosts are reported at the end.
     fn host(&mut self, name: &At<String>) -> Option<HostId> {
-        self.uses.note(Kind::Host, name);
+        self.references.record(ReferenceKind::Host, name);
         self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok().map(HostId)
     }
 
     /// Whether a deployment's table has a key, even if it is invalid or misspelled. It is then not reported as
     /// missing.
-    fn mentions(&self, deployment: &At<String>, key: &str) -> bool {
+    fn has_raw_key(&self, deployment: &At<String>, key: &str) -> bool {
         let keys = || RedisSpec::RECORD.fields.iter().map(|field| field.key);
-        let means =
+        let is_misspelling =
             |written: &String| !keys().any(|key| key == written) && nearest(written, keys()) == Some(key);
         self.raw_deployment(deployment)
-            .is_some_and(|table| table.get(key).is_some() || table.entries.keys().any(means))
+            .is_some_and(|table| table.get(key).is_some() || table.entries.keys().any(is_misspelling))
     }
 
     /// Whether a deployment has a `survives` that could not be read.
-    fn survives_lost(&self, deployment: &At<String>, spec: &RedisSpec) -> bool {
-        spec.survives.is_none() && (self.lossy || self.mentions(deployment, "survives"))
+    fn survives_unreadable(&self, deployment: &At<String>, spec: &RedisSpec) -> bool {
+        spec.survives.is_none() && (self.lossy || self.has_raw_key(deployment, "survives"))
     }
 
     /// Whether a deployment has `replicas` that could not be read.
-    fn replicas_lost(&self, deployment: &At<String>, spec: &RedisSpec) -> bool {
-        spec.replicas.is_none() && (self.lossy || self.mentions(deployment, "replicas"))
+    fn replicas_unreadable(&self, deployment: &At<String>, spec: &RedisSpec) -> bool {
+        spec.replicas.is_none() && (self.lossy || self.has_raw_key(deployment, "replicas"))
     }
 
-    /// The first key that decides who may log in and could not be read.
-    fn logins_lost(&self, deployment: &At<String>, spec: &RedisSpec) -> Option<String> {
+    /// The first key that affects authentication and could not be read.
+    fn unreadable_auth_key(&self, deployment: &At<String>, spec: &RedisSpec) -> Option<String> {
         let undecoded = spec.users.entries().any(|entry| match &entry.value {
-            Some(user) => self.user_lost(deployment, &entry.name, &user.value),
+            Some(user) => self.user_unreadable(deployment, &entry.name, &user.value),
             None => true,
         });
         let profiles = spec.profiles.iter().flat_map(|names| &names.value);
         let no_profile = profiles
             .into_iter()
             .any(|name| self.spec.profiles.get(name).is_none_or(|profile| profile.config.is_none()));
-        let no_password = spec.replication.as_ref().is_some_and(|own| own.value.password.is_none());
-        let lost = [
+        let no_password = spec.replication.as_ref().is_some_and(|login| login.value.password.is_none());
+        let unreadable = [
             ("replication", spec.replication.is_some(), no_password),
             ("observer", spec.observer.is_some(), false),
             ("users", !spec.users.is_empty(), undecoded),
             ("config", spec.config.is_some(), false),
             ("profiles", spec.profiles.is_some(), no_profile),
         ];
-        let is_lost = |key: &str, read: bool| !read && (self.lossy || self.mentions(deployment, key));
-        let lost = lost.into_iter().find(|(key, read, partly)| *partly || is_lost(key, *read));
-        lost.map(|(key, ..)| key.to_owned())
+        let is_unreadable =
+            |key: &str, read: bool| !read && (self.lossy || self.has_raw_key(deployment, key));
+        let unreadable = unreadable
+            .into_iter()
+            .find(|(key, read, partly_unreadable)| *partly_unreadable || is_unreadable(key, *read));
+        unreadable.map(|(key, ..)| key.to_owned())
     }
 
     /// Whether a user has a password, rules or a state that could not be read.
-    fn user_lost(&self, deployment: &At<String>, name: &At<String>, user: &UserSpec) -> bool {
+    fn user_unreadable(&self, deployment: &At<String>, name: &At<String>, user: &UserSpec) -> bool {
         let read = [
             ("passwords", user.passwords.is_some()),
             ("rules", user.rules.is_some()),
@@ -184,7 +180,7 @@ impl Lowering<'_> {
     }
 
     /// Whether a set of sentinels has an `auth` that could not be read.
-    fn auth_lost(&self, set: &At<String>, spec: &SentinelsSpec) -> bool {
+    fn auth_unreadable(&self, set: &At<String>, spec: &SentinelsSpec) -> bool {
         let Some(Raw::Table(sets)) = self.root.get("sentinels").map(|node| &node.value) else { return false };
         let Some(Raw::Table(record)) = sets.get(set).map(|node| &node.value) else { return false };
         spec.auth.is_none() && (self.lossy || record.get("auth").is_some())
@@ -201,8 +197,7 @@ impl Lowering<'_> {
         })
     }
 
-    /// Names of deployments become folders, so they must be unique across engines and differ from the folders of
-    /// sentinels.
+    /// Deployment names become output directories, so they must be unique across engines and sentinel sets.
     fn report_duplicate_names(&mut self) {
         let spec = self.spec;
         let mut names: Vec<&At<String>> = spec.redis.entries().map(|entry| &entry.name).collect();
@@ -220,9 +215,9 @@ impl Lowering<'_> {
             }
         }
         for set in spec.sentinels.entries() {
-            let folder = SentinelSet::folder(&set.name);
-            for name in names.iter().filter(|name| name.value == folder) {
-                let title = format!("`{folder}` is the folder of the sentinels `{}`", set.name.value);
+            let dir = SentinelSet::folder(&set.name);
+            for name in names.iter().filter(|name| name.value == dir) {
+                let title = format!("`{dir}` is the folder of the sentinels `{}`", set.name.value);
                 self.findings.push(
                     Diagnostic::new(builtin::DUPLICATE_NAME, name.span, title)
                         .related(set.name.span, "the sentinels")
@@ -242,36 +237,36 @@ impl Lowering<'_> {
         let undecoded = spec.redis.entries().chain(spec.valkey.entries()).any(|entry| entry.value.is_none())
             || spec.memcached.entries().any(|entry| entry.value.is_none())
             || spec.sentinels.entries().any(|entry| entry.value.is_none());
-        self.uses.report(spec, !undecoded && !self.unsure, self.findings);
+        self.references.report(spec, !undecoded && !self.unreadable_references, self.findings);
     }
 }
 
 /// Whether something that could refer to hosts, profiles or sentinels is missing or invalid.
-fn names_lost(spec: &Spec, layers: &Layers) -> bool {
-    let lost = |table: &str, name: &At<String>, key: &str, decoded: bool| {
-        let Some(Raw::Table(named)) = layers.root.get(table).map(|node| &node.value) else { return false };
-        let Some(Raw::Table(record)) = named.get(name).map(|node| &node.value) else { return false };
+fn has_unreadable_references(spec: &Spec, layers: &Layers) -> bool {
+    let unreadable = |table: &str, name: &At<String>, key: &str, decoded: bool| {
+        let Some(Raw::Table(records)) = layers.root.get(table).map(|node| &node.value) else { return false };
+        let Some(Raw::Table(record)) = records.get(name).map(|node| &node.value) else { return false };
         !decoded && record.get(key).is_some()
     };
     let redis = [("redis", &spec.redis), ("valkey", &spec.valkey)];
-    let deployments = redis.iter().flat_map(|(table, named)| named.iter().map(move |pair| (*table, pair)));
-    let mut deployments = deployments.map(|(table, (name, d))| {
-        let watched = d.sentinel.as_ref().is_some_and(|sentinel| sentinel.set.is_some());
-        let needed = match d.topology.map(|topology| topology.value) {
+    let deployments =
+        redis.iter().flat_map(|(table, records)| records.iter().map(move |pair| (*table, pair)));
+    let mut deployments = deployments.map(|(table, (name, deployment))| {
+        let watched = deployment.sentinel.as_ref().is_some_and(|sentinel| sentinel.set.is_some());
+        let has_required_keys = match deployment.topology.map(|topology| topology.value) {
             None => false,
-            Some(TopologyKind::Standalone | TopologyKind::Cluster) => d.hosts.is_some(),
-            Some(TopologyKind::Replicated) => d.initial_primary.is_some(),
-            Some(TopologyKind::Sentinel) => d.initial_primary.is_some() && watched,
+            Some(TopologyKind::Standalone | TopologyKind::Cluster) => deployment.hosts.is_some(),
+            Some(TopologyKind::Replicated) => deployment.initial_primary.is_some(),
+            Some(TopologyKind::Sentinel) => deployment.initial_primary.is_some() && watched,
         };
-        !needed
-            || lost(table, name, "replicas", d.replicas.is_some())
-            || lost(table, name, "profiles", d.profiles.is_some())
+        !has_required_keys
+            || unreadable(table, name, "replicas", deployment.replicas.is_some())
+            || unreadable(table, name, "profiles", deployment.profiles.is_some())
     });
-    let mut memcached = spec
-        .memcached
-        .iter()
-        .map(|(name, d)| d.hosts.is_none() || lost("memcached", name, "profiles", d.profiles.is_some()));
-    deployments.any(|lost| lost)
-        || memcached.any(|lost| lost)
+    let mut memcached = spec.memcached.iter().map(|(name, deployment)| {
+        deployment.hosts.is_none() || unreadable("memcached", name, "profiles", deployment.profiles.is_some())
+    });
+    deployments.any(|unreadable| unreadable)
+        || memcached.any(|unreadable| unreadable)
         || spec.sentinels.iter().any(|(_, set)| set.hosts.is_none())
 }

@@ -1,4 +1,4 @@
-//! The nodes of everything except clusters: one for each mention of a host.
+//! Creates the nodes of non-cluster deployments: one for each entry in the host list.
 
 use std::collections::BTreeMap;
 
@@ -14,16 +14,15 @@ pub(super) struct BareNode {
     pub(super) host: HostId,
     pub(super) span: Span,
     pub(super) port: u16,
-    /// The place that determines the port.
+    /// The spec entry that determines the port.
     pub(super) port_span: Span,
     /// The offset of this node's ports from the deployment's, so that nodes on the same host have different ports.
-    pub(super) step: u16,
+    pub(super) port_offset: u16,
 }
 
 impl BareNode {
-    /// The node's data folder: the deployment's data folder if this is its only node on the host, otherwise a
-    /// subfolder.
-    pub(super) fn folder(&self, data_dir: &At<DataDir>, host: &Host) -> At<String> {
+    /// The node's data directory: the deployment's, or a subdirectory of it if the node's name includes a port.
+    pub(super) fn data_dir(&self, data_dir: &At<DataDir>, host: &Host) -> At<String> {
         if self.id.0 == host.name.value {
             return data_dir.clone().map(|dir| dir.0);
         }
@@ -31,40 +30,42 @@ impl BareNode {
     }
 }
 
-/// Creates a node for each mention of a host. Ports count up if a host is mentioned several times.
+/// Creates a node for each entry of `hosts`. A host listed several times gets consecutive ports.
 pub(super) fn bare_nodes(
     lowering: &mut Lowering<'_>,
     hosts: &[At<String>],
     port: Option<At<Port>>,
-    usual_port: u16,
+    default_port: u16,
     specs: &Named<NodeSpec>,
 ) -> Vec<BareNode> {
-    let base = port.map_or(usual_port, |port| port.value.0);
-    let mut mentions: BTreeMap<&str, usize> = BTreeMap::new();
+    let base = port.map_or(default_port, |port| port.value.0);
+    let mut nodes_per_host: BTreeMap<&str, usize> = BTreeMap::new();
     for host in hosts {
-        *mentions.entry(&host.value).or_default() += 1;
+        *nodes_per_host.entry(&host.value).or_default() += 1;
     }
-    let mut taken: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     let mut bare_nodes = Vec::new();
     for host in hosts {
         let id = lowering.host(host);
-        let before = taken.entry(&host.value).or_default();
+        let before = seen.entry(&host.value).or_default();
         let nth = *before;
         *before += 1;
-        let alone = mentions.get(host.value.as_str()) == Some(&1);
-        let step = u16::try_from(nth).ok();
-        let Some((step, counted)) = step.and_then(|step| Some((step, base.checked_add(step)?))) else {
+        let is_only_node = nodes_per_host.get(host.value.as_str()) == Some(&1);
+        let port_offset = u16::try_from(nth).ok();
+        let Some((port_offset, assigned_port)) =
+            port_offset.and_then(|port_offset| Some((port_offset, base.checked_add(port_offset)?)))
+        else {
             let title = format!("there is no port left for node {} on `{}`", nth + 1, host.value);
             lowering
                 .findings
                 .push(Diagnostic::new(builtin::INVALID_FIELD, host.span, title).help("lower `port`"));
             continue;
         };
-        let name = if alone { host.value.clone() } else { format!("{}-{counted}", host.value) };
-        let own = specs.get(&name);
-        let own_port = own.and_then(|spec| spec.port);
-        let port_span = own_port.or(port).map_or(host.span, |port| port.span);
-        let port = own_port.map_or(counted, |port| port.value.0);
+        let name = if is_only_node { host.value.clone() } else { format!("{}-{assigned_port}", host.value) };
+        let node_spec = specs.get(&name);
+        let explicit_port = node_spec.and_then(|spec| spec.port);
+        let port_span = explicit_port.or(port).map_or(host.span, |port| port.span);
+        let port = explicit_port.map_or(assigned_port, |port| port.value.0);
         if let Some(host_id) = id {
             bare_nodes.push(BareNode {
                 id: NodeId(name),
@@ -72,7 +73,7 @@ pub(super) fn bare_nodes(
                 span: host.span,
                 port,
                 port_span,
-                step,
+                port_offset,
             });
         }
     }
@@ -101,7 +102,7 @@ pub(super) fn report_undefined(
         if !names.contains(&name.value.as_str()) {
             let title = format!("`{deployment}` has no node `{}`", name.value);
             let help = match crate::diagnostic::nearest(name, names.iter().copied()) {
-                Some(near) => format!("did you mean `{near}`?"),
+                Some(similar) => format!("did you mean `{similar}`?"),
                 None => format!("its nodes are {}", crate::diagnostic::listed(names)),
             };
             let finding =

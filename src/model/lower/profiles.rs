@@ -1,53 +1,52 @@
-//! Profiles, typed once for all deployments with the same target.
+//! Caches merged profiles, so that deployments with the same target validate them only once.
 
-use super::config::{Level, Subject, Typed, lay_over};
+use super::config::{ConfigContext, ConfigLevel, MergedConfig, merge_config};
 use crate::diagnostic::Diagnostics;
 use crate::servers::catalog::Target;
 use crate::spec::Config;
 
-/// The typed settings for each list of profiles and each target.
 #[derive(Debug, Default)]
-pub(super) struct TypedProfiles<'a> {
+pub(super) struct ProfileCache<'a> {
     // A list is enough: in large specs, many deployments share the same profiles and version.
-    known: Vec<Known<'a>>,
+    cached: Vec<CachedProfiles<'a>>,
 }
 
 #[derive(Debug)]
-struct Known<'a> {
+struct CachedProfiles<'a> {
     profiles: Vec<&'a Config>,
     target: Target,
-    typed: Typed,
+    merged: MergedConfig,
 }
 
-impl<'a> TypedProfiles<'a> {
+impl<'a> ProfileCache<'a> {
     /// Merges profiles. Only results without findings are cached, because findings are repeated for every deployment
     /// that uses the profiles.
-    pub(super) fn profiles(
+    pub(super) fn merge(
         &mut self,
         profiles: &[&'a Config],
-        subject: Subject<'_>,
+        context: ConfigContext<'_>,
         findings: &mut Diagnostics,
-    ) -> Typed {
-        let same = |known: &&Known<'_>| {
-            let mut pairs = known.profiles.iter().zip(profiles);
-            known.target == *subject.target
-                && known.profiles.len() == profiles.len()
-                && pairs.all(|(one, other)| std::ptr::eq(*one, *other))
+    ) -> MergedConfig {
+        let same = |cached: &&CachedProfiles<'_>| {
+            let mut pairs = cached.profiles.iter().zip(profiles);
+            cached.target == *context.target
+                && cached.profiles.len() == profiles.len()
+                && pairs.all(|(first, second)| std::ptr::eq(*first, *second))
         };
-        if let Some(known) = self.known.iter().find(same) {
-            return known.typed.clone();
+        if let Some(cached) = self.cached.iter().find(same) {
+            return cached.merged.clone();
         }
-        let mut typed = Typed::default();
+        let mut merged = MergedConfig::default();
         let mut new_findings = Diagnostics::default();
         for profile in profiles {
-            lay_over(&mut typed, None, Level::Profile, profile, subject, &mut new_findings);
+            merge_config(&mut merged, None, ConfigLevel::Profile, profile, context, &mut new_findings);
         }
         if new_findings.is_empty() {
-            let (profiles, target) = (profiles.to_vec(), *subject.target);
-            self.known.push(Known { profiles, target, typed: typed.clone() });
+            let (profiles, target) = (profiles.to_vec(), *context.target);
+            self.cached.push(CachedProfiles { profiles, target, merged: merged.clone() });
         }
         findings.append(new_findings);
-        typed
+        merged
     }
 }
 
@@ -74,9 +73,11 @@ mod tests {
             deployment("d", 4, "7.0", "")
         );
         let model = compile_example(&spec, &[]).model.unwrap();
-        let setting = |at: usize, name: &str| -> &Setting { model.deployments[at].shared.get(name).unwrap() };
-        let shared =
-            |one: usize, other: usize, name: &str| std::ptr::eq(setting(one, name), setting(other, name));
+        let setting =
+            |index: usize, name: &str| -> &Setting { model.deployments[index].shared.get(name).unwrap() };
+        let shared = |first: usize, second: usize, name: &str| {
+            std::ptr::eq(setting(first, name), setting(second, name))
+        };
         assert!(shared(0, 1, "timeout") && shared(0, 2, "timeout") && shared(0, 2, "hz"));
         assert!(!shared(0, 3, "timeout"), "another version has its own settings");
         assert_ne!(setting(0, "hz").value, setting(1, "hz").value);

@@ -3,22 +3,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::config::{Kind as Whose, Level, Subject, Typed, lay_over};
-use super::names::Kind;
+use super::config::{ConfigContext, ConfigKind, ConfigLevel, MergedConfig, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
+use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived};
 use crate::diagnostic::{At, Diagnostic, Span, builtin};
 use crate::model::settings::{Assigned, Settings};
 use crate::model::topology::{Deployment, Login, Node, Tls, Topology, Watch};
-use crate::model::users::{UserSources, users};
+use crate::model::users::{UserInputs, users};
 use crate::servers::catalog::{Engine, Target};
 use crate::servers::value::Value;
 use crate::spec::{Credentials, ObserverSpec, RedisSpec, Replicas, TopologyKind};
 
-/// The default port.
-pub(super) const PORT: u16 = 6379;
+pub(super) const DEFAULT_PORT: u16 = 6379;
 
 /// Lowers every deployment whose engine, version and topology are known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
@@ -43,27 +42,27 @@ fn deployment(
     let version = spec.version;
     // Look up names even if the version or a host is unknown, so that they count as used.
     if let Some(set) = spec.sentinel.as_ref().and_then(|sentinel| sentinel.set.as_ref()) {
-        lowering.uses.note(Kind::Sentinels, set);
+        lowering.references.record(ReferenceKind::Sentinels, set);
     }
-    let placed = spec.topology.and_then(|topology| place(lowering, name, record, topology));
+    let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
     let build = spec.build.as_ref().map(|build| &build.value);
     let target = target(engine, version?, build, &lowering.facts, lowering.findings);
     let (target, version_span) = (target?, version?.span);
 
     // Mistakes in settings are reported even if the nodes are unknown.
-    let subject = Subject {
-        deployment: name.into(),
+    let context = ConfigContext {
+        owner: name.into(),
         target: &target,
         version_span,
         sources: lowering.sources,
-        kind: Whose::Server,
+        kind: ConfigKind::Server,
     };
-    let mut hand = lowering.typed.profiles(&profiles, subject, lowering.findings);
+    let mut explicit = lowering.profile_cache.merge(&profiles, context, lowering.findings);
     if let Some(config) = &spec.config {
-        lay_over(&mut hand, None, Level::Deployment, config, subject, lowering.findings);
+        merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.findings);
     }
-    let (topology, placed) = (spec.topology?, placed?);
+    let (topology, layout) = (spec.topology?, layout?);
 
     // A TLS table for a build without TLS is reported once, without its consequences.
     let tls = spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
@@ -75,55 +74,67 @@ fn deployment(
     let replication = spec.replication.as_ref().and_then(login);
     let observer = spec.observer.as_ref().and_then(observer);
 
-    if asks_for_tls_table(lowering, name, spec, topology, &target) {
-        let finding = derived::tls_by_hand(&mut hand, subject);
+    if needs_tls_table(lowering, name, spec, topology, &target) {
+        let finding = derived::check_explicit_tls(&mut explicit, context);
         lowering.findings.extend(finding);
     }
     let sentinel = spec.sentinel.as_ref().and_then(|sentinel| sentinel.set.as_ref());
     let sentinel = sentinel.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
-    let requirepass = hand.settings.get("requirepass").and_then(|setting| match &setting.value {
+    let requirepass = explicit.settings.get("requirepass").and_then(|setting| match &setting.value {
         Assigned::Secret(secret) => Some(At::new(secret.clone(), setting.value_span?)),
         _ => None,
     });
     let users = users(
-        &UserSources {
+        &UserInputs {
             declared: &spec.users,
             keyspaces: &lowering.keyspaces,
             replication: replication.as_ref(),
             sentinel: sentinel.as_ref(),
             observer: observer.as_ref(),
-            samples: spec.observer.as_ref().and_then(|observer| observer.analyze).is_some_and(|on| on.value),
+            samples_keys: spec
+                .observer
+                .as_ref()
+                .and_then(|observer| observer.analyze)
+                .is_some_and(|on| on.value),
             in_cluster: topology.value == TopologyKind::Cluster,
             target: &target,
-            channels_open: channels_open(&hand.settings),
+            channels_open: channels_open(&explicit.settings),
             requirepass: requirepass.as_ref(),
             deployment: name,
             sources: lowering.sources,
         },
         lowering.findings,
     );
-    let mut shared = hand.clone();
-    let mut list = derived::shared(spec, topology, replication.as_ref(), tls.as_ref());
-    list.retain(|_| !lowering.existing);
-    derived::add(&mut shared, &[&hand], list, &mut lowering.judged, subject, lowering.findings);
+    let mut shared = explicit.clone();
+    let mut derived_settings = derived::shared(spec, topology, replication.as_ref(), tls.as_ref());
+    derived_settings.retain(|_| !lowering.existing);
+    derived::add(
+        &mut shared,
+        &[&explicit],
+        derived_settings,
+        &mut lowering.derived_cache,
+        context,
+        lowering.findings,
+    );
 
-    let context = NodeContext {
+    let node_context = NodeContext {
         spec,
         topology,
         tls: tls.as_ref(),
         name,
         target: &target,
         version_span,
-        hand: &hand,
-        users: derived::place_of(&users),
+        explicit: &explicit,
+        users: derived::first_user_span(&users),
     };
-    let mut invalid = hand.invalid.clone();
-    let nodes = placed.bare_nodes.iter().map(|bare| node(lowering, &context, bare, &mut invalid)).collect();
-    invalid.extend(lowering.survives_lost(name, spec).then(|| "survives".to_owned()));
-    invalid.extend(lowering.replicas_lost(name, spec).then(|| "replicas".to_owned()));
-    invalid.extend(lowering.logins_lost(name, spec));
-    let names: Vec<&str> = placed.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
-    if placed.complete {
+    let mut invalid = explicit.invalid.clone();
+    let nodes =
+        layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
+    invalid.extend(lowering.survives_unreadable(name, spec).then(|| "survives".to_owned()));
+    invalid.extend(lowering.replicas_unreadable(name, spec).then(|| "replicas".to_owned()));
+    invalid.extend(lowering.unreadable_auth_key(name, spec));
+    let names: Vec<&str> = layout.bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
+    if layout.complete {
         report_undefined(lowering, name, &spec.nodes, &names);
     }
     Some(Deployment {
@@ -131,10 +142,10 @@ fn deployment(
         service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
         target,
         version_span,
-        topology: placed.topology,
+        topology: layout.topology,
         shared: Arc::new(shared.settings),
         nodes,
-        complete: placed.complete,
+        complete: layout.complete,
         lossy: lowering.lossy,
         users,
         replication,
@@ -145,20 +156,20 @@ fn deployment(
     })
 }
 
-/// Whether TLS is set by hand where a `tls` table is needed. Invalid tables and builds without TLS are reported
-/// elsewhere.
-fn asks_for_tls_table(
+/// Whether TLS directives under `config` are an error, because the topology needs a `tls` table and there is none.
+/// Invalid tables and builds without TLS are reported elsewhere.
+fn needs_tls_table(
     lowering: &Lowering<'_>,
     name: &At<String>,
     spec: &RedisSpec,
     topology: At<TopologyKind>,
     target: &Target,
 ) -> bool {
-    let without = spec.tls.is_none() && !lowering.lossy && !lowering.mentions(name, "tls");
-    without && topology.value != TopologyKind::Standalone && target.build.tls
+    let has_no_table = spec.tls.is_none() && !lowering.lossy && !lowering.has_raw_key(name, "tls");
+    has_no_table && topology.value != TopologyKind::Standalone && target.build.tls
 }
 
-/// The value of `acl-pubsub-default`.
+/// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
 fn channels_open(settings: &Settings) -> Option<bool> {
     match &settings.get("acl-pubsub-default")?.value {
         Assigned::Value(Value::Word(word)) => Some(*word == "allchannels"),
@@ -189,7 +200,7 @@ pub(super) fn profile_configs<'a>(
     let mut configs = Vec::new();
     let spec = lowering.spec;
     for name in names {
-        lowering.uses.note(Kind::Profile, name);
+        lowering.references.record(ReferenceKind::Profile, name);
         if let Some(config) = spec.profiles.get(name).and_then(|profile| profile.config.as_ref()) {
             configs.push(&config.value);
         }
@@ -198,10 +209,10 @@ pub(super) fn profile_configs<'a>(
 }
 
 /// The nodes of a deployment and how they relate.
-pub(super) struct Placed {
+pub(super) struct NodeLayout {
     pub(super) bare_nodes: Vec<BareNode>,
     pub(super) topology: Topology,
-    /// Whether every mentioned host is known.
+    /// Whether every listed host is defined.
     pub(super) complete: bool,
 }
 
@@ -210,8 +221,8 @@ fn place(
     name: &At<String>,
     record: &At<RedisSpec>,
     topology: At<TopologyKind>,
-) -> Option<Placed> {
-    misplaced(lowering, name, record, topology);
+) -> Option<NodeLayout> {
+    report_misplaced_keys(lowering, name, record, topology);
     let spec = &record.value;
     let hosts: Vec<At<String>> = match topology.value {
         TopologyKind::Standalone => {
@@ -238,8 +249,8 @@ fn place(
             hosts
         }
     };
-    let bare_nodes = bare_nodes(lowering, &hosts, spec.port, PORT, &spec.nodes);
-    let complete = bare_nodes.len() == hosts.len() && !lowering.replicas_lost(name, spec);
+    let bare_nodes = bare_nodes(lowering, &hosts, spec.port, DEFAULT_PORT, &spec.nodes);
+    let complete = bare_nodes.len() == hosts.len() && !lowering.replicas_unreadable(name, spec);
     // Without its first node, the primary is unknown.
     let primary_known = complete || lowering.hosts.iter().any(|host| host.name.value == hosts[0].value);
     let topology = match topology.value {
@@ -250,9 +261,10 @@ fn place(
         TopologyKind::Standalone => Topology::Standalone,
         _ => return None,
     };
-    Some(Placed { bare_nodes, topology, complete })
+    Some(NodeLayout { bare_nodes, topology, complete })
 }
 
+/// Returns `field`, and reports it if it is missing.
 pub(super) fn required<'s, T>(
     lowering: &mut Lowering<'_>,
     field: Option<&'s At<T>>,
@@ -260,7 +272,7 @@ pub(super) fn required<'s, T>(
     name: &At<String>,
     topology: At<TopologyKind>,
 ) -> Option<&'s At<T>> {
-    if field.is_none() && !lowering.lossy && !lowering.mentions(name, key) {
+    if field.is_none() && !lowering.lossy && !lowering.has_raw_key(name, key) {
         let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
         lowering.findings.push(
             Diagnostic::new(builtin::MISSING_KEY, name.span, title)
@@ -273,7 +285,7 @@ pub(super) fn required<'s, T>(
 }
 
 /// Reports keys that do not apply to this topology.
-fn misplaced(
+fn report_misplaced_keys(
     lowering: &mut Lowering<'_>,
     name: &At<String>,
     record: &At<RedisSpec>,
@@ -323,7 +335,7 @@ struct NodeContext<'a> {
     name: &'a At<String>,
     target: &'a Target,
     version_span: Span,
-    hand: &'a Typed,
+    explicit: &'a MergedConfig,
     /// The origin of the first ACL user. If there is one, there is an ACL file.
     users: Option<Span>,
 }
@@ -331,89 +343,101 @@ struct NodeContext<'a> {
 /// Lowers one node, and adds names that are only invalid there to `invalid`.
 fn node(
     lowering: &mut Lowering<'_>,
-    context: &NodeContext<'_>,
+    node_context: &NodeContext<'_>,
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
 ) -> Node {
-    let NodeContext { spec, topology, tls, name, target, version_span, hand, users } = *context;
-    let subject = Subject {
-        deployment: name.into(),
+    let NodeContext { spec, topology, tls, name, target, version_span, explicit, users } = *node_context;
+    let context = ConfigContext {
+        owner: name.into(),
         target,
         version_span,
         sources: lowering.sources,
-        kind: Whose::Server,
+        kind: ConfigKind::Server,
     };
-    let own_spec = spec.nodes.get(&bare.id.0);
-    let mut own_written = Typed::default();
-    if let Some(config) = own_spec.and_then(|own| own.config.as_ref()) {
-        lay_over(&mut own_written, Some(&hand.settings), Level::Node, config, subject, lowering.findings);
+    let node_spec = spec.nodes.get(&bare.id.0);
+    let mut node_explicit = MergedConfig::default();
+    if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
+        merge_config(
+            &mut node_explicit,
+            Some(&explicit.settings),
+            ConfigLevel::Node,
+            config,
+            context,
+            lowering.findings,
+        );
     }
-    if asks_for_tls_table(lowering, name, spec, topology, target) {
-        let finding = derived::tls_by_hand(&mut own_written, subject);
+    if needs_tls_table(lowering, name, spec, topology, target) {
+        let finding = derived::check_explicit_tls(&mut node_explicit, context);
         lowering.findings.extend(finding);
     }
-    invalid.extend(own_written.invalid.iter().cloned());
+    invalid.extend(node_explicit.invalid.iter().cloned());
     let host = &lowering.hosts[bare.host.0];
-    let own_folder = own_spec.and_then(|own| own.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
+    let explicit_dir = node_spec.and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
     let data_dir =
-        own_folder.or_else(|| spec.data_dir.as_ref().map(|dir| bare.folder(dir, host))).unwrap_or_else(
+        explicit_dir.or_else(|| spec.data_dir.as_ref().map(|dir| bare.data_dir(dir, host))).unwrap_or_else(
             || At::new(format!("/var/lib/{}/{}-{}", target.engine, name.value, bare.port), name.span),
         );
-    let facts =
-        derived::NodeFacts { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
-    let mut list = derived::listening(&facts);
-    list.extend(derived::announced(&facts, topology.value, users));
-    list.retain(|_| !lowering.existing);
-    let mut own = own_written.clone();
-    derived::add(&mut own, &[&own_written, hand], list, &mut lowering.judged, subject, lowering.findings);
+    let inputs =
+        derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
+    let mut derived_settings = derived::listening(&inputs);
+    derived_settings.extend(derived::announced(&inputs, topology.value, users));
+    derived_settings.retain(|_| !lowering.existing);
+    let mut own = node_explicit.clone();
+    derived::add(
+        &mut own,
+        &[&node_explicit, explicit],
+        derived_settings,
+        &mut lowering.derived_cache,
+        context,
+        lowering.findings,
+    );
     Node { id: bare.id.clone(), host: bare.host, span: bare.span, port: bare.port, own: own.settings }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::pipeline::Compiled;
     use crate::pipeline::example::compile_example;
+    use crate::testing::rule_names;
 
-    fn compiled(hosts: &str, more: &str) -> Compiled {
-        let spec = format!(
+    fn spec(hosts: &str, more: &str) -> String {
+        format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = {hosts}\n{more}"
-        );
-        compile_example(&spec, &[])
-    }
-
-    fn codes(hosts: &str, more: &str) -> Vec<&'static str> {
-        compiled(hosts, more).findings.iter().map(|finding| finding.rule.name).collect()
+        )
     }
 
     #[test]
     fn invalid_settings_of_one_node_are_known() {
-        let compiled = compiled("[\"a\", \"b\"]", "nodes.b.config.hz = \"often\"\nconfig.save = \"x\"\n");
+        let compiled = compile_example(
+            &spec("[\"a\", \"b\"]", "nodes.b.config.hz = \"often\"\nconfig.save = \"x\"\n"),
+            &[],
+        );
         let invalid = &compiled.model.unwrap().deployments[0].invalid;
         assert_eq!(invalid.iter().collect::<Vec<_>>(), ["hz", "save"]);
     }
 
     #[test]
-    fn deployments_cannot_use_the_folder_of_sentinels() {
+    fn deployments_cannot_use_the_directory_of_a_sentinel_set() {
         let more = "[redis.sentinels-main]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"b\"]\n\
                     [sentinels.main]\nversion = \"7.2\"\nhosts = [\"b\"]\n";
-        assert_eq!(codes("[\"a\"]", more), ["duplicate-name", "unused-sentinels"]);
+        assert_eq!(rule_names(&spec("[\"a\"]", more)), ["duplicate-name", "unused-sentinels"]);
     }
 
     #[test]
     fn deployments_need_a_host() {
-        assert_eq!(codes("[]", ""), ["unused-host", "unused-host", "invalid-field"]);
+        assert_eq!(rule_names(&spec("[]", "")), ["unused-host", "unused-host", "invalid-field"]);
     }
 
     #[test]
     fn running_out_of_ports_is_reported() {
         let hosts = format!("[{}\"b\"]", "\"a\", ".repeat(66_000));
-        assert!(codes(&hosts, "").iter().all(|code| *code == "invalid-field"));
+        assert!(rule_names(&spec(&hosts, "")).iter().all(|rule| *rule == "invalid-field"));
     }
 
     #[test]
     fn a_password_in_a_user_line_is_a_literal_secret() {
-        let user = |rules: &str| codes("[\"a\", \"b\"]", &format!("config.user = {rules}\n"));
+        let user = |rules: &str| rule_names(&spec("[\"a\", \"b\"]", &format!("config.user = {rules}\n")));
         assert_eq!(user("\"app on >hunter2 ~* +@all\""), ["literal-secret"]);
         assert_eq!(user("[\"app on ~*\", \"b off <hunter2\"]"), ["literal-secret"]);
         assert_eq!(user("\"app off ~* +@all\""), [""; 0]);

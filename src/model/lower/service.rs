@@ -5,14 +5,14 @@ use crate::model::service::Service;
 use crate::servers::catalog::Engine;
 use crate::spec::{HostPath, ServiceSpec};
 
-/// The service of a deployment or a set of sentinels whose files are in `folder` of the output.
+/// The service of the deployment or sentinel set with the output directory `dir`.
 pub(super) fn service(
     engine: Engine,
-    folder: &str,
+    dir: &str,
     spec: Option<&At<ServiceSpec>>,
     install_dir: Option<&At<HostPath>>,
 ) -> Service {
-    let mut service = Service::usual(engine, folder);
+    let mut service = Service::usual(engine, dir);
     if let Some(spec) = spec {
         if let Some(user) = &spec.user {
             service.user.clone_from(&user.value.0);
@@ -25,8 +25,8 @@ pub(super) fn service(
             service.program.clone_from(&program.value.0);
         }
     }
-    if let Some(folder) = install_dir {
-        folder.value.0.trim_end_matches('/').clone_into(&mut service.install_dir);
+    if let Some(dir) = install_dir {
+        dir.value.0.trim_end_matches('/').clone_into(&mut service.install_dir);
     }
     service
 }
@@ -34,54 +34,53 @@ pub(super) fn service(
 #[cfg(test)]
 mod tests {
     use crate::model::Service;
-    use crate::pipeline::Compiled;
     use crate::pipeline::example::compile_example;
+    use crate::testing::rule_names;
 
-    fn compiled(more: &str) -> Compiled {
-        compile_example(
-            &format!(
-                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+    fn spec(more: &str) -> String {
+        format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{more}\n"
-            ),
-            &[],
         )
     }
 
     fn service(more: &str) -> Service {
-        compiled(more).model.unwrap().deployments[0].service.clone()
+        compile_example(&spec(more), &[]).model.unwrap().deployments[0].service.clone()
     }
 
     #[test]
     fn the_group_defaults_to_that_of_the_user() {
-        let usual = service("");
-        assert_eq!((usual.user.as_str(), usual.group.as_deref()), ("redis", Some("redis")));
-        assert_eq!(usual.install_dir, "/etc/cachewright/s");
-        let own = service("service = { user = \"cache\" }\ninstall-dir = \"/opt/c/\"");
-        assert_eq!((own.user.as_str(), own.group), ("cache", None));
-        assert_eq!((own.install_dir.as_str(), own.program.as_str()), ("/opt/c", "/usr/bin/redis-server"));
+        let default = service("");
+        assert_eq!((default.user.as_str(), default.group.as_deref()), ("redis", Some("redis")));
+        assert_eq!(default.install_dir, "/etc/cachewright/s");
+        let custom = service("service = { user = \"cache\" }\ninstall-dir = \"/opt/c/\"");
+        assert_eq!((custom.user.as_str(), custom.group), ("cache", None));
+        assert_eq!(
+            (custom.install_dir.as_str(), custom.program.as_str()),
+            ("/opt/c", "/usr/bin/redis-server")
+        );
         let both = service("service = { user = \"cache\", group = \"ops\", program = \"/opt/redis\" }");
         assert_eq!((both.group.as_deref(), both.program.as_str()), (Some("ops"), "/opt/redis"));
     }
 
     #[test]
-    fn values_that_systemd_refuses_are_reported() {
+    fn values_that_systemd_rejects_are_reported() {
         for more in [
             "service = { user = \"a b\" }",
             "service = { group = \"-x\" }",
             "service = { program = \"redis-server\" }",
             "install-dir = \"/etc/../srv\"",
         ] {
-            let codes: Vec<_> = compiled(more).findings.iter().map(|finding| finding.rule.name).collect();
-            assert_eq!(codes, ["invalid-field"], "{more}");
+            assert_eq!(rule_names(&spec(more)), ["invalid-field"], "{more}");
         }
     }
 
     #[test]
     fn every_kind_of_server_has_a_service() {
-        let model = compiled(
+        let model = compile_example(&spec(
             "[sentinels.main]\nversion = \"7.2\"\nhosts = [\"a\"]\nengine = \"valkey\"\n\
              [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\ninstall-dir = \"/opt/m\"\nconfig.user = \"www\"\n",
-        )
+        ), &[])
         .model
         .unwrap();
         let sentinels = &model.sentinels[0].service;

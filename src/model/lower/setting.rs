@@ -1,8 +1,8 @@
-//! Types the value of one entry of a `config` table: checks its shape, secrets and placeholders, and how the target
-//! parses it.
+//! Parses the value of one `config` entry: checks its shape, secrets and placeholders, and how the target would read
+//! it.
 
-use super::config::{Kind as Whose, Subject};
-use super::named::{Named, perhaps_new};
+use super::config::{ConfigContext, ConfigKind};
+use super::resolve::{ResolvedName, unverified_name};
 use super::{memcached_option, sentinel_setting, user_line};
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Level, Span, builtin};
 use crate::model::settings::Assigned;
@@ -15,7 +15,7 @@ use crate::spec::raw::{Node, Raw};
 use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret};
 
 /// The value of an entry, and whether it is forced in place of a derived one: `{ override = … }`.
-fn override_of(entry: &ConfigEntry) -> (&Node, bool) {
+fn unwrap_override(entry: &ConfigEntry) -> (&Node, bool) {
     const OVERRIDE: &str = "override";
     match &entry.value.value {
         Raw::Table(table) if table.entries.len() == 1 => {
@@ -25,88 +25,88 @@ fn override_of(entry: &ConfigEntry) -> (&Node, bool) {
     }
 }
 
-/// A typed value.
 #[derive(Debug)]
-pub(super) struct Assignment {
+pub(super) struct ParsedValue {
     pub(super) assigned: Assigned,
     /// Whether it was written as `{ override = … }`.
-    pub(super) insisted: bool,
-    /// Whether it was reported, so that findings about its consequences are left out.
-    pub(super) doubtful: bool,
-    /// The place of a value that memcached does not read as written. Findings about its consequences name it.
+    pub(super) forced: bool,
+    /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
+    pub(super) is_suspect: bool,
+    /// The span of a value that memcached misinterprets. Follow-up diagnostics refer to it as their cause.
     pub(super) misread: Option<Span>,
 }
 
-/// Types the value of an entry. `None` if it was reported.
+/// Parses the value of an entry. Returns `None` after reporting an invalid value.
 pub(super) fn value(
     entry: &ConfigEntry,
-    named: &Named,
-    subject: Subject<'_>,
+    resolved: &ResolvedName,
+    context: ConfigContext<'_>,
     findings: &mut Diagnostics,
-) -> Option<Assignment> {
-    let (node, insisted) = override_of(entry);
-    let reading = Reading { name: &entry.name, node, subject };
-    let sure = |assigned| Assignment { assigned, insisted, doubtful: false, misread: None };
-    if SecretRef::is_reference(node, named.is_secret()) {
-        return reading.secret(named, findings).map(|secret| sure(Assigned::Secret(secret)));
+) -> Option<ParsedValue> {
+    let (node, forced) = unwrap_override(entry);
+    let raw = RawSetting { name: &entry.name, node, context };
+    let parsed = |assigned| ParsedValue { assigned, forced, is_suspect: false, misread: None };
+    if SecretRef::is_reference(node, resolved.is_secret()) {
+        return raw.secret(resolved, findings).map(|secret| parsed(Assigned::Secret(secret)));
     }
-    let written = reading.as_written(node, findings)?;
-    if named.is_secret() && !matches!(&node.value, Raw::Text(text) if text.is_empty()) {
-        let what = format!("the value of `{}`", entry.name.value);
-        findings.push(literal_secret(At::new(what.as_str(), node.span)).of(subject.deployment));
+    let written = raw.as_written(node, findings)?;
+    if resolved.is_secret() && !matches!(&node.value, Raw::Text(text) if text.is_empty()) {
+        let description = format!("the value of `{}`", entry.name.value);
+        findings.push(literal_secret(At::new(description.as_str(), node.span)).of(context.owner));
         return None;
     }
-    let (assigned, doubtful, misread) = match named {
-        Named::Foreign(_) => return Some(sure(Assigned::Lines(as_given(&written, subject)))),
-        Named::Directive(directive, facts) => {
-            let (assigned, doubtful) = Typing { reading, directive, facts }.assigned(&written, findings)?;
-            (assigned, doubtful, None)
+    let (assigned, is_suspect, misread) = match resolved {
+        ResolvedName::Unchecked(_) => return Some(parsed(Assigned::Lines(verbatim_args(&written, context)))),
+        ResolvedName::Directive(directive, facts) => {
+            let (assigned, is_suspect) =
+                DirectiveParser { raw, directive, facts }.parse(&written, findings)?;
+            (assigned, is_suspect, None)
         }
-        Named::Sentinel(directive, facts) => {
-            let lines = sentinel_setting::lines(&reading, directive, facts, &written, findings)?;
+        ResolvedName::Sentinel(directive, facts) => {
+            let lines = sentinel_setting::lines(&raw, directive, facts, &written, findings)?;
             (Assigned::Lines(lines), false, None)
         }
-        Named::Option(option) => {
-            let (lines, misread) = memcached_option::lines(&reading, option, &written, findings)?;
+        ResolvedName::Option(option) => {
+            let (lines, misread) = memcached_option::lines(&raw, option, &written, findings)?;
             (Assigned::Lines(lines), false, misread)
         }
     };
     // Leave out the consequences of a value that was not intended.
-    let doubtful = reading.report_placeholder(findings) || doubtful;
-    Some(Assignment { doubtful, misread, ..sure(assigned) })
+    let is_suspect = raw.report_placeholder(findings) || is_suspect;
+    Some(ParsedValue { is_suspect, misread, ..parsed(assigned) })
 }
 
-/// The arguments of an unknown setting: they are passed on as written, a list as several.
-fn as_given(written: &Written<'_>, subject: Subject<'_>) -> Vec<Vec<String>> {
+/// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
+fn verbatim_args(written: &Written<'_>, context: ConfigContext<'_>) -> Vec<Vec<String>> {
     let text = |value: &Written<'_>| match value {
         Written::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
         Written::Integer(number) => number.to_string(),
         Written::Float(number) => number.to_string(),
         Written::Text(text) => (*text).to_owned(),
-        // Lists in lists are refused before.
+        // Nested lists have no representation in a config file.
         Written::List(_) => String::new(),
     };
     let args: Vec<String> = match written {
         Written::List(items) => items.iter().map(text).collect(),
-        one => vec![text(one)],
+        scalar => vec![text(scalar)],
     };
-    match (subject.kind, written) {
-        (Whose::Memcached, Written::Bool(true)) => vec![Vec::new()],
-        (Whose::Memcached, Written::Bool(false)) => Vec::new(),
-        (Whose::Memcached, _) => vec![vec![args.join(",")]],
+    match (context.kind, written) {
+        (ConfigKind::Memcached, Written::Bool(true)) => vec![Vec::new()],
+        (ConfigKind::Memcached, Written::Bool(false)) => Vec::new(),
+        (ConfigKind::Memcached, _) => vec![vec![args.join(",")]],
         _ => vec![args],
     }
 }
 
-/// A value in the spec, and the setting that it is for.
+/// A `config` entry before its value is parsed.
 #[derive(Clone, Copy)]
-pub(super) struct Reading<'a> {
+pub(super) struct RawSetting<'a> {
     pub(super) name: &'a At<String>,
     pub(super) node: &'a Node,
-    pub(super) subject: Subject<'a>,
+    pub(super) context: ConfigContext<'a>,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> RawSetting<'a> {
     /// The value with its TOML type. Values that no server accepts are reported.
     fn as_written(&self, node: &'a Node, findings: &mut Diagnostics) -> Option<Written<'a>> {
         Some(match &node.value {
@@ -124,15 +124,15 @@ impl<'a> Reading<'a> {
                 findings.push(
                     Diagnostic::new(builtin::WRONG_TYPE, node.span, title)
                         .help("write a string, a number, `true` or `false`, or a list of these")
-                        .of(self.subject.deployment),
+                        .of(self.context.owner),
                 );
                 return None;
             }
         })
     }
 
-    fn secret(&self, named: &Named, findings: &mut Diagnostics) -> Option<SecretRef> {
-        if named.is_secret() {
+    fn secret(&self, resolved: &ResolvedName, findings: &mut Diagnostics) -> Option<SecretRef> {
+        if resolved.is_secret() {
             let mut decoder = Decoder { findings, lossy: false };
             return SecretRef::decode(self.node, &mut decoder);
         }
@@ -140,19 +140,19 @@ impl<'a> Reading<'a> {
         findings.push(
             Diagnostic::new(builtin::WRONG_TYPE, self.node.span, title)
                 .help("write the value itself")
-                .of(self.subject.deployment),
+                .of(self.context.owner),
         );
         None
     }
 
-    /// A value that has the right shape; another one is reported.
-    pub(super) fn shaped<T>(&self, shape: Result<T, BadShape>, findings: &mut Diagnostics) -> Option<T> {
-        shape.map_err(|shape| findings.push(self.misshapen(&shape.to_string()))).ok()
+    /// Unwraps `shape`, and reports its error.
+    pub(super) fn check_shape<T>(&self, shape: Result<T, BadShape>, findings: &mut Diagnostics) -> Option<T> {
+        shape.map_err(|shape| findings.push(self.shape_error(&shape.to_string()))).ok()
     }
 
-    pub(super) fn misshapen(&self, problem: &str) -> Diagnostic {
+    pub(super) fn shape_error(&self, problem: &str) -> Diagnostic {
         let title = format!("wrong value for `{}`: {problem}", self.name.value);
-        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).of(self.subject.deployment)
+        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).of(self.context.owner)
     }
 
     /// The item of a list that a line came from.
@@ -163,14 +163,13 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// The value for messages.
-    fn shown(&self) -> String {
-        self.shown_at(self.node.span)
+    fn source_text(&self) -> String {
+        self.source_text_at(self.node.span)
     }
 
     /// The value, or an item of it, for messages: as written, on one line and without quotes.
-    fn shown_at(&self, span: Span) -> String {
-        let text = self.subject.sources.slice(span);
+    fn source_text_at(&self, span: Span) -> String {
+        let text = self.context.sources.slice(span);
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         lines.join(" ").trim_matches('"').trim_matches('\'').to_owned()
     }
@@ -185,24 +184,24 @@ impl<'a> Reading<'a> {
                     "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets",
                 )
                 .note("the server would use the placeholder itself as the value")
-                .of(self.subject.deployment),
+                .of(self.context.owner),
         );
         true
     }
 
-    /// Reports a value that some version refuses, and returns whether one does. `since` is the first later version that
-    /// accepts the word.
-    pub(super) fn refused(
+    /// Reports a value that a target version rejects, and returns whether it did. `since` is the first later version
+    /// that accepts the enum value.
+    pub(super) fn report_rejection(
         &self,
-        judgement: &Judgement,
+        validation: &Judgement,
         span: Span,
         since: Option<Version>,
         findings: &mut Diagnostics,
     ) -> bool {
-        let Some((versions, reason)) = judgement.refusal() else { return false };
-        let target = self.subject.target;
+        let Some((versions, reason)) = validation.refusal() else { return false };
+        let target = self.context.target;
         let engine = target.engine.title();
-        let mut title = format!("`{}` cannot be `{}`", self.name.value, self.shown_at(span));
+        let mut title = format!("`{}` cannot be `{}`", self.name.value, self.source_text_at(span));
         // A long list of words is easier to read as help.
         if !matches!(reason, Reason::NotInEnum { .. }) {
             title = format!("{title}: {reason}");
@@ -222,25 +221,26 @@ impl<'a> Reading<'a> {
         if let Some(text) = placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
             finding = finding.help(format!("fill in the placeholder `{text}`"));
         }
-        let meant = |finding: Diagnostic, near: &str| {
-            finding.help(format!("did you mean `{near}`?")).guess(span, format!("\"{near}\""))
+        let suggest = |finding: Diagnostic, similar: &str| {
+            finding.help(format!("did you mean `{similar}`?")).guess(span, format!("\"{similar}\""))
         };
         match reason {
             Reason::NotInEnum { words } => {
-                finding = match (since, crate::diagnostic::nearest(&self.shown(), words.iter().copied())) {
-                    (Some(since), _) => finding
-                        .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
-                        .help(reason.to_string()),
-                    (None, Some(near)) => meant(finding, near),
-                    (None, None) => finding.help(reason.to_string()),
-                };
+                finding =
+                    match (since, crate::diagnostic::nearest(&self.source_text(), words.iter().copied())) {
+                        (Some(since), _) => finding
+                            .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
+                            .help(reason.to_string()),
+                        (None, Some(similar)) => suggest(finding, similar),
+                        (None, None) => finding.help(reason.to_string()),
+                    };
             }
             Reason::NotAnInteger(IntegerFault::Unit { means }) => {
                 finding = finding.help(format!("write `{means}`")).fix(span, means.to_string());
             }
             Reason::NotAMemory | Reason::NotAMemoryOrPercent => {
-                if let Some(near) = crate::servers::value::size_meant(&self.shown()) {
-                    finding = meant(finding, &near);
+                if let Some(similar) = crate::servers::value::size_meant(&self.source_text()) {
+                    finding = suggest(finding, &similar);
                 }
             }
             Reason::UnknownEvent { known, .. } => {
@@ -250,38 +250,41 @@ impl<'a> Reading<'a> {
         }
         if versions != target.versions {
             finding = finding
-                .related(self.subject.version_span, self.subject.version_here())
+                .related(self.context.version_span, self.context.version_label())
                 .note(format!("refused by {engine} {} to {}", versions.first, versions.last));
         }
-        findings.push(finding.of(self.subject.deployment));
+        findings.push(finding.of(self.context.owner));
         true
     }
 
-    /// Reports a value that is not read as written, and returns its place. `unit` is that of a plain number, and `note`
-    /// says how the value is read.
-    pub(super) fn misread(
+    /// Reports a value that the server would misinterpret, and returns its span. `unit` is the unit of a bare number,
+    /// and `note` explains how the server reads the value.
+    pub(super) fn report_misread(
         &self,
-        judgement: &Judgement,
+        validation: &Judgement,
         span: Span,
         unit: Option<Unit>,
         note: Option<String>,
         findings: &mut Diagnostics,
     ) -> Option<Span> {
-        // A placeholder is reported as such.
-        let misread = judgement.misread().filter(|_| placeholder(&self.node.value).is_none())?;
-        let who = self.subject.reader();
-        let title =
-            format!("{who} does not read `{} = {}` as written: {misread}", self.name.value, self.shown());
+        // Placeholders have their own diagnostic.
+        let misread = validation.misread().filter(|_| placeholder(&self.node.value).is_none())?;
+        let product = self.context.product();
+        let title = format!(
+            "{product} does not read `{} = {}` as written: {misread}",
+            self.name.value,
+            self.source_text()
+        );
         let mut finding = Diagnostic::new(builtin::REINTERPRETED_VALUE, span, title);
-        let harmless = match self.subject.kind {
-            Whose::Server => {
+        let harmless = match self.context.kind {
+            ConfigKind::Server => {
                 matches!(misread, Misread::Clamped { .. } | Misread::EmptyIsZero | Misread::NoEffect(_))
             }
-            Whose::Sentinel(..) => misread == Misread::LineIgnored,
-            Whose::Memcached => false,
+            ConfigKind::Sentinel(..) => misread == Misread::LineIgnored,
+            ConfigKind::Memcached => false,
         };
         finding.level = if harmless { Level::Warning } else { Level::Error };
-        let number = unit.and_then(|unit| in_unit(unit, &self.shown()));
+        let number = unit.and_then(|unit| in_unit(unit, &self.source_text()));
         finding = match number {
             Some(number) => {
                 let unit = if unit == Some(Unit::Megabytes) { " (megabytes)" } else { "" };
@@ -290,57 +293,57 @@ impl<'a> Reading<'a> {
             None => finding.help("write the value that you mean"),
         };
         finding.notes.extend(note);
-        findings.push(finding.of(self.subject.deployment));
+        findings.push(finding.of(self.context.owner));
         Some(span)
     }
 }
 
 /// Turns the value of a directive into its canonical form.
-struct Typing<'a> {
-    reading: Reading<'a>,
+struct DirectiveParser<'a> {
+    raw: RawSetting<'a>,
     directive: &'static Directive,
     facts: &'static Facts,
 }
 
-impl Typing<'_> {
+impl DirectiveParser<'_> {
     /// The value, and whether a server reads it differently than written.
-    fn assigned(&self, written: &Written<'_>, findings: &mut Diagnostics) -> Option<(Assigned, bool)> {
-        let Reading { name, node, subject } = self.reading;
-        let version = subject.target.versions.last;
-        let lines = self.reading.shaped(written_lines(self.directive, written, version), findings)?;
-        let folded = fold_lines(self.directive, &lines, subject.target);
+    fn parse(&self, written: &Written<'_>, findings: &mut Diagnostics) -> Option<(Assigned, bool)> {
+        let RawSetting { name, node, context } = self.raw;
+        let version = context.target.versions.last;
+        let lines = self.raw.check_shape(written_lines(self.directive, written, version), findings)?;
+        let folded = fold_lines(self.directive, &lines, context.target);
         let is_new =
-            |judgement: &Judgement| matches!(judgement.refusal(), Some((_, Reason::NotInEnum { .. })));
-        if subject.target.is_unknown() && folded.judgements.iter().any(is_new) {
-            let value = At::new(format!("{} {}", name.value, self.reading.shown()), node.span);
-            findings.push(perhaps_new("value", &value, subject.target).of(subject.deployment));
+            |validation: &Judgement| matches!(validation.refusal(), Some((_, Reason::NotInEnum { .. })));
+        if context.target.is_unknown() && folded.judgements.iter().any(is_new) {
+            let value = At::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
+            findings.push(unverified_name("value", &value, context.target).of(context.owner));
             let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
             return Some((
                 Assigned::Lines(lines.iter().map(|args| args.iter().map(text).collect()).collect()),
                 true,
             ));
         }
-        let mut refused = false;
-        for (at, judgement) in folded.judgements.iter().enumerate() {
-            let span = self.reading.line_span(at, lines.len());
-            if judgement.is_refused() {
-                refused = self.reading.refused(judgement, span, self.word_since(), findings);
-            } else if judgement.misread().is_some_and(|misread| misread != Misread::Ignored) {
+        let mut rejected = false;
+        for (index, validation) in folded.judgements.iter().enumerate() {
+            let span = self.raw.line_span(index, lines.len());
+            if validation.is_refused() {
+                rejected = self.raw.report_rejection(validation, span, self.accepted_since(), findings);
+            } else if validation.misread().is_some_and(|misread| misread != Misread::Ignored) {
                 // An ignored directive is already reported by its name.
-                let printed = judgement.value().map(|value| value.printed(self.directive, version));
+                let printed = validation.value().map(|value| value.printed(self.directive, version));
                 let note = printed
                     .map(|text| format!("CONFIG GET would print `{}`", String::from_utf8_lossy(&text)));
-                self.reading.misread(judgement, span, None, note, findings);
+                self.raw.report_misread(validation, span, None, note, findings);
             }
         }
         let problems = match self.facts.kind {
-            _ if refused => Vec::new(),
+            _ if rejected => Vec::new(),
             Kind::Special(Special::User) => {
-                let spans = (0..lines.len()).map(|at| self.reading.line_span(at, lines.len()));
-                let problem = |(args, span): (&Vec<Vec<u8>>, Span)| user_line::problem(args, span, subject);
+                let spans = (0..lines.len()).map(|index| self.raw.line_span(index, lines.len()));
+                let problem = |(args, span): (&Vec<Vec<u8>>, Span)| user_line::validate(args, span, context);
                 lines.iter().zip(spans).filter_map(problem).collect()
             }
-            Kind::Special(Special::RenameCommand) => self.renames(&lines),
+            Kind::Special(Special::RenameCommand) => self.check_renames(&lines),
             _ => Vec::new(),
         };
         if !problems.is_empty() {
@@ -348,7 +351,7 @@ impl Typing<'_> {
             return None;
         }
         let changed = |misread| !matches!(misread, Misread::NoEffect(_) | Misread::Ignored);
-        // These checks are needed even if the values are not read as written.
+        // Checks across directives still need these values, even if they are misinterpreted.
         let misread = !used_by_file_rules(self.directive.name)
             && folded.judgements.iter().filter_map(Judgement::misread).any(changed);
         let assigned = match (folded.values.len(), self.facts.repeat) {
@@ -361,26 +364,26 @@ impl Typing<'_> {
     }
 
     /// Checks `rename-command` lines in order, as a server reads them.
-    fn renames(&self, lines: &[Vec<Vec<u8>>]) -> Vec<Diagnostic> {
+    fn check_renames(&self, lines: &[Vec<Vec<u8>>]) -> Vec<Diagnostic> {
         let mut renames = Renames::default();
         let mut findings = Vec::new();
-        for (at, args) in lines.iter().enumerate() {
+        for (index, args) in lines.iter().enumerate() {
             let [from, to] = args.as_slice() else { continue };
             let (from, to) = (String::from_utf8_lossy(from), String::from_utf8_lossy(to));
-            if let Err(problem) = renames.rename(&from, &to, self.reading.subject.target) {
-                let title = format!("`{}` cannot be `{from} {to}`: {problem}", self.reading.name.value);
+            if let Err(problem) = renames.rename(&from, &to, self.raw.context.target) {
+                let title = format!("`{}` cannot be `{from} {to}`: {problem}", self.raw.name.value);
                 let finding =
-                    Diagnostic::new(builtin::INVALID_VALUE, self.reading.line_span(at, lines.len()), title);
-                findings.push(finding.of(self.reading.subject.deployment));
+                    Diagnostic::new(builtin::INVALID_VALUE, self.raw.line_span(index, lines.len()), title);
+                findings.push(finding.of(self.raw.context.owner));
             }
         }
         findings
     }
 
-    /// The first later version that accepts this word.
-    fn word_since(&self) -> Option<Version> {
-        let value = self.reading.shown();
-        let takes = |facts: &&Facts| match facts.kind {
+    /// The first later version that accepts this enum value.
+    fn accepted_since(&self) -> Option<Version> {
+        let value = self.raw.source_text();
+        let accepts = |facts: &&Facts| match facts.kind {
             Kind::Enum(words) | Kind::Flags(words) => {
                 words.iter().any(|word| word.word.eq_ignore_ascii_case(&value))
             }
@@ -390,8 +393,8 @@ impl Typing<'_> {
             .directive
             .revisions
             .iter()
-            .filter(|facts| facts.since > self.reading.subject.target.versions.first);
-        later.into_iter().find(takes).map(|facts| facts.since)
+            .filter(|facts| facts.since > self.raw.context.target.versions.first);
+        later.into_iter().find(accepts).map(|facts| facts.since)
     }
 }
 
@@ -408,26 +411,29 @@ fn placeholder(raw: &Raw) -> Option<String> {
 fn shell_variable(raw: &Raw) -> Option<String> {
     let Raw::Text(text) = raw else { return None };
     let name = text.strip_prefix('$')?;
-    let capital = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
-    (!name.is_empty() && name.bytes().all(capital)).then(|| text.clone())
+    let is_name_byte = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
+    (!name.is_empty() && name.bytes().all(is_name_byte)).then(|| text.clone())
 }
 
 fn placeholder_in(text: &str) -> Option<&str> {
-    let letter = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    let word = |open: &str, inner: &str| match open {
-        "%" => inner.bytes().all(letter) && inner.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_'),
+    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+    let is_placeholder = |open: &str, inner: &str| match open {
+        "%" => {
+            inner.bytes().all(is_name_byte)
+                && inner.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        }
         _ => {
             let inner = inner.trim();
-            !inner.is_empty() && inner.bytes().all(|byte| letter(byte) || b" .:-".contains(&byte))
+            !inner.is_empty() && inner.bytes().all(|byte| is_name_byte(byte) || b" .:-".contains(&byte))
         }
     };
     for (open, close) in [("${", "}"), ("{{", "}}"), ("%", "%")] {
         let mut from = 0;
-        while let Some(start) = text[from..].find(open).map(|at| from + at) {
+        while let Some(start) = text[from..].find(open).map(|index| from + index) {
             let inner = start + open.len();
             let Some(len) = text[inner..].find(close) else { break };
             let end = inner + len + close.len();
-            if word(open, &text[inner..inner + len]) {
+            if is_placeholder(open, &text[inner..inner + len]) {
                 return Some(&text[start..end]);
             }
             from = inner;

@@ -1,23 +1,23 @@
 //! The engine, versions and build of a deployment.
 
-use super::facts::Facts;
+use super::facts::LearnedCatalogs;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin, listed};
 use crate::servers::catalog::{Build, Engine, Minor, Modules, Target, VersionRange, supported};
 use crate::spec::{BuildSpec, LoadedModules};
 
 /// The default build: that of the official container images.
-const USUAL: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
+const DEFAULT_BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
 
-/// The target of a deployment, or the finding that its version is not supported.
+/// Returns `None` after reporting an unsupported version.
 pub(super) fn target(
     engine: Engine,
     version: At<VersionRange>,
     build: Option<&BuildSpec>,
-    facts: &Facts,
+    facts: &LearnedCatalogs,
     findings: &mut Diagnostics,
 ) -> Option<Target> {
-    let catalog = facts.of(engine, version.value);
-    let target = Target { catalog, ..Target::new(engine, version.value, build_of(build)) };
+    let catalog = facts.catalog_for(engine, version.value);
+    let target = Target { catalog, ..Target::new(engine, version.value, lower_build(build)) };
     let minors = supported(catalog);
     if target.is_unknown() {
         findings.push(unverified(engine, version, minors));
@@ -42,20 +42,20 @@ fn unverified(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Di
     ))
 }
 
-/// The declared build.
-pub(super) fn build_of(spec: Option<&BuildSpec>) -> Build {
-    let Some(spec) = spec else { return USUAL };
-    let or = |declared: Option<At<bool>>, usual| declared.map_or(usual, |flag| flag.value);
+/// The declared build features, with defaults for the rest.
+pub(super) fn lower_build(spec: Option<&BuildSpec>) -> Build {
+    let Some(spec) = spec else { return DEFAULT_BUILD };
+    let or = |declared: Option<At<bool>>, default| declared.map_or(default, |flag| flag.value);
     Build {
-        tls: or(spec.tls, USUAL.tls),
-        defrag: or(spec.defrag, USUAL.defrag),
-        systemd: or(spec.systemd, USUAL.systemd),
+        tls: or(spec.tls, DEFAULT_BUILD.tls),
+        defrag: or(spec.defrag, DEFAULT_BUILD.defrag),
+        systemd: or(spec.systemd, DEFAULT_BUILD.systemd),
         modules: match spec.modules.as_ref().map(|modules| &modules.value) {
             Some(LoadedModules::Any(true)) => Modules::ANY,
             Some(LoadedModules::Named(names)) => {
                 names.iter().fold(Modules::NONE, |modules, name| modules.with(name.value.feature()))
             }
-            Some(LoadedModules::Any(false)) | None => USUAL.modules,
+            Some(LoadedModules::Any(false)) | None => DEFAULT_BUILD.modules,
         },
     }
 }

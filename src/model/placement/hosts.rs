@@ -1,8 +1,8 @@
-//! Hosts for placement: sites, each with its machine and zone.
+//! Numbers the hosts, machines and zones of a cluster for the placement algorithms.
 
 use std::collections::BTreeMap;
 
-use super::PlaceHost;
+use super::PlacementHost;
 use crate::model::HostId;
 
 /// The distinct hosts of a list, each a site, in the order of the list. Machines and zones are numbered in order of
@@ -12,7 +12,7 @@ pub(super) struct Sites {
     ids: Vec<HostId>,
     names: Vec<String>,
     /// How often each site is listed.
-    pub(super) entries_of: Vec<usize>,
+    pub(super) entry_counts: Vec<usize>,
     /// The machine of each site.
     pub(super) machine: Vec<usize>,
     /// The zone of each site. A machine is in one zone.
@@ -20,9 +20,9 @@ pub(super) struct Sites {
 }
 
 impl Sites {
-    pub(super) fn new(hosts: &[PlaceHost<'_>]) -> Self {
+    pub(super) fn new(hosts: &[PlacementHost<'_>]) -> Self {
         let mut sites =
-            Sites { ids: vec![], names: vec![], entries_of: vec![], machine: vec![], zone: vec![] };
+            Sites { ids: vec![], names: vec![], entry_counts: vec![], machine: vec![], zone: vec![] };
         let mut machines = BTreeMap::new();
         let mut known = BTreeMap::new();
         for host in hosts {
@@ -30,11 +30,11 @@ impl Sites {
                 let next = machines.len();
                 sites.ids.push(host.id);
                 sites.names.push(host.name.to_owned());
-                sites.entries_of.push(0);
+                sites.entry_counts.push(0);
                 sites.machine.push(*machines.entry(host.address).or_insert(next));
                 sites.ids.len() - 1
             });
-            sites.entries_of[site] += 1;
+            sites.entry_counts[site] += 1;
         }
         sites.zone = zones(hosts, &sites.machine, &known);
         sites
@@ -50,7 +50,7 @@ impl Sites {
 
     /// The number of entries in the list.
     pub(super) fn entries(&self) -> usize {
-        self.entries_of.iter().sum()
+        self.entry_counts.iter().sum()
     }
 
     pub(super) fn id(&self, site: usize) -> HostId {
@@ -67,11 +67,11 @@ impl Sites {
     }
 
     pub(super) fn machines(&self) -> usize {
-        count(&self.machine)
+        domain_count(&self.machine)
     }
 
     pub(super) fn zones(&self) -> usize {
-        count(&self.zone)
+        domain_count(&self.zone)
     }
 
     /// The site of each node, from the number of nodes on each site.
@@ -80,23 +80,23 @@ impl Sites {
     }
 }
 
-/// The number of classes.
-pub(super) fn count(class: &[usize]) -> usize {
-    class.iter().max().map_or(0, |last| last + 1)
+/// The number of failure domains, given the domain of each site.
+pub(super) fn domain_count(domain: &[usize]) -> usize {
+    domain.iter().max().map_or(0, |last| last + 1)
 }
 
-/// How many nodes are in each class.
-pub(super) fn totals(class: &[usize], loads: &[usize]) -> Vec<usize> {
-    let mut totals = vec![0; count(class)];
+/// The number of nodes in each failure domain.
+pub(super) fn totals(domain: &[usize], loads: &[usize]) -> Vec<usize> {
+    let mut totals = vec![0; domain_count(domain)];
     for (site, load) in loads.iter().enumerate() {
-        totals[class[site]] += load;
+        totals[domain[site]] += load;
     }
     totals
 }
 
 /// The zone of each site: the first one declared by a host of its machine, or the machine as its own zone.
-fn zones(hosts: &[PlaceHost<'_>], machine: &[usize], known: &BTreeMap<HostId, usize>) -> Vec<usize> {
-    let mut declared: Vec<Option<&str>> = vec![None; count(machine)];
+fn zones(hosts: &[PlacementHost<'_>], machine: &[usize], known: &BTreeMap<HostId, usize>) -> Vec<usize> {
+    let mut declared: Vec<Option<&str>> = vec![None; domain_count(machine)];
     for host in hosts {
         if let Some(&site) = known.get(&host.id) {
             let zone = &mut declared[machine[site]];

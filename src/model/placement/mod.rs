@@ -1,5 +1,5 @@
 //! Places the nodes of a cluster: a pure function of the hosts, the numbers and the pins. The same input gives the
-//! same placement everywhere. This module has the algorithm, the slots and the text of pins; it does not resolve
+//! same placement everywhere. This module assigns hosts, ports and hash slots; it does not resolve
 //! names or decide how serious a problem is.
 //!
 //! The goals, in this order:
@@ -9,58 +9,59 @@
 //! 4. primaries spread over zones, then over machines; the nodes of a shard over zones and machines;
 //! 5. nodes spread evenly over the hosts.
 //!
-//! Without pins, 2 and 3 are reached whenever possible: nodes sorted by zone and machine are dealt to the shards like
-//! cards, which splits every zone and machine as evenly as possible. If that still leaves a pair together (large
-//! shards in few zones), `separate` constructs an exact solution.
+//! Without pins, 2 and 3 are met whenever possible: nodes sorted by zone and machine are assigned to shards
+//! round-robin. If that still leaves a replica with its primary (large shards in few zones), `separate` constructs an
+//! exact solution.
+//!
+//! A *site* is the index of a distinct host, and its *load* is its number of nodes. A (failure) *domain* is a machine or
+//! a zone. A *group* lists the sites of one shard.
 
-mod complete;
-mod deal;
 mod hosts;
-mod layer;
 mod loads;
 mod pins;
 mod primaries;
 mod problem;
 mod repin;
+mod round_robin;
 mod separate;
 mod slots;
 #[cfg(test)]
 mod tests;
+mod unpinned;
 
 use crate::diagnostic::At;
 use crate::spec::{Named, PinRole, PinSpec};
 
 use super::topology::{HostId, Slots};
-pub use layer::pins_of;
 pub use pins::Pin;
-pub use problem::Problem;
+pub use problem::PlacementProblem;
 pub use repin::repin;
-pub use slots::{BadSlots, even_slots};
+pub use slots::{InvalidSlots, even_slots};
 
-use complete::complete;
 use hosts::Sites;
+use unpinned::place_unpinned;
 
 /// The highest port of a cluster node: its bus port is 10,000 higher (`CLUSTER_PORT_INCR`, cluster.h).
 const MAX_PORT: u16 = 55_535;
+/// The upper bound of `shards` in a spec. Decoding reports larger values.
+pub(super) const MAX_SHARDS: u16 = 1000;
 
 /// A host that a deployment lists. It may be listed several times.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlaceHost<'a> {
-    /// The host.
+pub struct PlacementHost<'a> {
     pub id: HostId,
-    /// Its name.
     pub name: &'a str,
-    /// Its address; hosts with one address are one machine.
+    /// The address; hosts with one address are one machine.
     pub address: &'a str,
-    /// Its zone; without one, its machine is a zone of its own.
+    /// The zone; without one, its machine is a zone of its own.
     pub zone: Option<&'a str>,
 }
 
 /// A cluster to place.
 #[derive(Debug, Clone)]
-pub struct Request<'a> {
+pub struct PlacementRequest<'a> {
     /// The hosts in the order of the spec, with repetitions.
-    pub hosts: &'a [PlaceHost<'a>],
+    pub hosts: &'a [PlacementHost<'a>],
     /// The number of shards, 1 to 1000.
     pub shards: u16,
     /// Replicas of each shard, 0 to 100.
@@ -71,35 +72,31 @@ pub struct Request<'a> {
     pub pins: &'a Named<PinSpec>,
 }
 
-/// A placed node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlacedNode {
-    /// Its name: the pin's, or `HOST-PORT`.
+    /// The name: the pin's, or `HOST-PORT`.
     pub name: String,
-    /// Its host.
     pub host: HostId,
     /// The port for clients.
     pub port: u16,
-    /// Its shard, counted from 1.
+    /// The shard, counted from 1.
     pub shard: u16,
-    /// Its initial role.
+    /// The initial role.
     pub role: PinRole,
-    /// The place of its pin.
+    /// The name and span of its pin, if it has one.
     pub pin: Option<At<String>>,
 }
 
-/// A placed shard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlacedShard {
-    /// Its number, counted from 1.
+    /// The number, counted from 1.
     pub number: u16,
-    /// Its nodes as indexes in [`Placement::nodes`], the initial primary first. Empty if there are no hosts.
+    /// The nodes as indexes in [`Placement::nodes`], the initial primary first. Empty if there are no hosts.
     pub nodes: Vec<usize>,
-    /// Its slots.
     pub slots: Slots,
 }
 
-/// A placed cluster, as far as it could be placed, and what is wrong with it.
+/// A placed cluster. It may be incomplete if there are problems.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Placement {
     /// The nodes, by shard, with the primary first.
@@ -107,7 +104,7 @@ pub struct Placement {
     /// The shards by number.
     pub shards: Vec<PlacedShard>,
     /// What is wrong, in the order of pins and shards.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<PlacementProblem>,
 }
 
 /// A node with a site. Only pinned nodes already have a port and a name.
@@ -118,7 +115,7 @@ struct SitedNode {
 }
 
 /// Places a cluster. Without hosts the result has no nodes.
-pub fn place(request: &Request<'_>) -> Placement {
+pub fn place(request: &PlacementRequest<'_>) -> Placement {
     let sites = Sites::new(request.hosts);
     let mut problems = Vec::new();
     let pins = pins::valid_pins(request, &sites, &mut problems);
@@ -127,19 +124,19 @@ pub fn place(request: &Request<'_>) -> Placement {
     }
     let (shards, size) = (usize::from(request.shards), usize::from(request.replicas) + 1);
     let groups = if pins.is_empty() {
-        let groups = fresh(&sites, shards, size);
+        let groups = place_without_pins(&sites, shards, size);
         let nodes = |group: Vec<usize>| group.into_iter().map(|site| SitedNode { site, pin: None }).collect();
         groups.into_iter().map(nodes).collect()
     } else {
-        complete(&sites, shards, size, &pins)
+        place_unpinned(&sites, shards, size, &pins)
     };
-    let mut found = Vec::new();
-    problem::find_shared(&sites, &groups, &mut found);
-    let slots = slots::assign(&groups, &mut found);
-    let (nodes, members) = name_nodes(request, &sites, groups, &mut found);
+    let mut layout_problems = Vec::new();
+    problem::find_colocated(&sites, &groups, &mut layout_problems);
+    let slots = slots::assign(&groups, &mut layout_problems);
+    let (nodes, members) = name_nodes(request, &sites, groups, &mut layout_problems);
     // After an invalid pin, other problems are just consequences.
     if problems.is_empty() {
-        problems = found;
+        problems = layout_problems;
     }
     let shards = members
         .into_iter()
@@ -150,16 +147,16 @@ pub fn place(request: &Request<'_>) -> Placement {
     Placement { nodes, shards, problems }
 }
 
-/// The sites of each shard without pins, the primary's first.
-fn fresh(sites: &Sites, shards: usize, size: usize) -> Vec<Vec<usize>> {
+/// Places a cluster that has no pins. Returns the sites of each shard, the primary's first.
+fn place_without_pins(sites: &Sites, shards: usize, size: usize) -> Vec<Vec<usize>> {
     let loads = loads::loads(sites, shards, size);
-    let dealt = deal::deal(sites, &loads, shards);
-    let mut groups = primaries::choose(sites, dealt);
-    for level in [&sites.zone, &sites.machine] {
-        if primaries::pairs(level, &groups) > 0
-            && let Some(apart) = separate::separate(sites, level, &loads, shards, size)
+    let initial = round_robin::round_robin(sites, &loads, shards);
+    let mut groups = primaries::choose(sites, initial);
+    for domain_of in [&sites.zone, &sites.machine] {
+        if primaries::colocated_pairs(domain_of, &groups) > 0
+            && let Some(separated) = separate::separate(sites, domain_of, &loads, shards, size)
         {
-            groups = apart;
+            groups = separated;
             break;
         }
     }
@@ -188,26 +185,27 @@ fn interleave(sites: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
 
 /// Assigns ports and names. Ports count up from the base port, first for primaries, then for replicas.
 fn name_nodes(
-    request: &Request<'_>,
+    request: &PlacementRequest<'_>,
     sites: &Sites,
     groups: Vec<Vec<SitedNode>>,
-    problems: &mut Vec<Problem>,
+    problems: &mut Vec<PlacementProblem>,
 ) -> (Vec<PlacedNode>, Vec<Vec<usize>>) {
-    let mut namer = pins::Namer::new(request, sites, groups.iter().flatten());
-    let primaries: Vec<_> = groups.iter().map(|group| group.first().map(|node| namer.place(node))).collect();
+    let mut allocator = pins::PortAllocator::new(request, sites, groups.iter().flatten());
+    let primaries: Vec<_> =
+        groups.iter().map(|group| group.first().map(|node| allocator.allocate(node))).collect();
     let (mut nodes, mut members) = (Vec::new(), Vec::new());
     for ((group, primary), shard) in groups.into_iter().zip(primaries).zip(1..) {
-        let replicas: Vec<_> = group.iter().skip(1).map(|node| namer.place(node)).collect();
+        let replicas: Vec<_> = group.iter().skip(1).map(|node| allocator.allocate(node)).collect();
         let first = nodes.len();
-        for (index, (seated, (name, port))) in
+        for (index, (sited, (name, port))) in
             group.into_iter().zip(primary.into_iter().chain(replicas)).enumerate()
         {
             let role = if index == 0 { PinRole::Primary } else { PinRole::Replica };
-            let pin = seated.pin.map(|pin| pin.name);
-            nodes.push(PlacedNode { name, host: sites.id(seated.site), port, shard, role, pin });
+            let pin = sited.pin.map(|pin| pin.name);
+            nodes.push(PlacedNode { name, host: sites.id(sited.site), port, shard, role, pin });
         }
         members.push((first..nodes.len()).collect());
     }
-    problems.extend(namer.exhausted());
+    problems.extend(allocator.exhausted());
     (nodes, members)
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::hosts::Sites;
-use super::problem::Problem;
-use super::{MAX_PORT, Request, SitedNode};
+use super::problem::PlacementProblem;
+use super::{MAX_PORT, PlacementRequest, SitedNode};
 use crate::diagnostic::{At, Sources, Span};
 use crate::model::Slots;
 use crate::spec::{PinRole, PinSpec};
@@ -14,7 +14,6 @@ use crate::spec::{PinRole, PinSpec};
 pub struct Pin {
     /// The node's name.
     pub name: At<String>,
-    /// The port.
     pub port: u16,
     /// The shard, counted from 1.
     pub shard: u16,
@@ -27,13 +26,17 @@ pub struct Pin {
 
 /// The valid pins, by name. Each invalid one is a problem. Pins that could not be decoded are skipped, because they
 /// are already reported.
-pub(super) fn valid_pins(request: &Request<'_>, sites: &Sites, problems: &mut Vec<Problem>) -> Vec<Pin> {
-    let mut taken = Taken::default();
+pub(super) fn valid_pins(
+    request: &PlacementRequest<'_>,
+    sites: &Sites,
+    problems: &mut Vec<PlacementProblem>,
+) -> Vec<Pin> {
+    let mut claims = PinClaims::default();
     let mut pins = Vec::new();
     for (name, spec) in request.pins.iter() {
-        match read(request, sites, name, &spec.value, &mut taken) {
+        match validate_pin(request, sites, name, &spec.value, &mut claims) {
             Ok(Some(mut pin)) => {
-                pin.slots = match slots_of(&spec.value, &pin, &pins) {
+                pin.slots = match pinned_slots(&spec.value, &pin, &pins) {
                     Ok(slots) => slots,
                     Err(problem) => {
                         problems.push(*problem);
@@ -51,59 +54,63 @@ pub(super) fn valid_pins(request: &Request<'_>, sites: &Sites, problems: &mut Ve
 
 /// Ports and roles taken by earlier pins.
 #[derive(Default)]
-struct Taken {
+struct PinClaims {
     ports: BTreeMap<(usize, u16), At<String>>,
     primaries: BTreeMap<u16, At<String>>,
     replicas: BTreeMap<u16, Vec<At<String>>>,
 }
 
-fn read(
-    request: &Request<'_>,
+fn validate_pin(
+    request: &PlacementRequest<'_>,
     sites: &Sites,
     name: &At<String>,
     spec: &PinSpec,
-    taken: &mut Taken,
-) -> Result<Option<Pin>, Box<Problem>> {
+    claims: &mut PinClaims,
+) -> Result<Option<Pin>, Box<PlacementProblem>> {
     let (Some(host), Some(port), Some(number), Some(role)) =
         (&spec.host, &spec.port, &spec.shard, &spec.role)
     else {
         return Ok(None);
     };
     let Some(site) = sites.named(&host.value) else {
-        return Err(Box::new(Problem::UnknownHost { pin: name.clone(), host: host.clone() }));
+        return Err(Box::new(PlacementProblem::UnknownHost { pin: name.clone(), host: host.clone() }));
     };
     let shard = match u16::try_from(number.value) {
         Ok(shard) if (1..=request.shards).contains(&shard) => shard,
         // Outside the bounds of the record: already reported.
-        _ if !(1..=1000).contains(&number.value) => return Ok(None),
+        _ if !(1..=i64::from(super::MAX_SHARDS)).contains(&number.value) => return Ok(None),
         _ => {
             let shard = At::new(number.value, number.span);
-            return Err(Box::new(Problem::NoSuchShard { pin: name.clone(), shard, shards: request.shards }));
+            return Err(Box::new(PlacementProblem::NoSuchShard {
+                pin: name.clone(),
+                shard,
+                shards: request.shards,
+            }));
         }
     };
-    let place = (sites.machine[site], port.value.0);
-    if let Some(other) = taken.ports.get(&place) {
+    let endpoint = (sites.machine[site], port.value.0);
+    if let Some(other) = claims.ports.get(&endpoint) {
         let port = At::new(port.value.0, port.span);
-        return Err(Box::new(Problem::SamePort { pin: name.clone(), other: other.clone(), port }));
+        return Err(Box::new(PlacementProblem::SamePort { pin: name.clone(), other: other.clone(), port }));
     }
     match role.value {
         PinRole::Primary => {
-            if let Some(other) = taken.primaries.get(&shard) {
+            if let Some(other) = claims.primaries.get(&shard) {
                 let other = other.clone();
-                return Err(Box::new(Problem::TwoPrimaries {
+                return Err(Box::new(PlacementProblem::TwoPrimaries {
                     pin: name.clone(),
                     other,
                     shard,
                     role: role.span,
                 }));
             }
-            taken.primaries.insert(shard, name.clone());
+            claims.primaries.insert(shard, name.clone());
         }
         PinRole::Replica => {
-            let replicas = taken.replicas.entry(shard).or_default();
+            let replicas = claims.replicas.entry(shard).or_default();
             if replicas.len() >= usize::from(request.replicas) {
                 let (others, replicas) = (replicas.clone(), request.replicas);
-                return Err(Box::new(Problem::TooManyReplicas {
+                return Err(Box::new(PlacementProblem::TooManyReplicas {
                     pin: name.clone(),
                     others,
                     shard,
@@ -114,43 +121,49 @@ fn read(
             replicas.push(name.clone());
         }
     }
-    taken.ports.insert(place, name.clone());
+    claims.ports.insert(endpoint, name.clone());
     Ok(Some(Pin { name: name.clone(), port: port.value.0, shard, role: role.value, slots: None, site }))
 }
 
-fn slots_of(spec: &PinSpec, pin: &Pin, earlier: &[Pin]) -> Result<Option<At<Slots>>, Box<Problem>> {
+fn pinned_slots(
+    spec: &PinSpec,
+    pin: &Pin,
+    earlier: &[Pin],
+) -> Result<Option<At<Slots>>, Box<PlacementProblem>> {
     let Some(text) = &spec.slots else { return Ok(None) };
     if pin.role == PinRole::Replica {
-        return Err(Box::new(Problem::SlotsOnReplica { pin: pin.name.clone(), slots: text.span }));
+        return Err(Box::new(PlacementProblem::SlotsOnReplica { pin: pin.name.clone(), slots: text.span }));
     }
-    let slots: Slots = text.value.parse().map_err(|bad: super::BadSlots| {
-        let place = inside(text.span, &text.value, &bad.range);
-        Box::new(Problem::BadSlots { pin: pin.name.clone(), place, reason: bad.reason })
+    let slots: Slots = text.value.parse().map_err(|error: super::InvalidSlots| {
+        let span = subspan(text.span, &text.value, &error.range);
+        Box::new(PlacementProblem::InvalidSlots { pin: pin.name.clone(), span, reason: error.reason })
     })?;
     for other in earlier {
-        let Some(theirs) = &other.slots else { continue };
-        let shared = slots.shared(&theirs.value);
+        let Some(other_slots) = &other.slots else { continue };
+        let shared = slots.shared(&other_slots.value);
         if !shared.0.is_empty() {
-            let (pin, other) =
-                (At::new(pin.name.value.clone(), text.span), At::new(other.name.value.clone(), theirs.span));
-            return Err(Box::new(Problem::SharedSlots { pin, other, slots: shared }));
+            let (pin, other) = (
+                At::new(pin.name.value.clone(), text.span),
+                At::new(other.name.value.clone(), other_slots.span),
+            );
+            return Err(Box::new(PlacementProblem::SharedSlots { pin, other, slots: shared }));
         }
     }
     Ok(Some(At::new(slots, text.span)))
 }
 
-/// The place of a part of a string. If the literal has escapes, it is the whole string.
-fn inside(literal: Span, text: &str, range: &std::ops::Range<usize>) -> Span {
+/// The span of `range` within a string literal, or of the whole literal if it has escapes.
+fn subspan(literal: Span, text: &str, range: &std::ops::Range<usize>) -> Span {
     if literal.range().len() == text.len() + 2 {
-        let at = literal.range().start + 1;
-        Sources::span(literal.source, at + range.start..at + range.end)
+        let start = literal.range().start + 1;
+        Sources::span(literal.source, start + range.start..start + range.end)
     } else {
         literal
     }
 }
 
 /// Assigns names and ports to nodes.
-pub(super) struct Namer<'a> {
+pub(super) struct PortAllocator<'a> {
     sites: &'a Sites,
     next: Vec<u32>,
     ports: BTreeSet<(usize, u16)>,
@@ -158,13 +171,13 @@ pub(super) struct Namer<'a> {
     exhausted: BTreeSet<usize>,
 }
 
-impl<'a> Namer<'a> {
+impl<'a> PortAllocator<'a> {
     pub(super) fn new<'n>(
-        request: &Request<'_>,
+        request: &PlacementRequest<'_>,
         sites: &'a Sites,
         nodes: impl Iterator<Item = &'n SitedNode>,
     ) -> Self {
-        let mut namer = Namer {
+        let mut allocator = PortAllocator {
             sites,
             next: vec![u32::from(request.port); sites.machines()],
             ports: BTreeSet::new(),
@@ -172,14 +185,14 @@ impl<'a> Namer<'a> {
             exhausted: BTreeSet::new(),
         };
         for pin in nodes.filter_map(|node| node.pin.as_ref()) {
-            namer.ports.insert((sites.machine[pin.site], pin.port));
-            namer.names.insert(pin.name.value.clone());
+            allocator.ports.insert((sites.machine[pin.site], pin.port));
+            allocator.names.insert(pin.name.value.clone());
         }
-        namer
+        allocator
     }
 
     /// The name and port of a node: the pin's, or the next free ones on its machine.
-    pub(super) fn place(&mut self, node: &SitedNode) -> (String, u16) {
+    pub(super) fn allocate(&mut self, node: &SitedNode) -> (String, u16) {
         if let Some(pin) = &node.pin {
             return (pin.name.value.clone(), pin.port);
         }
@@ -192,16 +205,16 @@ impl<'a> Namer<'a> {
             let name = format!("{}-{port}", self.sites.name(node.site));
             self.next[machine] += 1;
             // After the last port, names may repeat; running out of ports is reported.
-            let over = self.next[machine] > u32::from(MAX_PORT) + 1;
-            if over || (!self.ports.contains(&(machine, port)) && self.names.insert(name.clone())) {
+            let out_of_ports = self.next[machine] > u32::from(MAX_PORT) + 1;
+            if out_of_ports || (!self.ports.contains(&(machine, port)) && self.names.insert(name.clone())) {
                 return (name, port);
             }
         }
     }
 
     /// Hosts on which ports ran out.
-    pub(super) fn exhausted(self) -> Vec<Problem> {
-        let host = |site: usize| Problem::NoPortsLeft { host: self.sites.name(site).to_owned() };
+    pub(super) fn exhausted(self) -> Vec<PlacementProblem> {
+        let host = |site: usize| PlacementProblem::NoPortsLeft { host: self.sites.name(site).to_owned() };
         self.exhausted.iter().map(|&site| host(site)).collect()
     }
 }

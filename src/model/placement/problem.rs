@@ -5,93 +5,51 @@ use super::hosts::Sites;
 use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
 use crate::model::Slots;
 
-/// A problem with a placement. Pins have the place of their name or of the wrong value.
+/// A problem with a placement. In a conflict between two pins, `pin` is the later one and `other` the earlier one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Problem {
+pub enum PlacementProblem {
     /// A pin on a host that the deployment does not list.
-    UnknownHost {
-        /// The pin.
-        pin: At<String>,
-        /// The host.
-        host: At<String>,
-    },
+    UnknownHost { pin: At<String>, host: At<String> },
     /// A pin to a shard beyond the last one.
     NoSuchShard {
-        /// The pin.
         pin: At<String>,
-        /// The shard that it names.
         shard: At<i64>,
         /// The number of shards.
         shards: u16,
     },
     /// Two pins on one port of a machine.
-    SamePort {
-        /// The later pin.
-        pin: At<String>,
-        /// The earlier pin.
-        other: At<String>,
-        /// The port, in the later pin.
-        port: At<u16>,
-    },
+    SamePort { pin: At<String>, other: At<String>, port: At<u16> },
     /// Two pinned primaries in one shard.
-    TwoPrimaries {
-        /// The later pin.
-        pin: At<String>,
-        /// The earlier pin.
-        other: At<String>,
-        /// The shard.
-        shard: u16,
-        /// The later pin's role.
-        role: Span,
-    },
+    TwoPrimaries { pin: At<String>, other: At<String>, shard: u16, role: Span },
     /// More pinned replicas in a shard than it has.
     TooManyReplicas {
         /// The superfluous pin.
         pin: At<String>,
         /// The shard's other pinned replicas.
         others: Vec<At<String>>,
-        /// The shard.
         shard: u16,
         /// The replicas of each shard.
         replicas: u16,
-        /// The pin's role.
         role: Span,
     },
     /// Slots on the pin of a replica.
-    SlotsOnReplica {
-        /// The pin.
-        pin: At<String>,
-        /// Its slots.
-        slots: Span,
-    },
-    /// Invalid slots.
-    BadSlots {
-        /// The pin.
+    SlotsOnReplica { pin: At<String>, slots: Span },
+    InvalidSlots {
         pin: At<String>,
         /// The invalid part.
-        place: Span,
-        /// Why.
+        span: Span,
         reason: &'static str,
     },
-    /// Slots that two pins have.
-    SharedSlots {
-        /// The later pin, at its slots.
-        pin: At<String>,
-        /// The earlier pin, at its slots.
-        other: At<String>,
-        /// The shared slots.
-        slots: Slots,
-    },
+    /// Slots assigned by two pins. The spans are those of their `slots` values.
+    SharedSlots { pin: At<String>, other: At<String>, slots: Slots },
     /// Slots that no pin has, although each shard's pin has slots.
     Uncovered {
-        /// The slots.
         slots: Slots,
         /// The last pin with slots.
         pin: At<String>,
     },
     /// A shard without slots, because the pins of the others have them all.
     NoSlots {
-        /// The shard.
         shard: u16,
         /// The pin with the most slots.
         pin: Option<At<String>>,
@@ -117,34 +75,33 @@ pub enum Problem {
         primary: String,
     },
     /// No ports left on a host; cluster nodes need one up to 55535.
-    NoPortsLeft {
-        /// The host.
-        host: String,
-    },
+    NoPortsLeft { host: String },
 }
 
-impl Problem {
-    /// The finding, at `span` (the deployment's hosts) if the problem has no place. `None` for a cluster on a single
-    /// machine, which is clearly intended.
+impl PlacementProblem {
+    /// Converts the problem to a diagnostic. `span` (the deployment's host list) is used if no pin is at fault.
+    /// Returns `None` for a cluster on a single machine, which is clearly intended.
     pub fn finding(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
-        let finding = self.of_pins(hosts).or_else(|| self.of_slots(span)).or_else(|| self.of_hosts(span))?;
+        let finding = self
+            .pin_diagnostic(hosts)
+            .or_else(|| self.slot_diagnostic(span))
+            .or_else(|| self.host_diagnostic(span))?;
         Some(finding.of(deployment))
     }
 
-    /// Problems with the place of a pin.
-    fn of_pins(&self, hosts: &[&str]) -> Option<Diagnostic> {
+    fn pin_diagnostic(&self, hosts: &[&str]) -> Option<Diagnostic> {
         Some(match self {
-            Problem::UnknownHost { pin, host } => {
+            PlacementProblem::UnknownHost { pin, host } => {
                 let title = format!(
                     "`{}` is pinned to `{}`, which is not a host of the deployment",
                     pin.value, host.value
                 );
-                let near = nearest(&host.value, hosts.iter().copied());
-                let help = near.map(|near| format!("did you mean `{near}`?"));
+                let similar = nearest(&host.value, hosts.iter().copied());
+                let help = similar.map(|similar| format!("did you mean `{similar}`?"));
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, host.span, title)
                     .help(help.unwrap_or_else(|| "add the host to `hosts`, or remove the pin".to_owned()))
             }
-            Problem::NoSuchShard { pin, shard, shards } => {
+            PlacementProblem::NoSuchShard { pin, shard, shards } => {
                 let title = format!(
                     "`{}` is pinned to shard {}, but there are only {shards}",
                     pin.value, shard.value
@@ -153,7 +110,7 @@ impl Problem {
                     "raise `shards`, or run `cachewright place SPEC --write PINS`, which removes the pin",
                 )
             }
-            Problem::SamePort { pin, other, port } => {
+            PlacementProblem::SamePort { pin, other, port } => {
                 let title = format!(
                     "`{}` and `{}` are pinned to the same port of the same machine, {}",
                     other.value, pin.value, port.value
@@ -162,7 +119,7 @@ impl Problem {
                     .related(other.span, "the other pin")
                     .help("use another port for one of them")
             }
-            Problem::TwoPrimaries { pin, other, shard, role } => {
+            PlacementProblem::TwoPrimaries { pin, other, shard, role } => {
                 let title = format!(
                     "`{}` and `{}` are both pinned as primary of shard {shard}",
                     other.value, pin.value
@@ -171,7 +128,7 @@ impl Problem {
                     .related(other.span, "the other primary")
                     .help("make one of them a replica: this is only the initial role")
             }
-            Problem::TooManyReplicas { pin, others, shard, replicas, role } => {
+            PlacementProblem::TooManyReplicas { pin, others, shard, replicas, role } => {
                 let title = format!("`{}` is one replica too many: shard {shard} has {replicas}", pin.value);
                 let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, *role, title);
                 others
@@ -185,49 +142,47 @@ impl Problem {
         })
     }
 
-    /// Problems with slots.
-    fn of_slots(&self, span: Span) -> Option<Diagnostic> {
+    fn slot_diagnostic(&self, span: Span) -> Option<Diagnostic> {
         Some(match self {
-            Problem::SlotsOnReplica { pin, slots } => {
+            PlacementProblem::SlotsOnReplica { pin, slots } => {
                 let title = format!("`{}` is a replica and cannot have slots", pin.value);
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, *slots, title)
                     .help("write `slots` on the pin of the shard's primary")
             }
-            Problem::BadSlots { pin, place, reason } => {
+            PlacementProblem::InvalidSlots { pin, span, reason } => {
                 let title = format!("the slots of `{}` are invalid", pin.value);
-                Diagnostic::new(builtin::INVALID_FIELD, *place, title).help(*reason)
+                Diagnostic::new(builtin::INVALID_FIELD, *span, title).help(*reason)
             }
-            Problem::SharedSlots { pin, other, slots } => {
+            PlacementProblem::SharedSlots { pin, other, slots } => {
                 let title = format!("`{}` and `{}` both have the slots {slots}", other.value, pin.value);
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, pin.span, title)
                     .related(other.span, "the other pin's slots")
                     .help("assign each slot to one shard")
             }
-            Problem::Uncovered { slots, pin } => {
+            PlacementProblem::Uncovered { slots, pin } => {
                 let title = format!("the slots {slots} are not assigned to any shard");
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, pin.span, title)
                     .help("add them to the pin of a primary")
                     .note("a cluster with unassigned slots refuses all queries (`cluster-require-full-coverage`)")
             }
-            Problem::NoSlots { shard, pin } => {
+            PlacementProblem::NoSlots { shard, pin } => {
                 let title = format!("shard {shard} has no slots: the pins of the other shards have them all");
-                let place = pin.as_ref().map_or(span, |pin| pin.span);
+                let span = pin.as_ref().map_or(span, |pin| pin.span);
                 let help =
                     "run `cachewright place SPEC --write PINS`, which moves slots from other shards to it";
-                Diagnostic::new(builtin::REPLICA_PLACEMENT, place, title).help(help)
+                Diagnostic::new(builtin::REPLICA_PLACEMENT, span, title).help(help)
             }
             _ => return None,
         })
     }
 
-    /// Problems with the hosts.
-    fn of_hosts(&self, span: Span) -> Option<Diagnostic> {
+    fn host_diagnostic(&self, span: Span) -> Option<Diagnostic> {
         Some(match self {
-            Problem::SharedMachine { shard, primary, replica, pins, only_machine: false } => {
+            PlacementProblem::SharedMachine { shard, primary, replica, pins, only_machine: false } => {
                 let title = match pins {
-                    Some((leader, follower)) => format!(
+                    Some((primary_pin, replica_pin)) => format!(
                         "`{}` is pinned to the machine of its primary `{}`",
-                        follower.value, leader.value
+                        replica_pin.value, primary_pin.value
                     ),
                     None if primary == replica => {
                         format!("shard {shard} has a replica on its primary's host `{primary}`")
@@ -236,21 +191,21 @@ impl Problem {
                         "shard {shard} has a replica on its primary's machine (`{primary}` and `{replica}`)"
                     ),
                 };
-                let place = pins.as_ref().map_or(span, |(_, follower)| follower.span);
-                let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, place, title)
+                let span = pins.as_ref().map_or(span, |(_, replica_pin)| replica_pin.span);
+                let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, span, title)
                     .note("when the machine fails, the shard loses both");
                 match pins {
-                    Some((leader, _)) => {
-                        finding.related(leader.span, "the primary").help("pin one of them to another host")
-                    }
+                    Some((primary_pin, _)) => finding
+                        .related(primary_pin.span, "the primary")
+                        .help("pin one of them to another host"),
                     None => finding.help("add other hosts, or list this one fewer times"),
                 }
             }
-            Problem::SharedZone { shard, primary } => {
+            PlacementProblem::SharedZone { shard, primary } => {
                 let title = format!("all nodes of shard {shard} are in the zone of `{primary}`");
                 Diagnostic::new(builtin::DOES_NOT_SURVIVE, span, title).help("add hosts in other zones")
             }
-            Problem::NoPortsLeft { host } => {
+            PlacementProblem::NoPortsLeft { host } => {
                 let title = format!("the ports of the nodes on `{host}` would exceed 55535");
                 Diagnostic::new(builtin::INVALID_FIELD, span, title)
                     .help("choose a lower `port`")
@@ -262,26 +217,27 @@ impl Problem {
     }
 }
 
-/// Finds replicas next to their primaries, and shards in a single zone although there are others.
-pub(super) fn find_shared(sites: &Sites, groups: &[Vec<SitedNode>], problems: &mut Vec<Problem>) {
+/// Finds replicas on their primary's machine, and shards confined to one of several zones.
+pub(super) fn find_colocated(sites: &Sites, groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProblem>) {
     let name = |node: &SitedNode| sites.name(node.site).to_owned();
     for (group, shard) in groups.iter().zip(1..) {
         let Some((primary, replicas)) = group.split_first() else { continue };
         let on_machine = |node: &&SitedNode| sites.machine[node.site] == sites.machine[primary.site];
         if let Some(replica) = replicas.iter().find(on_machine) {
             let pins = primary.pin.as_ref().zip(replica.pin.as_ref());
-            problems.push(Problem::SharedMachine {
+            problems.push(PlacementProblem::SharedMachine {
                 shard,
                 primary: name(primary),
                 replica: name(replica),
-                pins: pins.map(|(leader, follower)| (leader.name.clone(), follower.name.clone())),
+                pins: pins
+                    .map(|(primary_pin, replica_pin)| (primary_pin.name.clone(), replica_pin.name.clone())),
                 only_machine: sites.machines() == 1,
             });
         } else if sites.zones() > 1
             && !replicas.is_empty()
             && replicas.iter().all(|node| sites.zone[node.site] == sites.zone[primary.site])
         {
-            problems.push(Problem::SharedZone { shard, primary: name(primary) });
+            problems.push(PlacementProblem::SharedZone { shard, primary: name(primary) });
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Adapts pins to a spec whose hosts or shards have changed.
 
-use super::slots::ALL;
+use super::slots::SLOT_COUNT;
 use crate::diagnostic::At;
 use crate::model::{SlotRange, Slots};
 use crate::spec::{PinRole, PinSpec, RedisSpec};
@@ -9,15 +9,16 @@ use crate::spec::{PinRole, PinSpec, RedisSpec};
 /// and slots move only if a shard was added or removed. New shards and nodes get their pins when they are placed.
 pub fn repin(spec: &mut RedisSpec) {
     let (Some(hosts), Some(count)) = (&spec.hosts, &spec.shards) else { return };
-    let Ok(count @ 1..=1000) = usize::try_from(count.value) else { return };
+    let Ok(count @ 1..=super::MAX_SHARDS) = u16::try_from(count.value) else { return };
+    let count = usize::from(count);
     let shard_of = |pin: &PinSpec| Some(usize::try_from(pin.shard.as_ref()?.value).ok()?.wrapping_sub(1));
     let mut slots = vec![Slots::default(); count];
     for (_, pin) in spec.pins.iter() {
         let Some(text) = &pin.value.slots else { continue };
         // Invalid slots are reported later.
-        let Ok(own) = text.value.parse() else { return };
+        let Ok(pinned) = text.value.parse() else { return };
         if let Some(slots) = shard_of(&pin.value).and_then(|shard| slots.get_mut(shard)) {
-            *slots = own;
+            *slots = pinned;
         }
     }
     if slots.iter().all(|slots| slots.0.is_empty()) {
@@ -33,11 +34,11 @@ pub fn repin(spec: &mut RedisSpec) {
     for (shard, slots) in slots.iter().enumerate() {
         let mut pins: Vec<&mut At<PinSpec>> =
             spec.pins.iter_mut().filter(|pin| shard_of(&pin.value) == Some(shard)).collect();
-        let leads = |pin: &&mut At<PinSpec>| {
+        let is_primary = |pin: &&mut At<PinSpec>| {
             pin.value.role.as_ref().is_some_and(|role| role.value == PinRole::Primary)
         };
         // A replica becomes primary if its primary's host is gone.
-        let first = pins.iter().position(leads).unwrap_or(0);
+        let first = pins.iter().position(is_primary).unwrap_or(0);
         if let Some(pin) = pins.get_mut(first) {
             let span = pin.span;
             pin.value.role = Some(At::new(PinRole::Primary, span));
@@ -48,7 +49,7 @@ pub fn repin(spec: &mut RedisSpec) {
 
 /// Splits the slots into shares whose sizes differ by at most one. Each shard keeps as many as possible.
 fn balanced(slots: &[Slots]) -> Vec<Slots> {
-    let total = usize::from(ALL);
+    let total = usize::from(SLOT_COUNT);
     let mut order: Vec<usize> = (0..slots.len()).collect();
     order.sort_by_key(|shard| std::cmp::Reverse(slots[*shard].count()));
     let mut shares = vec![0; slots.len()];

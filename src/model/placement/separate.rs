@@ -1,42 +1,47 @@
-//! An exact solution for lists where dealing fails: it puts primaries and replicas of a shard in different classes
-//! (zones or machines) whenever the number of nodes in each class allows it.
+//! An exact solution for host lists where round-robin fails. It puts each primary in a different failure domain (zone
+//! or machine) than its replicas, whenever the number of nodes in each domain allows it.
 //!
-//! Let there be `S` shards with `R` replicas each, and a class with `n` nodes, `p` of them primaries. Its `n - p`
+//! Let there be `S` shards with `R` replicas each, and a domain with `n` nodes, `p` of them primaries. Its `n - p`
 //! replicas must go to the `S - p` shards with a primary elsewhere, so `n - p <= (S - p) * R`. By Hall's theorem,
-//! this is also sufficient, because any two classes together reach every shard. The difference is the slack of the
-//! class. A shard that uses fewer nodes of a class than it could reduces its slack, which must not become negative.
+//! this is also sufficient, because any two domains together reach every shard. The difference is the slack of the
+//! domain. A shard that uses fewer nodes of a domain than it could reduces its slack, which must not become negative.
 
 use super::hosts::{Sites, totals};
 
-/// Whether primaries can be chosen so that no replica shares its primary's class.
-pub(super) fn can_separate(totals: &[usize], shards: usize, members: usize) -> bool {
-    leaders(totals, shards, members).is_some()
+/// Whether primaries can be chosen so that no replica shares its primary's domain.
+pub(super) fn can_separate(totals: &[usize], shards: usize, shard_size: usize) -> bool {
+    primaries_per_domain(totals, shards, shard_size).is_some()
 }
 
 /// The sites of each shard, its primary's first; `None` if the loads do not allow it.
 pub(super) fn separate(
     sites: &Sites,
-    class: &[usize],
+    domain: &[usize],
     loads: &[usize],
     shards: usize,
-    members: usize,
+    shard_size: usize,
 ) -> Option<Vec<Vec<usize>>> {
-    let totals = totals(class, loads);
-    let leaders = leaders(&totals, shards, members)?;
-    let mut stock = Stock { sites, class, left: loads.to_vec(), leading: vec![0; sites.len()] };
-    let order: Vec<usize> = Sites::expand(&leaders).collect();
-    let mut groups: Vec<Vec<usize>> = order.iter().map(|&class| vec![stock.primary(class)]).collect();
-    let mut supply: Vec<usize> = totals.iter().zip(&leaders).map(|(total, led)| total - led).collect();
-    let mut slack: Vec<usize> =
-        supply.iter().zip(&leaders).map(|(left, led)| (shards - led) * (members - 1) - left).collect();
-    for (group, &own) in groups.iter_mut().zip(&order) {
-        let counts = spread(&mut supply, &slack, own, members - 1);
-        for (class, &taken) in counts.iter().enumerate() {
-            if class != own {
-                slack[class] = (slack[class] + taken).saturating_sub(members - 1);
+    let totals = totals(domain, loads);
+    let primary_counts = primaries_per_domain(&totals, shards, shard_size)?;
+    let mut pool =
+        NodePool { sites, domain, remaining: loads.to_vec(), primaries_on_site: vec![0; sites.len()] };
+    let order: Vec<usize> = Sites::expand(&primary_counts).collect();
+    let mut groups: Vec<Vec<usize>> = order.iter().map(|&domain| vec![pool.primary(domain)]).collect();
+    let mut supply: Vec<usize> =
+        totals.iter().zip(&primary_counts).map(|(total, primaries)| total - primaries).collect();
+    let mut slack: Vec<usize> = supply
+        .iter()
+        .zip(&primary_counts)
+        .map(|(remaining, primaries)| (shards - primaries) * (shard_size - 1) - remaining)
+        .collect();
+    for (group, &primary_domain) in groups.iter_mut().zip(&order) {
+        let counts = spread(&mut supply, &slack, primary_domain, shard_size - 1);
+        for (domain, &taken) in counts.iter().enumerate() {
+            if domain != primary_domain {
+                slack[domain] = (slack[domain] + taken).saturating_sub(shard_size - 1);
             }
             for _ in 0..taken {
-                let site = stock.replica(class, group);
+                let site = pool.replica(domain, group);
                 group.push(site);
             }
         }
@@ -44,37 +49,39 @@ pub(super) fn separate(
     Some(groups)
 }
 
-/// How many primaries each class gets, as evenly as its nodes allow.
-fn leaders(totals: &[usize], shards: usize, members: usize) -> Option<Vec<usize>> {
-    let replicas = members - 1;
-    let most = |&total: &usize| {
+/// How many primaries each domain gets, as evenly as its nodes allow.
+fn primaries_per_domain(totals: &[usize], shards: usize, shard_size: usize) -> Option<Vec<usize>> {
+    let replicas = shard_size - 1;
+    let max_primaries = |&total: &usize| {
         let room = (shards * replicas).checked_sub(total)?;
         // From `total - p <= (shards - p) * replicas`.
         Some(if replicas > 1 { total.min(room / (replicas - 1)) } else { total })
     };
-    let most: Vec<usize> = totals.iter().map(most).collect::<Option<_>>()?;
-    let mut leaders = vec![0; totals.len()];
+    let max_primaries: Vec<usize> = totals.iter().map(max_primaries).collect::<Option<_>>()?;
+    let mut primary_counts = vec![0; totals.len()];
     for _ in 0..shards {
-        let next = (0..totals.len()).filter(|&class| leaders[class] < most[class]);
-        let next = next.min_by_key(|&class| (leaders[class], std::cmp::Reverse(most[class])))?;
-        leaders[next] += 1;
+        let next = (0..totals.len()).filter(|&domain| primary_counts[domain] < max_primaries[domain]);
+        let next =
+            next.min_by_key(|&domain| (primary_counts[domain], std::cmp::Reverse(max_primaries[domain])))?;
+        primary_counts[next] += 1;
     }
-    Some(leaders)
+    Some(primary_counts)
 }
 
-/// How many replicas a shard gets from each class except its primary's: first what the slack requires, then evenly.
-fn spread(supply: &mut [usize], slack: &[usize], own: usize, replicas: usize) -> Vec<usize> {
+/// How many replicas a shard gets from each domain except its primary's: first what the slack requires, then evenly.
+fn spread(supply: &mut [usize], slack: &[usize], primary_domain: usize, replicas: usize) -> Vec<usize> {
     let mut counts = vec![0; supply.len()];
-    let mut open = replicas;
-    for class in (0..supply.len()).filter(|&class| class != own) {
-        let due = replicas.saturating_sub(slack[class]).min(supply[class]).min(open);
-        counts[class] = due;
-        supply[class] -= due;
-        open -= due;
+    let mut unassigned = replicas;
+    for domain in (0..supply.len()).filter(|&domain| domain != primary_domain) {
+        let required = replicas.saturating_sub(slack[domain]).min(supply[domain]).min(unassigned);
+        counts[domain] = required;
+        supply[domain] -= required;
+        unassigned -= required;
     }
-    for _ in 0..open {
-        let others = (0..supply.len()).filter(|&class| class != own && supply[class] > 0);
-        let Some(next) = others.min_by_key(|&class| (counts[class], std::cmp::Reverse(supply[class]))) else {
+    for _ in 0..unassigned {
+        let others = (0..supply.len()).filter(|&domain| domain != primary_domain && supply[domain] > 0);
+        let Some(next) = others.min_by_key(|&domain| (counts[domain], std::cmp::Reverse(supply[domain])))
+        else {
             break;
         };
         counts[next] += 1;
@@ -84,37 +91,42 @@ fn spread(supply: &mut [usize], slack: &[usize], own: usize, replicas: usize) ->
 }
 
 /// The nodes that are not yet assigned.
-struct Stock<'a> {
+struct NodePool<'a> {
     sites: &'a Sites,
-    class: &'a [usize],
-    left: Vec<usize>,
-    leading: Vec<usize>,
+    domain: &'a [usize],
+    remaining: Vec<usize>,
+    primaries_on_site: Vec<usize>,
 }
 
-impl Stock<'_> {
-    fn in_class(&self, class: usize) -> impl Iterator<Item = usize> {
-        (0..self.left.len()).filter(move |&site| self.class[site] == class && self.left[site] > 0)
+impl NodePool<'_> {
+    fn in_domain(&self, domain: usize) -> impl Iterator<Item = usize> {
+        (0..self.remaining.len()).filter(move |&site| self.domain[site] == domain && self.remaining[site] > 0)
     }
 
-    fn primary(&mut self, class: usize) -> usize {
-        let best = self.in_class(class).min_by_key(|&site| (self.leading[site], site)).unwrap_or_default();
-        self.leading[best] += 1;
+    fn primary(&mut self, domain: usize) -> usize {
+        let best = self
+            .in_domain(domain)
+            .min_by_key(|&site| (self.primaries_on_site[site], site))
+            .unwrap_or_default();
+        self.primaries_on_site[best] += 1;
         self.take(best)
     }
 
     /// Prefers a machine without a node of the shard.
-    fn replica(&mut self, class: usize, group: &[usize]) -> usize {
-        let mates = |site: usize| {
-            let shares = |class: &[usize]| group.iter().filter(|&&other| class[other] == class[site]).count();
+    fn replica(&mut self, domain: usize, group: &[usize]) -> usize {
+        let colocated = |site: usize| {
+            let shares =
+                |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[site]).count();
             (shares(&self.sites.machine), shares(&self.sites.zone))
         };
-        let best =
-            self.in_class(class).min_by_key(|&site| (mates(site), std::cmp::Reverse(self.left[site]), site));
+        let best = self
+            .in_domain(domain)
+            .min_by_key(|&site| (colocated(site), std::cmp::Reverse(self.remaining[site]), site));
         self.take(best.unwrap_or_default())
     }
 
     fn take(&mut self, site: usize) -> usize {
-        self.left[site] = self.left[site].saturating_sub(1);
+        self.remaining[site] = self.remaining[site].saturating_sub(1);
         site
     }
 }

@@ -1,42 +1,32 @@
-//! Slots: their text, the even split, and their assignment to shards.
+//! Parses hash slot ranges and assigns slots to shards.
 
-use std::fmt;
 use std::str::FromStr;
 
-use super::{Problem, SitedNode};
+use super::{PlacementProblem, SitedNode};
 use crate::model::{SlotRange, Slots};
 
-/// The slots of a cluster (`CLUSTER_SLOTS`, cluster.h).
-pub(super) const ALL: u16 = 16_384;
+/// `CLUSTER_SLOTS` in cluster.h.
+pub(super) const SLOT_COUNT: u16 = 16_384;
 
-/// Invalid slots.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BadSlots {
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}")]
+pub struct InvalidSlots {
     /// The invalid part of the text.
     pub range: std::ops::Range<usize>,
-    /// Why.
     pub reason: &'static str,
 }
 
-impl fmt::Display for BadSlots {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.reason)
-    }
-}
-
-impl std::error::Error for BadSlots {}
-
 impl FromStr for Slots {
-    type Err = BadSlots;
+    type Err = InvalidSlots;
 
     /// Reads `0-5460`, `0-100,200-300` or `7`: slots 0 to 16383, in any order, with optional spaces, each slot once.
-    fn from_str(text: &str) -> Result<Self, BadSlots> {
+    fn from_str(text: &str) -> Result<Self, InvalidSlots> {
         let mut ranges = Vec::new();
         let mut start = 0;
         for part in text.split(',') {
-            let bad = |reason| BadSlots { range: start..start + part.len(), reason };
+            let bad = |reason| InvalidSlots { range: start..start + part.len(), reason };
             let (first, last) = part.split_once('-').unwrap_or((part, part));
-            let (Some(first), Some(last)) = (number(first), number(last)) else {
+            let (Some(first), Some(last)) = (parse_slot(first), parse_slot(last)) else {
                 return Err(bad("slots are numbers from 0 to 16383, such as `0-5460` or `0-99,200`"));
             };
             if first > last {
@@ -48,21 +38,21 @@ impl FromStr for Slots {
         ranges.sort_by_key(|(range, _)| *range);
         for pair in ranges.windows(2) {
             if pair[1].0.first <= pair[0].0.last {
-                return Err(BadSlots { range: pair[1].1.clone(), reason: "this slot is already listed" });
+                return Err(InvalidSlots { range: pair[1].1.clone(), reason: "this slot is already listed" });
             }
         }
         Ok(Slots::joined(ranges.into_iter().map(|(range, _)| range)))
     }
 }
 
-fn number(text: &str) -> Option<u16> {
+fn parse_slot(text: &str) -> Option<u16> {
     let text = text.trim();
-    let plain = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|slot| plain && *slot < ALL)
+    let only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    text.parse().ok().filter(|slot| only_digits && *slot < SLOT_COUNT)
 }
 
 impl Slots {
-    /// Sorted ranges that do not overlap, with neighbours joined.
+    /// Merges adjacent ranges. The input must be sorted and must not overlap.
     pub(super) fn joined(ranges: impl Iterator<Item = SlotRange>) -> Self {
         let mut joined: Vec<SlotRange> = Vec::new();
         for range in ranges {
@@ -99,18 +89,18 @@ impl Slots {
     pub fn uncovered<'s>(all: impl Iterator<Item = &'s Slots>) -> Slots {
         let mut ranges: Vec<SlotRange> = all.flat_map(|slots| slots.0.iter().copied()).collect();
         ranges.sort_unstable();
-        let mut open = Vec::new();
+        let mut gaps = Vec::new();
         let mut next = 0;
         for range in ranges {
             if range.first > next {
-                open.push(SlotRange { first: next, last: range.first - 1 });
+                gaps.push(SlotRange { first: next, last: range.first - 1 });
             }
             next = next.max(range.last + 1);
         }
-        if next < ALL {
-            open.push(SlotRange { first: next, last: ALL - 1 });
+        if next < SLOT_COUNT {
+            gaps.push(SlotRange { first: next, last: SLOT_COUNT - 1 });
         }
-        Slots(open)
+        Slots(gaps)
     }
 
     /// Splits off the first `count` slots.
@@ -118,7 +108,7 @@ impl Slots {
         let (mut first, mut rest, mut wanted) = (Vec::new(), Vec::new(), count);
         for range in &self.0 {
             let size = usize::from(range.last - range.first) + 1;
-            let cut = range.first + u16::try_from(wanted.min(size)).unwrap_or(ALL);
+            let cut = range.first + u16::try_from(wanted.min(size)).unwrap_or(SLOT_COUNT);
             if cut > range.first {
                 first.push(SlotRange { first: range.first, last: cut - 1 });
             }
@@ -131,7 +121,7 @@ impl Slots {
     }
 
     /// Splits the slots into consecutive shares whose sizes differ by at most one.
-    fn parted(&self, shares: usize) -> Vec<Slots> {
+    fn split_evenly(&self, shares: usize) -> Vec<Slots> {
         let total = usize::from(self.count());
         let mut rest = self.clone();
         (0..shares)
@@ -147,23 +137,27 @@ impl Slots {
 /// The split of `redis-cli --cluster create`, with the same single-precision arithmetic
 /// (`clusterManagerCommandCreate`, redis-cli.c of 7.0.15), so that both give the same result.
 pub fn even_slots(shards: u16) -> Vec<Slots> {
-    let each = f32::from(ALL) / f32::from(shards.max(1));
+    let per_shard = f32::from(SLOT_COUNT) / f32::from(shards.max(1));
     let (mut first, mut cursor) = (0, 0.0_f32);
     (1..=shards)
         .map(|shard| {
-            let rounded = (cursor + each - 1.0).round();
+            let rounded = (cursor + per_shard - 1.0).round();
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "0 to 16384")]
-            let last = if shard == shards { ALL - 1 } else { (rounded as u16).min(ALL - 1).max(first) };
+            let last = if shard == shards {
+                SLOT_COUNT - 1
+            } else {
+                (rounded as u16).min(SLOT_COUNT - 1).max(first)
+            };
             let range = SlotRange { first, last };
             first = last + 1;
-            cursor += each;
+            cursor += per_shard;
             Slots(vec![range])
         })
         .collect()
 }
 
 /// The slots of each shard: those of its primary's pin. Shards without pinned slots share the rest.
-pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<Problem>) -> Vec<Slots> {
+pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProblem>) -> Vec<Slots> {
     let pinned: Vec<Option<Slots>> = groups
         .iter()
         .map(|group| group.iter().find_map(|node| node.pin.as_ref()?.slots.clone()).map(|slots| slots.value))
@@ -172,23 +166,23 @@ pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<Problem>) -> 
         return even_slots(u16::try_from(groups.len()).unwrap_or(u16::MAX));
     }
     let left = Slots::uncovered(pinned.iter().flatten());
-    let open = pinned.iter().filter(|slots| slots.is_none()).count();
-    if open == 0 && !left.0.is_empty() {
+    let unpinned = pinned.iter().filter(|slots| slots.is_none()).count();
+    if unpinned == 0 && !left.0.is_empty() {
         let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
         if let Some(pin) = pins.rev().find(|pin| pin.slots.is_some()) {
-            problems.push(Problem::Uncovered { slots: left.clone(), pin: pin.name.clone() });
+            problems.push(PlacementProblem::Uncovered { slots: left.clone(), pin: pin.name.clone() });
         }
     }
-    let mut shares = left.parted(open).into_iter();
+    let mut shares = left.split_evenly(unpinned).into_iter();
     let slots: Vec<Slots> =
         pinned.into_iter().map(|slots| slots.or_else(|| shares.next()).unwrap_or_default()).collect();
     for (shard, _) in (1..).zip(&slots).filter(|(_, slots)| slots.0.is_empty()) {
-        problems.push(Problem::NoSlots { shard, pin: first_pin(groups) });
+        problems.push(PlacementProblem::NoSlots { shard, pin: pin_with_most_slots(groups) });
     }
     slots
 }
 
-fn first_pin(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::At<String>> {
+fn pin_with_most_slots(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::At<String>> {
     let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
     pins.filter(|pin| pin.slots.is_some())
         .max_by_key(|pin| pin.slots.as_ref().map(|s| s.value.count()))
@@ -208,11 +202,11 @@ mod tests {
         assert_eq!(read("0-5460"), Ok("0-5460".into()));
         assert_eq!(read("7"), Ok("7".into()));
         assert_eq!(read("200-300, 0-100,101"), Ok("0-101,200-300".into()));
-        assert_eq!("0-16383".parse::<Slots>().unwrap().count(), ALL);
+        assert_eq!("0-16383".parse::<Slots>().unwrap().count(), SLOT_COUNT);
     }
 
     #[test]
-    fn invalid_slots_are_reported_at_their_place() {
+    fn invalid_slots_are_reported_with_their_range() {
         for text in ["", "a", "1-", "-1", "0-16384", "+1", "1--2", "0-5,", "99999"] {
             assert!(read(text).unwrap_err().contains("0 to 16383"), "{text}");
         }
@@ -238,10 +232,10 @@ mod tests {
     fn the_remaining_slots_are_split_evenly() {
         let left = Slots::uncovered(["10-99", "200-16379"].map(|text| text.parse().unwrap()).iter());
         assert_eq!(left.to_string(), "0-9,100-199,16380-16383");
-        let shares: Vec<_> = left.parted(3).iter().map(Slots::count).collect();
+        let shares: Vec<_> = left.split_evenly(3).iter().map(Slots::count).collect();
         assert_eq!(shares, [38, 38, 38]);
         let none: [Slots; 0] = [];
-        assert_eq!(Slots::default().parted(2), [Slots::default(), Slots::default()]);
+        assert_eq!(Slots::default().split_evenly(2), [Slots::default(), Slots::default()]);
         assert_eq!(Slots::uncovered(none.iter()).to_string(), "0-16383");
     }
 

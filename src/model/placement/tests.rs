@@ -1,29 +1,30 @@
 //! Checks the goals of placement on all small clusters and on random larger ones.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::diagnostic::Diagnostics;
+use crate::diagnostic::Span;
 use crate::model::{Deployment, Host, Node, NodeId, Settings, Shard, ShardId, Topology};
+use crate::report::placement::pins_table;
 use crate::servers::catalog::{Build, Engine, Modules, Target, VersionRange};
-use crate::spec::{HostSpec, ReadText, Spec, decode, load};
+use crate::spec::{HostSpec, Spec};
+use crate::testing::decode_spec;
 
 /// A machine and a zone for each host; hosts may be listed again.
 #[derive(Debug, Clone)]
-struct Lab {
+struct TestHosts {
     names: Vec<String>,
     addresses: Vec<String>,
     zones: Vec<Option<String>>,
     list: Vec<usize>,
 }
 
-impl Lab {
+impl TestHosts {
     /// Hosts as `(machine, zone)`; zone 0 means none.
     fn new(hosts: &[(usize, usize)], list: Vec<usize>) -> Self {
-        Lab {
+        TestHosts {
             names: (0..hosts.len()).map(|host| format!("h{host}")).collect(),
             addresses: hosts.iter().map(|(machine, _)| format!("10.0.0.{machine}")).collect(),
             zones: hosts.iter().map(|(_, zone)| (*zone > 0).then(|| format!("z{zone}"))).collect(),
@@ -31,8 +32,8 @@ impl Lab {
         }
     }
 
-    fn hosts(&self) -> Vec<PlaceHost<'_>> {
-        let host = |&host: &usize| PlaceHost {
+    fn hosts(&self) -> Vec<PlacementHost<'_>> {
+        let host = |&host: &usize| PlacementHost {
             id: HostId(host),
             name: &self.names[host],
             address: &self.addresses[host],
@@ -42,10 +43,10 @@ impl Lab {
     }
 
     fn place(&self, shards: u16, replicas: u16, pins: &Named<PinSpec>) -> Placement {
-        place(&Request { hosts: &self.hosts(), shards, replicas, port: 7000, pins })
+        place(&PlacementRequest { hosts: &self.hosts(), shards, replicas, port: 7000, pins })
     }
 
-    fn fresh(&self, shards: u16, replicas: u16) -> Placement {
+    fn place_without_pins(&self, shards: u16, replicas: u16) -> Placement {
         self.place(shards, replicas, &Named::default())
     }
 
@@ -64,72 +65,73 @@ impl Lab {
         declared.find_map(|other| self.zones[other].clone()).unwrap_or_else(|| self.machine(host))
     }
 
-    /// The number of replicas in the same class as their primary.
-    fn pairs(&self, placement: &Placement, class: impl Fn(&Self, HostId) -> String) -> usize {
-        let of = |node: usize| class(self, placement.nodes[node].host);
-        let shared =
-            |shard: &PlacedShard| shard.nodes[1..].iter().filter(|&&n| of(n) == of(shard.nodes[0])).count();
+    /// The number of replicas in the same failure domain as their primary.
+    fn colocated_pairs(&self, placement: &Placement, domain: impl Fn(&Self, HostId) -> String) -> usize {
+        let domain_of = |node: usize| domain(self, placement.nodes[node].host);
+        let shared = |shard: &PlacedShard| {
+            shard.nodes[1..].iter().filter(|&&n| domain_of(n) == domain_of(shard.nodes[0])).count()
+        };
         placement.shards.iter().map(shared).sum()
     }
 
-    fn classes(&self, class: impl Fn(&Self, HostId) -> String) -> Vec<usize> {
+    fn domains(&self, domain: impl Fn(&Self, HostId) -> String) -> Vec<usize> {
         let mut counts = std::collections::BTreeMap::new();
         for &host in &self.list {
-            *counts.entry(class(self, HostId(host))).or_insert(0) += 1;
+            *counts.entry(domain(self, HostId(host))).or_insert(0) += 1;
         }
         counts.into_values().collect()
     }
 }
 
-/// Whether any assignment keeps replicas out of their primary's class. Tries all of them.
-fn possible(left: &mut [usize], shards: usize, replicas: usize) -> bool {
+/// Brute force: whether any assignment keeps all replicas out of their primary's failure domain.
+fn is_separable(left: &mut [usize], shards: usize, replicas: usize) -> bool {
     fn replicate(
         left: &mut [usize],
-        own: usize,
+        primary_domain: usize,
         from: usize,
-        open: usize,
+        unassigned: usize,
         shards: usize,
         replicas: usize,
     ) -> bool {
-        if open == 0 {
-            return possible(left, shards - 1, replicas);
+        if unassigned == 0 {
+            return is_separable(left, shards - 1, replicas);
         }
-        (from..left.len()).any(|class| {
-            if class == own || left[class] == 0 {
+        (from..left.len()).any(|domain| {
+            if domain == primary_domain || left[domain] == 0 {
                 return false;
             }
-            left[class] -= 1;
-            let found = replicate(left, own, class, open - 1, shards, replicas);
-            left[class] += 1;
+            left[domain] -= 1;
+            let found = replicate(left, primary_domain, domain, unassigned - 1, shards, replicas);
+            left[domain] += 1;
             found
         })
     }
     if shards == 0 {
         return true;
     }
-    (0..left.len()).any(|class| {
-        if left[class] == 0 {
+    (0..left.len()).any(|domain| {
+        if left[domain] == 0 {
             return false;
         }
-        left[class] -= 1;
-        let found = replicate(left, class, 0, replicas, shards, replicas);
-        left[class] += 1;
+        left[domain] -= 1;
+        let found = replicate(left, domain, 0, replicas, shards, replicas);
+        left[domain] += 1;
         found
     })
 }
 
-fn check_sound(lab: &Lab, placement: &Placement, shards: u16, replicas: u16) {
+fn assert_valid(fleet: &TestHosts, placement: &Placement, shards: u16, replicas: u16) {
     let size = usize::from(replicas) + 1;
     assert_eq!(placement.nodes.len(), usize::from(shards) * size);
     assert!(placement.shards.iter().all(|shard| shard.nodes.len() == size));
-    let mut places: Vec<_> = placement.nodes.iter().map(|n| (lab.machine(n.host), n.port)).collect();
+    let mut endpoints: Vec<_> = placement.nodes.iter().map(|n| (fleet.machine(n.host), n.port)).collect();
     let mut names: Vec<_> = placement.nodes.iter().map(|n| n.name.clone()).collect();
     for list in [
-        places.len(),
+        endpoints.len(),
         {
-            places.sort();
-            places.dedup();
-            places.len()
+            endpoints.sort();
+            endpoints.dedup();
+            endpoints.len()
         },
         {
             names.sort();
@@ -142,27 +144,27 @@ fn check_sound(lab: &Lab, placement: &Placement, shards: u16, replicas: u16) {
 }
 
 /// Checks the claim in the module's documentation for a list with exactly one entry for each node.
-fn check_exact(lab: &Lab, shards: u16, replicas: u16) {
-    let placement = lab.fresh(shards, replicas);
-    check_sound(lab, &placement, shards, replicas);
-    for host in 0..lab.names.len() {
-        let listed = lab.list.iter().filter(|&&other| other == host).count();
-        assert_eq!(placement.nodes.iter().filter(|n| n.host.0 == host).count(), listed, "{lab:?}");
+fn assert_separated_if_possible(fleet: &TestHosts, shards: u16, replicas: u16) {
+    let placement = fleet.place_without_pins(shards, replicas);
+    assert_valid(fleet, &placement, shards, replicas);
+    for host in 0..fleet.names.len() {
+        let listed = fleet.list.iter().filter(|&&other| other == host).count();
+        assert_eq!(placement.nodes.iter().filter(|n| n.host.0 == host).count(), listed, "{fleet:?}");
     }
-    for class in [Lab::machine, Lab::zone] {
-        let mut counts = lab.classes(class);
-        let possible = possible(&mut counts, shards.into(), replicas.into());
-        let pairs = lab.pairs(&placement, class);
-        assert!(!possible || pairs == 0, "{pairs} pairs: {lab:?} {shards}×{replicas} {placement:?}");
+    for domain in [TestHosts::machine, TestHosts::zone] {
+        let mut counts = fleet.domains(domain);
+        let possible = is_separable(&mut counts, shards.into(), replicas.into());
+        let pairs = fleet.colocated_pairs(&placement, domain);
+        assert!(!possible || pairs == 0, "{pairs} pairs: {fleet:?} {shards}×{replicas} {placement:?}");
     }
 }
 
 /// All ways to split `nodes` into `parts` numbers, in descending order.
-fn partitions(nodes: usize, parts: usize, most: usize) -> Vec<Vec<usize>> {
+fn partitions(nodes: usize, parts: usize, max: usize) -> Vec<Vec<usize>> {
     if parts == 0 {
         return if nodes == 0 { vec![vec![]] } else { vec![] };
     }
-    let first = (0..=most.min(nodes)).rev();
+    let first = (0..=max.min(nodes)).rev();
     let extend = |first: usize| {
         let rests = partitions(nodes - first, parts - 1, first);
         rests.into_iter().map(move |rest| [vec![first], rest].concat())
@@ -191,7 +193,7 @@ fn every_small_list_is_separated_if_possible() {
                 [1, 2, 1, 2],
             ] {
                 let hosts: Vec<_> = zones.into_iter().enumerate().collect();
-                check_exact(&Lab::new(&hosts, list.clone()), shards, replicas);
+                assert_separated_if_possible(&TestHosts::new(&hosts, list.clone()), shards, replicas);
                 cases += 1;
             }
         }
@@ -199,15 +201,15 @@ fn every_small_list_is_separated_if_possible() {
     assert!(cases > 1000, "{cases}");
 }
 
-fn lab(most: usize) -> impl Strategy<Value = Lab> {
+fn arbitrary_hosts(max: usize) -> impl Strategy<Value = TestHosts> {
     (
-        proptest::collection::vec((0..most, 0..4usize), 1..=most),
+        proptest::collection::vec((0..max, 0..4usize), 1..=max),
         proptest::collection::vec(any::<prop::sample::Index>(), 1..12),
     )
         .prop_map(|(hosts, list)| {
             let mut all: Vec<usize> = (0..hosts.len()).collect();
             all.extend(list.iter().map(|index| index.index(hosts.len())));
-            Lab::new(&hosts, all)
+            TestHosts::new(&hosts, all)
         })
 }
 
@@ -220,17 +222,17 @@ proptest! {
     ) {
         let nodes = usize::from(shards * (replicas + 1));
         let list = picks[..nodes.min(16)].iter().map(|pick| pick.index(hosts.len())).collect();
-        check_exact(&Lab::new(&hosts, list), shards, replicas);
+        assert_separated_if_possible(&TestHosts::new(&hosts, list), shards, replicas);
     }
 
     #[test]
-    fn free_lists_are_always_separated(lab in lab(6), shards in 1..8u16, replicas in 1..6u16) {
-        let placement = lab.fresh(shards, replicas);
-        check_sound(&lab, &placement, shards, replicas);
-        if lab.list.len() != placement.nodes.len() {
-            for class in [Lab::machine, Lab::zone] {
-                let several = lab.classes(class).len() > 1;
-                prop_assert!(!several || lab.pairs(&placement, class) == 0, "{placement:?}");
+    fn lists_without_one_entry_per_node_are_always_separated(fleet in arbitrary_hosts(6), shards in 1..8u16, replicas in 1..6u16) {
+        let placement = fleet.place_without_pins(shards, replicas);
+        assert_valid(&fleet, &placement, shards, replicas);
+        if fleet.list.len() != placement.nodes.len() {
+            for domain in [TestHosts::machine, TestHosts::zone] {
+                let several = fleet.domains(domain).len() > 1;
+                prop_assert!(!several || fleet.colocated_pairs(&placement, domain) == 0, "{placement:?}");
             }
         }
     }
@@ -244,96 +246,84 @@ proptest! {
         if size > zones * each || (size > zones && size > 2 && zones > 1) {
             return Ok(());
         }
-        let lab = Lab::new(&hosts, (0..hosts.len()).collect());
-        let placement = lab.fresh(shards, replicas);
-        let count = |class: fn(&Lab, HostId) -> String, leads: bool| {
+        let fleet = TestHosts::new(&hosts, (0..hosts.len()).collect());
+        let placement = fleet.place_without_pins(shards, replicas);
+        let count = |domain: fn(&TestHosts, HostId) -> String, only_primaries: bool| {
             let mut counts = std::collections::BTreeMap::new();
             for host in 0..hosts.len() {
-                counts.insert(class(&lab, HostId(host)), 0);
+                counts.insert(domain(&fleet, HostId(host)), 0);
             }
-            for node in placement.nodes.iter().filter(|node| !leads || node.role == PinRole::Primary) {
-                *counts.entry(class(&lab, node.host)).or_insert(0) += 1;
+            for node in placement.nodes.iter().filter(|node| !only_primaries || node.role == PinRole::Primary) {
+                *counts.entry(domain(&fleet, node.host)).or_insert(0) += 1;
             }
             counts.values().max().unwrap() - counts.values().min().unwrap()
         };
-        prop_assert!(count(Lab::machine, false) <= 1);
-        prop_assert!(count(Lab::zone, true) <= 1, "{placement:?}");
+        prop_assert!(count(TestHosts::machine, false) <= 1);
+        prop_assert!(count(TestHosts::zone, true) <= 1, "{placement:?}");
     }
 
     #[test]
     fn pins_stay_and_the_other_nodes_are_separated(
-        lab in lab(5), shards in 1..6u16, replicas in 1..4u16, more in 0..3u16,
+        fleet in arbitrary_hosts(5), shards in 1..6u16, replicas in 1..4u16, more in 0..3u16,
         kept in proptest::collection::vec(any::<bool>(), 24),
     ) {
-        let first = lab.fresh(shards, replicas);
-        let text: String = first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep).map(|(n, _)| line(&lab, n, "")).collect();
+        let first = fleet.place_without_pins(shards, replicas);
+        let text: String = first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep).map(|(n, _)| pin_line(&fleet, n, "")).collect();
         let spec = spec(&format!("[redis.c.pins]\n{text}"));
-        let second = lab.place(shards + more, replicas, pins(&spec));
-        check_sound(&lab, &second, shards + more, replicas);
+        let second = fleet.place(shards + more, replicas, pins(&spec));
+        assert_valid(&fleet, &second, shards + more, replicas);
         for (node, _) in first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep) {
             let same = second.nodes.iter().find(|other| other.name == node.name).unwrap();
             prop_assert_eq!((same.host, same.port, same.shard, same.role), (node.host, node.port, node.shard, node.role));
         }
-        let free = lab.list.len() != second.nodes.len() && lab.pairs(&first, Lab::machine) == 0;
-        if free && lab.classes(Lab::machine).len() > usize::from(replicas) {
-            prop_assert_eq!(lab.pairs(&second, Lab::machine), 0, "{:?}", second);
+        let free = fleet.list.len() != second.nodes.len() && fleet.colocated_pairs(&first, TestHosts::machine) == 0;
+        if free && fleet.domains(TestHosts::machine).len() > usize::from(replicas) {
+            prop_assert_eq!(fleet.colocated_pairs(&second, TestHosts::machine), 0, "{:?}", second);
         }
     }
 
     #[test]
-    fn a_single_missing_pin_is_restored(lab in lab(5), shards in 1..5u16, replicas in 1..3u16, lost in any::<prop::sample::Index>()) {
-        let first = lab.fresh(shards, replicas);
+    fn a_single_missing_pin_is_restored(fleet in arbitrary_hosts(5), shards in 1..5u16, replicas in 1..3u16, lost in any::<prop::sample::Index>()) {
+        let first = fleet.place_without_pins(shards, replicas);
         let lost = lost.index(first.nodes.len());
         let text: String =
-            first.nodes.iter().enumerate().filter(|(index, _)| *index != lost).map(|(_, n)| line(&lab, n, "")).collect();
+            first.nodes.iter().enumerate().filter(|(index, _)| *index != lost).map(|(_, n)| pin_line(&fleet, n, "")).collect();
         let spec = spec(&format!("[redis.c.pins]\n{text}"));
-        let second = lab.place(shards, replicas, pins(&spec));
-        for class in [Lab::machine, Lab::zone] {
-            prop_assert!(lab.pairs(&second, class) <= lab.pairs(&first, class));
+        let second = fleet.place(shards, replicas, pins(&spec));
+        for domain in [TestHosts::machine, TestHosts::zone] {
+            prop_assert!(fleet.colocated_pairs(&second, domain) <= fleet.colocated_pairs(&first, domain));
         }
     }
 }
 
-fn line(lab: &Lab, node: &PlacedNode, rest: &str) -> String {
-    let (host, port, shard, role) = (&lab.names[node.host.0], node.port, node.shard, node.role.name());
+fn pin_line(fleet: &TestHosts, node: &PlacedNode, rest: &str) -> String {
+    let (host, port, shard, role) = (&fleet.names[node.host.0], node.port, node.shard, node.role.name());
     format!(
         "{} = {{ host = \"{host}\", port = {port}, shard = {shard}, role = \"{role}\"{rest} }}\n",
         node.name
     )
 }
 
-struct One(String);
-
-impl ReadText for One {
-    fn read(&self, _: &Path) -> Result<String, String> {
-        Ok(self.0.clone())
-    }
-}
-
 fn spec(text: &str) -> Spec {
     let head = "format = 1\nname = \"x\"\n[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\n";
-    let mut findings = Diagnostics::default();
-    let layers = load(Path::new("a.toml"), &One(format!("{head}{text}")), &mut findings);
-    let spec = decode(&layers, &mut findings).unwrap();
-    assert!(findings.is_empty(), "{findings:?}\n{text}");
-    spec
+    decode_spec(&format!("{head}{text}")).0
 }
 
 fn pins(spec: &Spec) -> &Named<PinSpec> {
     &spec.redis.get("c").unwrap().value.pins
 }
 
-fn shown(lab: &Lab, placement: &Placement) -> Vec<String> {
+fn describe(fleet: &TestHosts, placement: &Placement) -> Vec<String> {
     let show = |node: &PlacedNode| format!("{} {} {}", node.shard, node.role.name(), node.name);
-    assert!(lab.list.len() < 20);
+    assert!(fleet.list.len() < 20);
     placement.nodes.iter().map(show).collect()
 }
 
 #[test]
 fn three_hosts_three_shards() {
-    let lab = Lab::new(&[(0, 1), (1, 2), (2, 3)], vec![0, 1, 2]);
+    let fleet = TestHosts::new(&[(0, 1), (1, 2), (2, 3)], vec![0, 1, 2]);
     assert_eq!(
-        shown(&lab, &lab.fresh(3, 1)),
+        describe(&fleet, &fleet.place_without_pins(3, 1)),
         [
             "1 primary h0-7000",
             "1 replica h1-7001",
@@ -348,19 +338,19 @@ fn three_hosts_three_shards() {
 #[test]
 fn primaries_use_every_zone_even_if_the_first_has_room() {
     let hosts: Vec<_> = (0..9).map(|host| (host, 1 + host / 3)).collect();
-    let lab = Lab::new(&hosts, (0..9).collect());
-    let placement = lab.fresh(3, 1);
+    let fleet = TestHosts::new(&hosts, (0..9).collect());
+    let placement = fleet.place_without_pins(3, 1);
     let zones: std::collections::BTreeSet<_> =
-        placement.shards.iter().map(|shard| lab.zone(placement.nodes[shard.nodes[0]].host)).collect();
+        placement.shards.iter().map(|shard| fleet.zone(placement.nodes[shard.nodes[0]].host)).collect();
     assert_eq!(zones.len(), 3);
 }
 
 #[test]
 fn a_cluster_on_one_machine_is_not_reported() {
-    let lab = Lab::new(&[(0, 0)], vec![0]);
-    let placement = lab.fresh(3, 1);
+    let fleet = TestHosts::new(&[(0, 0)], vec![0]);
+    let placement = fleet.place_without_pins(3, 1);
     assert_eq!(placement.problems.len(), 3);
-    let span = crate::diagnostic::Sources::span(crate::diagnostic::Sources::default().add("a", ""), 0..0);
+    let span = Span::default();
     assert!(placement.problems.iter().all(|problem| problem.finding("c", span, &[]).is_none()));
     let ports: Vec<_> = placement.nodes.iter().map(|node| node.port).collect();
     assert_eq!(ports, [7000, 7003, 7001, 7004, 7002, 7005]);
@@ -368,19 +358,19 @@ fn a_cluster_on_one_machine_is_not_reported() {
 
 #[test]
 fn lists_that_force_pairs_are_reported() {
-    let lab = Lab::new(&[(0, 0), (1, 0)], vec![0, 0, 0, 1]);
-    let problems = lab.fresh(2, 1).problems;
+    let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 0, 0, 1]);
+    let problems = fleet.place_without_pins(2, 1).problems;
     assert!(
-        matches!(problems.as_slice(), [Problem::SharedMachine { only_machine: false, .. }]),
+        matches!(problems.as_slice(), [PlacementProblem::SharedMachine { only_machine: false, .. }]),
         "{problems:?}"
     );
 }
 
 #[test]
 fn hosts_on_one_machine_share_its_ports() {
-    let lab = Lab::new(&[(0, 0), (0, 0), (1, 0)], vec![0, 1, 2, 2]);
-    let placement = lab.fresh(2, 1);
-    check_sound(&lab, &placement, 2, 1);
+    let fleet = TestHosts::new(&[(0, 0), (0, 0), (1, 0)], vec![0, 1, 2, 2]);
+    let placement = fleet.place_without_pins(2, 1);
+    assert_valid(&fleet, &placement, 2, 1);
     assert_eq!(placement.problems, []);
 }
 
@@ -388,34 +378,38 @@ fn hosts_on_one_machine_share_its_ports() {
 fn a_thousand_nodes_can_be_placed() {
     let hosts: Vec<_> = (0..200).map(|host| (host, 1 + host % 5)).collect();
     for list in [(0..200).collect(), (0..1000).map(|index| index % 200).collect::<Vec<_>>()] {
-        let lab = Lab::new(&hosts, list);
-        let placement = lab.fresh(500, 1);
+        let fleet = TestHosts::new(&hosts, list);
+        let placement = fleet.place_without_pins(500, 1);
         assert_eq!(placement.problems, []);
-        let rows: String = placement.nodes.iter().skip(100).map(|node| line(&lab, node, "")).collect();
+        let rows: String = placement.nodes.iter().skip(100).map(|node| pin_line(&fleet, node, "")).collect();
         let spec = spec(&format!("[redis.c.pins]\n{rows}"));
-        let again = lab.place(500, 1, pins(&spec));
-        assert_eq!(lab.pairs(&again, Lab::machine), 0);
+        let again = fleet.place(500, 1, pins(&spec));
+        assert_eq!(fleet.colocated_pairs(&again, TestHosts::machine), 0);
     }
 }
 
 #[test]
 fn running_out_of_ports_is_reported() {
-    let lab = Lab::new(&[(0, 0), (1, 0)], vec![0, 1]);
-    let hosts = lab.hosts();
+    let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 1]);
+    let hosts = fleet.hosts();
     let pins = Named::default();
-    let placement = place(&Request { hosts: &hosts, shards: 3, replicas: 1, port: 55_534, pins: &pins });
-    assert_eq!(placement.problems.iter().filter(|p| matches!(p, Problem::NoPortsLeft { .. })).count(), 2);
+    let placement =
+        place(&PlacementRequest { hosts: &hosts, shards: 3, replicas: 1, port: 55_534, pins: &pins });
+    assert_eq!(
+        placement.problems.iter().filter(|p| matches!(p, PlacementProblem::NoPortsLeft { .. })).count(),
+        2
+    );
 }
 
 #[test]
 fn each_bad_pin_is_one_problem() {
-    let lab = Lab::new(&[(0, 0), (1, 0), (2, 0)], vec![0, 1, 2]);
+    let fleet = TestHosts::new(&[(0, 0), (1, 0), (2, 0)], vec![0, 1, 2]);
     let good = "a = { host = \"h0\", port = 7000, shard = 1, role = \"primary\", slots = \"0-5\" }\n";
     let problem = |bad: &str| {
         let spec = spec(&format!("[redis.c.pins]\n{good}{bad}\n"));
-        let mut problems = lab.place(3, 1, pins(&spec)).problems;
+        let mut problems = fleet.place(3, 1, pins(&spec)).problems;
         assert_eq!(problems.len(), 1, "{bad}: {problems:?}");
-        let span = crate::diagnostic::Sources::span(crate::diagnostic::Sources::default().add("a", ""), 0..0);
+        let span = Span::default();
         problems.remove(0).finding("c", span, &["h0", "h1", "h2"]).unwrap().title
     };
     let cases = [
@@ -459,7 +453,7 @@ fn each_bad_pin_is_one_problem() {
 
 #[test]
 fn all_slots_must_be_assigned() {
-    let lab = Lab::new(&[(0, 0), (1, 0), (2, 0)], vec![0, 1, 2]);
+    let fleet = TestHosts::new(&[(0, 0), (1, 0), (2, 0)], vec![0, 1, 2]);
     let place = |slots: [&str; 3], shards| {
         let row = |(index, slots): (usize, &&str)| {
             format!(
@@ -469,21 +463,21 @@ fn all_slots_must_be_assigned() {
         };
         let rows: String = slots.iter().enumerate().map(row).collect();
         let spec = spec(&format!("[redis.c.pins]\n{rows}"));
-        lab.place(shards, 0, pins(&spec))
+        fleet.place(shards, 0, pins(&spec))
     };
     let gap = place(["0-5000", "5461-10922", "10923-16383"], 3);
     assert!(
-        matches!(&gap.problems[..], [Problem::Uncovered { slots, .. }] if slots.to_string() == "5001-5460")
+        matches!(&gap.problems[..], [PlacementProblem::Uncovered { slots, .. }] if slots.to_string() == "5001-5460")
     );
     // A fourth shard gets the remaining slots; no other slots move.
     let grown = place(["0-5000", "5461-10922", "10923-16383"], 4);
     assert_eq!((grown.problems.len(), grown.shards[3].slots.to_string()), (0, "5001-5460".into()));
     let full = place(["0-5460", "5461-10922", "10923-16383"], 4);
-    assert!(matches!(&full.problems[..], [Problem::NoSlots { shard: 4, .. }]));
+    assert!(matches!(&full.problems[..], [PlacementProblem::NoSlots { shard: 4, .. }]));
 }
 
 /// A deployment as lowering creates it from a placement, with only the parts that pins need.
-fn deployment(lab: &Lab, placement: &Placement, spec: &Spec) -> (Vec<Host>, Deployment) {
+fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Host>, Deployment) {
     let record = spec.redis.get("c").unwrap();
     let span = record.span;
     let host = |(name, address): (&String, &String)| Host {
@@ -530,27 +524,27 @@ fn deployment(lab: &Lab, placement: &Placement, spec: &Spec) -> (Vec<Host>, Depl
         spec: std::sync::Arc::new(record.value.clone()),
         invalid: BTreeSet::new(),
     };
-    (lab.names.iter().zip(&lab.addresses).map(host).collect(), deployment)
+    (fleet.names.iter().zip(&fleet.addresses).map(host).collect(), deployment)
 }
 
 proptest! {
     #[test]
-    fn written_pins_give_the_same_placement(lab in lab(6), shards in 1..9u16, replicas in 0..4u16) {
-        let first = lab.fresh(shards, replicas);
-        let (hosts, made) = deployment(&lab, &first, &spec(""));
-        let text = pins_of(&hosts, &made);
+    fn written_pins_give_the_same_placement(fleet in arbitrary_hosts(6), shards in 1..9u16, replicas in 0..4u16) {
+        let first = fleet.place_without_pins(shards, replicas);
+        let (hosts, cluster) = deployment(&fleet, &first, &spec(""));
+        let text = pins_table(&hosts, &cluster);
         prop_assert_eq!(text.lines().count(), first.nodes.len() + 1);
         let read = spec(&text);
-        let second = lab.place(shards, replicas, pins(&read));
-        let facts = |placement: &Placement| {
+        let second = fleet.place(shards, replicas, pins(&read));
+        let summary = |placement: &Placement| {
             let node = |n: &PlacedNode| (n.shard, n.role == PinRole::Replica, n.name.clone(), n.host, n.port);
             let mut nodes: Vec<_> = placement.nodes.iter().map(node).collect();
             nodes.sort();
             let slots: Vec<_> = placement.shards.iter().map(|shard| shard.slots.to_string()).collect();
             (nodes, slots)
         };
-        prop_assert_eq!(facts(&first), facts(&second));
-        let (hosts, made) = deployment(&lab, &second, &read);
-        prop_assert_eq!(pins_of(&hosts, &made), text);
+        prop_assert_eq!(summary(&first), summary(&second));
+        let (hosts, cluster) = deployment(&fleet, &second, &read);
+        prop_assert_eq!(pins_table(&hosts, &cluster), text);
     }
 }

@@ -1,4 +1,4 @@
-//! The rights that follow from the topology.
+//! The ACL rules of derived users: replicas, sentinels and the observer.
 
 use crate::servers::catalog::{Engine, Version};
 use crate::servers::text::acl::AclRule;
@@ -45,9 +45,9 @@ pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     rules
 }
 
-/// The rules for what drift asks a server: identity, role, all settings and users, and the nodes and state of a
+/// The rules for the queries of `drift`: identity, role, all settings and users, and the nodes and state of a
 /// cluster. No channels, and keys only for `analyze`. 6.x treats the subcommands as first arguments.
-pub fn observer_rules(version: Version, in_cluster: bool, samples: bool) -> Vec<AclRule> {
+pub fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if has_channels(version) {
         rules.push(AclRule::ResetChannels);
@@ -57,7 +57,7 @@ pub fn observer_rules(version: Version, in_cluster: bool, samples: bool) -> Vec<
     if in_cluster {
         rules.extend([allow("cluster", Some("nodes")), allow("cluster", Some("info"))]);
     }
-    if samples {
+    if samples_keys {
         // None of these shows a value. SLOWLOG would.
         rules.push(AclRule::AllKeys);
         rules.extend(["scan", "ttl", "type"].map(|name| allow(name, None)));
@@ -67,7 +67,7 @@ pub fn observer_rules(version: Version, in_cluster: bool, samples: bool) -> Vec<
     rules
 }
 
-/// The rules for what drift asks a sentinel, which has ACL users from 6.2 on. No rule can allow `SENTINEL CONFIG GET`
+/// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on. No rule can allow `SENTINEL CONFIG GET`
 /// without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15: "Allowing first-arg of a
 /// subcommand is not supported").
 pub fn sentinel_observer_rules() -> Vec<AclRule> {

@@ -1,4 +1,5 @@
-//! The rights that follow from a user's keyspaces: what `templates/clients/runtime.py` sends, or the commands of a type.
+//! Derives ACL rules from a user's keyspaces: the commands that `templates/clients/runtime.py` sends, or those of the
+//! data type.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,46 +14,48 @@ use crate::servers::text::acl::AclRule;
 use crate::spec::{DataType, KeyTemplate};
 
 #[derive(Deserialize)]
-struct Commands {
+struct TypeCommands {
     read: String,
     write: String,
 }
 
-static TYPES: LazyLock<BTreeMap<String, Commands>> = LazyLock::new(|| {
+static COMMANDS_BY_TYPE: LazyLock<BTreeMap<String, TypeCommands>> = LazyLock::new(|| {
     toml::from_str(include_str!("../../../schemas/types.toml")).expect("tests read this file")
 });
 
-/// What a user needs for a keyspace.
+/// The permissions that a user needs for a keyspace.
 #[derive(Debug)]
 pub struct Needs {
     /// Commands, with their subcommands.
     pub commands: Vec<(&'static str, Option<&'static str>)>,
-    /// Key patterns, each with a key that it is needed for.
+    /// Key patterns, each with an example key.
     pub keys: Vec<(String, String)>,
 }
 
 impl Needs {
-    /// The needs on the oldest version of a deployment.
+    /// Computes the requirements on the oldest target version.
     pub fn of(Grant { keyspace, writes, .. }: Grant<'_>, target: &Target, in_cluster: bool) -> Self {
-        let form = |key: &KeyTemplate, suffix: &str| (key.pattern() + suffix, key.example() + suffix);
-        let mut keys = vec![form(&keyspace.key, "")];
-        // For reading, and for writing.
+        let pattern_and_example =
+            |key: &KeyTemplate, suffix: &str| (key.pattern() + suffix, key.example() + suffix);
+        let mut keys = vec![pattern_and_example(&keyspace.key, "")];
+        // Pairs of read commands and write commands.
         let mut commands: Vec<(&'static str, &'static str)> = Vec::new();
         if keyspace.is_cached() {
             let tags = keyspace.tags.iter().map(|tag| (&tag.key, tag.suffix()));
             for (key, suffix) in tags.chain([(&keyspace.key, "#version".to_owned())]) {
-                keys.push(form(key, &suffix));
-                keys.extend(writes.then(|| form(key, &format!("{suffix}#writers"))));
+                keys.push(pattern_and_example(key, &suffix));
+                keys.extend(writes.then(|| pattern_and_example(key, &format!("{suffix}#writers"))));
             }
-            keys.extend(writes.then(|| form(&keyspace.key, "#*#lock")));
+            keys.extend(writes.then(|| pattern_and_example(&keyspace.key, "#*#lock")));
             keys.extend(keyspace.queue().map(|queue| (queue.clone(), queue)));
             commands.push(("get", "del exists pexpire set zadd zrem zremrangebyscore"));
             commands.extend((keyspace.kind.value == DataType::Hash).then_some(("hgetall", "hset")));
             commands.extend(keyspace.queue().map(|_| ("hget", "eval hdel hscan hset time")));
         } else {
             commands.extend(
-                ["any", keyspace.kind.name()]
-                    .map(|name| (TYPES[name].read.as_str(), TYPES[name].write.as_str())),
+                ["any", keyspace.kind.name()].map(|name| {
+                    (COMMANDS_BY_TYPE[name].read.as_str(), COMMANDS_BY_TYPE[name].write.as_str())
+                }),
             );
         }
         commands.extend(keyspace.waits().then_some(("", "wait")));
@@ -65,13 +68,14 @@ impl Needs {
             names.map(|name| name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub))));
         let exists = |name: &str| {
             name.contains('.')
-                || acl::command(target, name, None).is_some_and(|one| one.at(target.versions.first).is_some())
+                || acl::command(target, name, None)
+                    .is_some_and(|command| command.at(target.versions.first).is_some())
         };
         Needs { commands: commands.filter(|(name, _)| exists(name)).collect(), keys }
     }
 }
 
-/// The rules for some keyspaces, each at the place that first needs it.
+/// The ACL rules for `grants`. Each has the span of the first grant that needs it.
 pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> Vec<At<AclRule>> {
     let version = target.versions.first;
     let (mut keys, mut commands) = (BTreeMap::new(), BTreeMap::new());
@@ -87,8 +91,10 @@ pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> 
         }
     }
     let all = keys.clone();
-    keys.retain(|own, (_, write)| {
-        !all.iter().any(|(other, (_, also))| other != own && *also >= *write && covers(other, own))
+    keys.retain(|pattern, (_, write)| {
+        !all.iter().any(|(other, (_, other_writes))| {
+            other != pattern && *other_writes >= *write && covers(other, pattern)
+        })
     });
     let channels = grants
         .first()
@@ -115,7 +121,9 @@ mod tests {
     #[test]
     fn commands_of_types_exist_and_are_harmless() {
         for kind in DataType::WORDS.iter().chain(&["any"]) {
-            for (names, forbidden) in [(&TYPES[*kind].read, "write"), (&TYPES[*kind].write, "dangerous")] {
+            for (names, forbidden) in
+                [(&COMMANDS_BY_TYPE[*kind].read, "write"), (&COMMANDS_BY_TYPE[*kind].write, "dangerous")]
+            {
                 for name in names.split_whitespace().filter(|name| !name.starts_with("json.")) {
                     let facts = acl::command(Engine::Redis, name, None).expect(name).revisions;
                     assert!(facts.iter().all(|facts| !facts.categories.contains(&forbidden)), "{name}");

@@ -1,4 +1,4 @@
-//! Why a server refuses a rule, and what to write instead.
+//! Why a server rejects a rule, and what to write instead.
 
 use std::fmt;
 
@@ -6,10 +6,11 @@ use crate::diagnostic::Diagnostic;
 use crate::servers::catalog::{Engine, Target, Version, VersionRange, acl, closest};
 use crate::servers::text::Problem;
 
-/// Why a server refuses a rule.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Why a server rejects a rule.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AclProblem {
     /// A word, command or subcommand that only later versions have.
+    #[error("`{what}` needs version {}.{}", since.major, since.minor)]
     NotYet {
         /// The rule without its sign.
         what: String,
@@ -17,65 +18,41 @@ pub enum AclProblem {
         since: Version,
     },
     /// A command that the version no longer has.
-    Gone {
-        /// The command.
-        name: String,
-    },
+    #[error("this version no longer has `{name}`")]
+    Gone { name: String },
     /// A word that only the other engine knows.
-    OtherEngine {
-        /// The word.
-        word: &'static str,
-    },
+    #[error("this engine has no rule `{word}`")]
+    OtherEngine { word: &'static str },
     /// No version has such a command or subcommand.
+    #[error("no such {}: `{name}`", if name.contains('|') { "subcommand" } else { "command" })]
     UnknownCommand {
         /// The command, with its subcommand.
         name: String,
     },
     /// No version has such a category.
+    #[error("no such category of commands: `@{name}`")]
     UnknownCategory {
         /// The category, without `@`.
         name: String,
     },
     /// `-command|argument` with an argument that is not a subcommand.
-    CannotForbidArgument {
-        /// The command.
-        name: String,
-    },
-    /// `+command|argument` after the whole command was allowed; refused by 6.0.
-    AlreadyAllowed {
-        /// The command.
-        name: String,
-    },
+    #[error("`{name}` cannot be forbidden for one argument")]
+    CannotForbidArgument { name: String },
+    /// `+command|argument` after the whole command was allowed; rejected by 6.0.
+    #[error("`{name}` is already allowed with all arguments")]
+    AlreadyAllowed { name: String },
     /// A key pattern after all keys were allowed.
+    #[error("a key pattern after all keys were allowed")]
     KeysAfterAll,
     /// A channel pattern after all channels were allowed.
+    #[error("a channel pattern after all channels were allowed")]
     ChannelsAfterAll {
         /// Whether new users can use all channels.
         by_default: bool,
     },
     /// `<password` or `!hash` of a password that the user does not have.
+    #[error("the user has no such password to remove")]
     NoSuchPassword,
-}
-
-impl fmt::Display for AclProblem {
-    /// One line for a title.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotYet { what, since } => {
-                write!(f, "`{what}` needs version {}.{}", since.major, since.minor)
-            }
-            Self::Gone { name } => write!(f, "this version no longer has `{name}`"),
-            Self::OtherEngine { word } => write!(f, "this engine has no rule `{word}`"),
-            Self::UnknownCommand { name } if name.contains('|') => write!(f, "no such subcommand: `{name}`"),
-            Self::UnknownCommand { name } => write!(f, "no such command: `{name}`"),
-            Self::UnknownCategory { name } => write!(f, "no such category of commands: `@{name}`"),
-            Self::CannotForbidArgument { name } => write!(f, "`{name}` cannot be forbidden for one argument"),
-            Self::AlreadyAllowed { name } => write!(f, "`{name}` is already allowed with all arguments"),
-            Self::KeysAfterAll => f.write_str("a key pattern after all keys were allowed"),
-            Self::ChannelsAfterAll { .. } => f.write_str("a channel pattern after all channels were allowed"),
-            Self::NoSuchPassword => f.write_str("the user has no such password to remove"),
-        }
-    }
 }
 
 impl AclProblem {
@@ -88,7 +65,6 @@ impl AclProblem {
         }
     }
 
-    /// How to fix it.
     pub(super) fn help(&self, target: &Target) -> Vec<String> {
         match self {
             Self::NotYet { since, .. } if since.patch > 0 => {
@@ -103,11 +79,11 @@ impl AclProblem {
             Self::Gone { .. } | Self::OtherEngine { .. } => vec!["remove the rule".into()],
             Self::UnknownCommand { name } => suggestion(&closest(name, commands(target))),
             Self::UnknownCategory { name } => {
-                let close = closest(name, categories(target).into_iter());
-                if close.is_empty() {
+                let similar = closest(name, categories(target).into_iter());
+                if similar.is_empty() {
                     vec![format!("categories are {}", categories(target).join(", "))]
                 } else {
-                    suggestion(&close.iter().map(|name| format!("@{name}")).collect::<Vec<_>>())
+                    suggestion(&similar.iter().map(|name| format!("@{name}")).collect::<Vec<_>>())
                 }
             }
             Self::CannotForbidArgument { name } => {
@@ -124,7 +100,6 @@ impl AclProblem {
         }
     }
 
-    /// More information.
     pub(super) fn note(&self) -> Option<&'static str> {
         match self {
             Self::ChannelsAfterAll { by_default: true } => {
@@ -139,7 +114,12 @@ impl AclProblem {
 }
 
 /// Adds help for an invalid rule.
-pub(super) fn advise(finding: Diagnostic, problem: Problem, word: &str, target: &Target) -> Diagnostic {
+pub(super) fn add_syntax_help(
+    finding: Diagnostic,
+    problem: Problem,
+    word: &str,
+    target: &Target,
+) -> Diagnostic {
     let lower = word.to_ascii_lowercase();
     match problem {
         Problem::AclUnknownRule if acl::category(target, lower.trim_start_matches('@')).is_some() => {
@@ -154,10 +134,10 @@ pub(super) fn advise(finding: Diagnostic, problem: Problem, word: &str, target: 
         }
         Problem::AclUnknownRule => {
             let words = acl::rules(target).iter().filter(|rule| rule.arg.is_none());
-            let close = closest(&lower, words.map(|rule| rule.text));
+            let similar = closest(&lower, words.map(|rule| rule.text));
             let finding = finding
                 .help("a rule is a word such as `on`, or begins with `~`, `&`, `+`, `-`, `+@`, `-@` or `#`");
-            if close.is_empty() { finding } else { finding.help(suggestion(&close).join("")) }
+            if similar.is_empty() { finding } else { finding.help(suggestion(&similar).join("")) }
         }
         Problem::AclHash => {
             finding.help("`#` and `!` are followed by the SHA-256 of the password: 64 hexadecimal digits in lower case")
@@ -173,23 +153,23 @@ pub(super) fn advise(finding: Diagnostic, problem: Problem, word: &str, target: 
 
 /// Categories that exist in every version of the target.
 fn categories(target: &Target) -> Vec<&'static str> {
-    let there = acl::categories(target).iter().filter(|one| one.since <= target.versions.first);
-    there.map(|category| category.name).collect()
+    let available = acl::categories(target).iter().filter(|category| category.since <= target.versions.first);
+    available.map(|category| category.name).collect()
 }
 
 /// Commands and subcommands that exist in every version of the target.
 fn commands(target: &Target) -> impl Iterator<Item = &'static str> + use<> {
     let VersionRange { first, last } = target.versions;
-    let there = move |command: &&acl::Command| command.at(first).is_some() && command.at(last).is_some();
-    acl::commands(target).iter().filter(there).map(|command| command.name)
+    let available = move |command: &&acl::Command| command.at(first).is_some() && command.at(last).is_some();
+    acl::commands(target).iter().filter(available).map(|command| command.name)
 }
 
-fn suggestion<T: fmt::Display>(close: &[T]) -> Vec<String> {
-    let quoted: Vec<_> = close.iter().map(|name| format!("`{name}`")).collect();
+fn suggestion<T: fmt::Display>(similar: &[T]) -> Vec<String> {
+    let quoted: Vec<_> = similar.iter().map(|name| format!("`{name}`")).collect();
     if quoted.is_empty() { Vec::new() } else { vec![format!("did you mean {}?", quoted.join(" or "))] }
 }
 
 /// The engine and version for titles.
-pub(super) fn shown(engine: Engine, versions: VersionRange) -> String {
+pub(super) fn product_version(engine: Engine, versions: VersionRange) -> String {
     format!("{} {versions}", engine.title())
 }

@@ -1,9 +1,9 @@
 //! Reads and checks the rules of a declared user, and reports mistakes at the exact word.
 
-use super::problem::{advise, shown};
-use super::{UserSources, channels_open, judge};
+use super::problem::{add_syntax_help, product_version};
+use super::{UserInputs, channels_open, validate};
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin};
-use crate::model::lower::perhaps_new;
+use crate::model::lower::unverified_name;
 use crate::servers::catalog::Modules;
 use crate::servers::text;
 use crate::servers::text::acl::{AclRule, SpannedRule, read_rules};
@@ -11,74 +11,83 @@ use crate::spec::{UserSpec, literal_secret};
 
 /// The valid rules, in order. Each invalid one is a finding.
 pub(super) fn read(
-    from: &UserSources<'_>,
+    inputs: &UserInputs<'_>,
     user: &At<String>,
     spec: &UserSpec,
     findings: &mut Diagnostics,
 ) -> Vec<At<AclRule>> {
     let mut all: Vec<SpannedRule> = Vec::new();
-    let mut places = Places::default();
-    let mut broken = false;
+    let mut source_map = RuleSourceMap::default();
+    let mut has_syntax_errors = false;
     for text in spec.rules.iter().flat_map(|rules| &rules.value.0) {
-        let offset = places.add(from.sources, text);
+        let offset = source_map.add(inputs.sources, text);
         let read = read_rules(&text.value);
         for error in read.errors {
-            broken = true;
+            has_syntax_errors = true;
             let word = text.value.get(error.span.range()).unwrap_or_default();
             let title = format!("a rule of `{}` cannot be read: {}", user.value, error.problem);
-            let finding =
-                Diagnostic::new(builtin::INVALID_ACL, places.place(error.span.shifted(offset)), title);
-            findings.push(advise(finding, error.problem, word, from.target));
+            let finding = Diagnostic::new(
+                builtin::INVALID_ACL,
+                source_map.spec_span(error.span.shifted(offset)),
+                title,
+            );
+            findings.push(add_syntax_help(finding, error.problem, word, inputs.target));
         }
         all.extend(read.rules.into_iter().map(|rule| shifted(rule, offset)));
     }
     all.retain(|rule| {
         let literal = matches!(rule.rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
         if literal {
-            let what = format!("a password of `{}`", user.value);
-            findings.push(literal_secret(At::new(what.as_str(), places.place(rule.span))));
+            let noun = format!("a password of `{}`", user.value);
+            findings.push(literal_secret(At::new(noun.as_str(), source_map.spec_span(rule.span))));
         }
         !literal
     });
-    let mut refused = refused(from, &all);
+    let mut rejected = rejected_rules(inputs, &all);
     // Modules have their own categories, and commands with a dot in their names.
-    let has_modules = from.target.build.modules != Modules::NONE;
-    let is_of_module = |one: &judge::Judged| match one.problem.unknown() {
+    let has_modules = inputs.target.build.modules != Modules::NONE;
+    let may_be_from_module = |rejection: &validate::RejectedRule| match rejection.problem.unknown() {
         Some(("command", name)) => name.contains('.'),
         unknown => unknown.is_some(),
     };
-    refused.retain(|one| !(has_modules && is_of_module(one)));
-    refused.retain(|one| {
-        let new = one.problem.unknown().filter(|_| from.target.is_unknown());
-        findings.extend(new.map(|(what, name)| {
-            perhaps_new(what, &At::new(name.to_owned(), places.place(one.span)), from.target)
+    rejected.retain(|rejection| !(has_modules && may_be_from_module(rejection)));
+    rejected.retain(|rejection| {
+        let new = rejection.problem.unknown().filter(|_| inputs.target.is_unknown());
+        findings.extend(new.map(|(noun, name)| {
+            unverified_name(
+                noun,
+                &At::new(name.to_owned(), source_map.spec_span(rejection.span)),
+                inputs.target,
+            )
         }));
         new.is_none()
     });
-    for one in &refused {
+    for rejection in &rejected {
         let title = format!(
             "{} refuses a rule of `{}`: {}",
-            shown(from.target.engine, from.target.versions),
+            product_version(inputs.target.engine, inputs.target.versions),
             user.value,
-            one.problem
+            rejection.problem
         );
-        let mut finding = Diagnostic::new(builtin::INVALID_ACL, places.place(one.span), title);
-        finding.help.extend(one.problem.help(from.target).into_iter().map(Into::into));
-        finding.notes.extend(one.problem.note().map(str::to_owned));
+        let mut finding = Diagnostic::new(builtin::INVALID_ACL, source_map.spec_span(rejection.span), title);
+        finding.help.extend(rejection.problem.help(inputs.target).into_iter().map(Into::into));
+        finding.notes.extend(rejection.problem.note().map(str::to_owned));
         findings.push(finding);
     }
-    if broken || !refused.is_empty() {
-        // Partial rights must not be rendered; the findings prevent that anyway.
-        all.retain(|rule| !refused.iter().any(|one| rule.span.range().contains(&(one.span.start as usize))));
+    if has_syntax_errors || !rejected.is_empty() {
+        // Partial permissions must not be rendered; the findings prevent that anyway.
+        all.retain(|rule| {
+            !rejected.iter().any(|rejection| rule.span.range().contains(&(rejection.span.start as usize)))
+        });
     }
-    all.into_iter().map(|rule| At::new(rule.rule, places.place(rule.span))).collect()
+    all.into_iter().map(|rule| At::new(rule.rule, source_map.spec_span(rule.span))).collect()
 }
 
-/// Why the first or the last of the versions refuses a rule. Valid rules must work on all of them.
-fn refused(from: &UserSources<'_>, rules: &[SpannedRule]) -> Vec<judge::Judged> {
-    let (target, open) = (from.target, channels_open(from));
-    let first = judge::judge(rules, target, target.versions.first, open);
-    if first.is_empty() { judge::judge(rules, target, target.versions.last, open) } else { first }
+/// The rules that the oldest or newest target version rejects.
+fn rejected_rules(inputs: &UserInputs<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
+    let (target, open) = (inputs.target, channels_open(inputs));
+    let first = validate::judge(rules, target, target.versions.first, open);
+    if first.is_empty() { validate::judge(rules, target, target.versions.last, open) } else { first }
 }
 
 fn shifted(rule: SpannedRule, offset: u32) -> SpannedRule {
@@ -86,41 +95,43 @@ fn shifted(rule: SpannedRule, offset: u32) -> SpannedRule {
     SpannedRule { rule: rule.rule, span: rule.span.shifted(offset), inner }
 }
 
-/// Several strings of the spec, joined, with the place of each.
+/// Maps offsets in a user's concatenated rule strings back to spans in the spec.
 #[derive(Default)]
-struct Places {
+struct RuleSourceMap {
+    /// For each string: its offset and length in the joined text, the offset of its content in the literal, and the
+    /// literal's span.
     strings: Vec<(u32, u32, Option<u32>, Span)>,
     length: u32,
 }
 
-impl Places {
+impl RuleSourceMap {
     /// Adds a string and returns its offset in the joined text.
     fn add(&mut self, sources: &Sources, text: &At<String>) -> u32 {
         let (offset, length) = (self.length, u32::try_from(text.value.len()).unwrap_or(u32::MAX));
-        self.strings.push((offset, length, content(sources.slice(text.span), &text.value), text.span));
+        self.strings.push((offset, length, content_offset(sources.slice(text.span), &text.value), text.span));
         self.length = offset.saturating_add(length).saturating_add(1);
         offset
     }
 
-    /// The place in the spec: of the word, or of the whole string if it has escapes.
-    fn place(&self, span: text::Span) -> Span {
+    /// The span in the spec: of the word, or of the whole string if it has escapes.
+    fn spec_span(&self, span: text::Span) -> Span {
         let last = self.strings.iter().rev().find(|(offset, ..)| *offset <= span.start);
-        let Some(&(offset, length, content, literal)) = last else {
+        let Some(&(offset, length, content_offset, literal)) = last else {
             // Cannot happen, because without a string there is no rule.
-            return self.strings.first().map_or_else(none, |(.., literal)| *literal);
+            return Span::default();
         };
-        let Some(content) = content else { return literal };
-        let within = |at: u32| literal.start + content + (at - offset).min(length);
-        Span { source: literal.source, start: within(span.start), end: within(span.end.max(span.start)) }
+        let Some(content_offset) = content_offset else { return literal };
+        let to_spec_offset = |position: u32| literal.start + content_offset + (position - offset).min(length);
+        Span {
+            source: literal.source,
+            start: to_spec_offset(span.start),
+            end: to_spec_offset(span.end.max(span.start)),
+        }
     }
 }
 
-fn none() -> Span {
-    Sources::span(Sources::default().add("", ""), 0..0)
-}
-
 /// Where the text begins in a literal, if it has no escapes.
-fn content(literal: &str, text: &str) -> Option<u32> {
+fn content_offset(literal: &str, text: &str) -> Option<u32> {
     let quotes = ["\"\"\"\r\n", "\"\"\"\n", "'''\r\n", "'''\n", "\"\"\"", "'''", "\"", "'"];
     let quote = quotes.into_iter().find(|quote| literal.starts_with(quote))?;
     let close = quote.trim_end();

@@ -1,18 +1,8 @@
-use std::path::Path;
-
 use super::*;
 use crate::diagnostic::builtin;
 use crate::servers::catalog::{Build, Engine, Modules};
 use crate::servers::text::acl::read_rules;
-use crate::spec::{ReadText, decode, load};
-
-struct One(String);
-
-impl ReadText for One {
-    fn read(&self, _: &Path) -> Result<String, String> {
-        Ok(self.0.clone())
-    }
-}
+use crate::testing::decode_spec;
 
 const BUILD: Build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
 
@@ -25,10 +15,8 @@ fn lower(
     let text = format!(
         "format = 1\nname = \"x\"\n[{engine}.d]\nversion = \"{version}\"\ntopology = \"standalone\"\n{rest}\n"
     );
+    let (spec, sources) = decode_spec(&text);
     let mut findings = Diagnostics::default();
-    let layers = load(Path::new("a.toml"), &One(text), &mut findings);
-    let spec = decode(&layers, &mut findings).unwrap();
-    assert!(findings.is_empty(), "{findings:?}");
     let (engine, table) =
         if engine == "redis" { (Engine::Redis, &spec.redis) } else { (Engine::Valkey, &spec.valkey) };
     let record = &table.get("d").unwrap().value;
@@ -42,8 +30,8 @@ fn lower(
         password: observer.value.password.clone().unwrap(),
     });
     let sentinel = login.clone().filter(|_| rest.contains("# sentinel too"));
-    let from = UserSources {
-        samples: false,
+    let inputs = UserInputs {
+        samples_keys: false,
         keyspaces: &[],
         declared: &record.users,
         replication: login.as_ref(),
@@ -54,22 +42,22 @@ fn lower(
         requirepass: None,
         channels_open: None,
         deployment: "d",
-        sources: &layers.sources,
+        sources: &sources,
     };
-    let users = users(&from, &mut findings);
+    let users = users(&inputs, &mut findings);
     let lines = users.iter().map(|user| {
         let rules: Vec<_> = user.rules.iter().map(|rule| rule.value.clone()).collect();
         let line = String::from_utf8(write_acl_line(&user.name.value, &rules).unwrap()).unwrap();
         format!("{line} ({} passwords)", user.passwords.len())
     });
     findings.sort();
-    let at = |finding: &Diagnostic| layers.sources.slice(finding.span().unwrap()).to_owned();
-    (lines.collect(), findings.into_iter().map(|f| (f.rule, at(&f), f)).collect())
+    let excerpt = |finding: &Diagnostic| sources.slice(finding.span().unwrap()).to_owned();
+    (lines.collect(), findings.into_iter().map(|f| (f.rule, excerpt(&f), f)).collect())
 }
 
 fn findings(engine: &str, version: &str, rules: &str) -> Vec<(String, String)> {
     let (_, found) = lower(engine, version, &format!("users.app.rules = {rules}"));
-    found.into_iter().map(|(_, at, finding)| (at, finding.title)).collect()
+    found.into_iter().map(|(_, excerpt, finding)| (excerpt, finding.title)).collect()
 }
 
 #[test]
@@ -95,7 +83,7 @@ fn declaring_users_turns_the_default_user_off() {
 }
 
 #[test]
-fn refused_rules_are_reported_at_the_exact_word() {
+fn rejected_rules_are_reported_at_the_exact_word() {
     assert_eq!(
         findings("redis", "7.2", "'~a +gett (+config|gte) @read ~* ~b'"),
         [
@@ -114,11 +102,11 @@ fn refused_rules_are_reported_at_the_exact_word() {
             ),
         ] as [(String, String); 4]
     );
-    // With escapes, only the place of the whole string is known.
+    // With escapes, only the span of the whole string is known.
     let found = findings("redis", "7.2", "\"+g\\u0065tt\"");
     assert_eq!(found[0].0, "\"+g\\u0065tt\"");
     let found = findings("redis", "7.2", "[\"on\", \"\"\"\n+get\n+nope\"\"\"]");
-    assert_eq!(found.iter().map(|(at, _)| at.as_str()).collect::<Vec<_>>(), ["+nope"]);
+    assert_eq!(found.iter().map(|(excerpt, _)| excerpt.as_str()).collect::<Vec<_>>(), ["+nope"]);
 }
 
 #[test]
@@ -140,14 +128,14 @@ fn help_suggests_the_intended_rule() {
 }
 
 #[test]
-fn versions_differ() {
+fn accepted_rules_depend_on_the_version() {
     let titles = |engine, version, rules: &str| {
         findings(engine, version, &format!("\"{rules}\""))
             .into_iter()
             .map(|(_, title)| title)
             .collect::<Vec<_>>()
     };
-    for (engine, version, rules, refused) in [
+    for (engine, version, rules, rejected) in [
         ("redis", "6.0", "resetchannels", true),
         ("redis", "6.2", "resetchannels &a", false),
         ("redis", "6.2", "&a", true),
@@ -167,13 +155,13 @@ fn versions_differ() {
         ("valkey", "8.1", "db=0", true),
     ] {
         let found = titles(engine, version, rules);
-        assert_eq!(!found.is_empty(), refused, "{engine} {version} {rules}: {found:?}");
+        assert_eq!(!found.is_empty(), rejected, "{engine} {version} {rules}: {found:?}");
         assert!(found.len() <= 1);
     }
 }
 
 #[test]
-fn passwords_in_rules_are_refused() {
+fn passwords_in_rules_are_rejected() {
     let (users, found) = lower("redis", "7.2", "users.app.rules = \"on >hunter2 ~a <hunter3\"");
     assert_eq!(found.iter().map(|(code, ..)| *code).collect::<Vec<_>>(), [builtin::LITERAL_SECRET; 2]);
     assert_eq!(found[0].1, ">hunter2");
@@ -184,7 +172,7 @@ fn passwords_in_rules_are_refused() {
 }
 
 #[test]
-fn rights_are_derived() {
+fn permissions_are_derived() {
     let login = "replication = { user = \"sync\", password = { env = \"R\" } }";
     let (users, found) = lower("redis", "6.2", login);
     assert_eq!(found, []);
@@ -210,21 +198,21 @@ fn rights_are_derived() {
     let closed = rules.iter().position(|rule| *rule == AclRule::ResetChannels).unwrap();
     let is_open = |rule: &AclRule| *rule == AclRule::Channel(b"__sentinel__:hello".to_vec());
     assert!(rules.iter().position(is_open).unwrap() > closed);
-    // No rights are derived for the default user.
+    // No permissions are derived for the default user.
     assert_eq!(lower("redis", "7.2", "replication = { password = { env = \"R\" } }").0, Vec::<String>::new());
 }
 
 #[test]
 fn an_observer_does_not_change_the_default_user() {
     let observer = "observer = { user = \"o\", password = { env = \"O\" } }";
-    let rights = "user o on resetchannels +info +config|get +acl|list (1 passwords)";
+    let observer_line = "user o on resetchannels +info +config|get +acl|list (1 passwords)";
     let (lines, findings) = lower("redis", "7.2", observer);
     assert!(findings.is_empty());
-    assert_eq!(lines, ["user default on nopass ~* &* +@all (0 passwords)", rights]);
+    assert_eq!(lines, ["user default on nopass ~* &* +@all (0 passwords)", observer_line]);
     // The password of the replicas becomes its password. Only the ACL file makes the server require it.
     let replication = format!("{observer}\nreplication = {{ password = {{ env = \"R\" }} }}");
     let (lines, _) = lower("redis", "7.2", &replication);
-    assert_eq!(lines, ["user default on ~* &* +@all (1 passwords)", rights]);
+    assert_eq!(lines, ["user default on ~* &* +@all (1 passwords)", observer_line]);
     let users = format!("{observer}\n[redis.d.users.a]\npasswords = {{ env = \"A\" }}");
     let (lines, _) = lower("redis", "7.2", &users);
     assert!(lines.contains(&"user default off (0 passwords)".to_owned()), "{lines:?}");
@@ -233,7 +221,7 @@ fn an_observer_does_not_change_the_default_user() {
 }
 
 #[test]
-fn user_names_with_spaces_are_refused() {
+fn user_names_with_spaces_are_rejected() {
     let (_, found) = lower("redis", "7.2", "replication = { user = \"a b\", password = { env = \"R\" } }");
     assert_eq!((found[0].0, found[0].1.as_str()), (builtin::UNREPRESENTABLE, "\"a b\""));
 }

@@ -1,34 +1,18 @@
-use std::path::Path;
-
 use crate::model::Assigned;
-use crate::pipeline::{Compiled, compile};
+use crate::pipeline::example::compile_example;
 use crate::servers::value::Value;
-use crate::spec::{Date, ReadText};
+use crate::testing::rule_names;
 
-struct One(String);
-
-impl ReadText for One {
-    fn read(&self, _: &Path) -> Result<String, String> {
-        Ok(self.0.clone())
-    }
-}
-
-fn compiled(version: &str, topology: &str, rest: &str) -> Compiled {
-    let text = format!(
+fn spec(version: &str, topology: &str, rest: &str) -> String {
+    format!(
         "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
          [redis.s]\nversion = \"{version}\"\n{topology}\n{rest}\n"
-    );
-    compile(Path::new("a.toml"), &One(text), Date { year: 2026, month: 1, day: 1 })
-}
-
-fn codes(topology: &str, rest: &str) -> Vec<&'static str> {
-    let compiled = compiled("7.2", topology, rest);
-    compiled.findings.iter().map(|finding| finding.rule.name).collect()
+    )
 }
 
 /// The value of a directive on every node.
 fn values(topology: &str, rest: &str, name: &str) -> Vec<Option<String>> {
-    let model = compiled("7.2", topology, rest).model.unwrap();
+    let model = compile_example(&spec("7.2", topology, rest), &[]).model.unwrap();
     let deployment = &model.deployments[0];
     let value = |node| match &deployment.setting(node, name)?.value {
         Assigned::Value(Value::Integer(number)) => Some(number.to_string()),
@@ -45,20 +29,34 @@ const FILES: &str =
     "config.tls-cert-file = \"/c\"\nconfig.tls-key-file = \"/k\"\nconfig.tls-ca-cert-file = \"/a\"\n";
 
 #[test]
-fn tls_by_hand_is_reported_once_if_other_servers_depend_on_it() {
+fn explicit_tls_is_reported_once_in_replicated_topologies() {
     let files = FILES;
     for line in
         ["tls-port = 6390", "tls-replication = true", "tls-port = 6390\nconfig.tls-replication = \"yes\""]
     {
-        assert_eq!(codes(REPLICATED, &format!("{files}config.{line}")), ["derived-by-hand"], "{line}");
-        assert_eq!(codes(REPLICATED, &format!("config.{line}")), ["derived-by-hand"], "{line}");
+        assert_eq!(
+            rule_names(&spec("7.2", REPLICATED, &format!("{files}config.{line}"))),
+            ["derived-by-hand"],
+            "{line}"
+        );
+        assert_eq!(
+            rule_names(&spec("7.2", REPLICATED, &format!("config.{line}"))),
+            ["derived-by-hand"],
+            "{line}"
+        );
     }
-    let alone = "topology = \"standalone\"\nhosts = [\"a\", \"b\"]";
-    assert_eq!(codes(alone, &format!("{files}config.tls-port = 6390")), NONE);
-    assert_eq!(codes(REPLICATED, &format!("{files}config.tls-port = {{ override = 6390 }}")), NONE);
-    assert_eq!(codes(REPLICATED, "config.tls-port = 0\nconfig.tls-replication = false"), NONE);
+    let standalone = "topology = \"standalone\"\nhosts = [\"a\", \"b\"]";
+    assert_eq!(rule_names(&spec("7.2", standalone, &format!("{files}config.tls-port = 6390"))), NONE);
+    assert_eq!(
+        rule_names(&spec("7.2", REPLICATED, &format!("{files}config.tls-port = {{ override = 6390 }}"))),
+        NONE
+    );
+    assert_eq!(
+        rule_names(&spec("7.2", REPLICATED, "config.tls-port = 0\nconfig.tls-replication = false")),
+        NONE
+    );
     let node = format!("{files}nodes.a.config.tls-port = 6390");
-    assert_eq!(codes(REPLICATED, &node), ["derived-by-hand"]);
+    assert_eq!(rule_names(&spec("7.2", REPLICATED, &node)), ["derived-by-hand"]);
 }
 
 const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }";
@@ -67,40 +65,40 @@ const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file
 fn a_separate_tls_port_counts_up_with_the_plain_one() {
     let table = TABLE.replace(" }", ", port = 7100 }");
     let some = |ports: &[u16]| ports.iter().map(|port| Some(port.to_string())).collect::<Vec<_>>();
-    let alone = "topology = \"standalone\"\nport = 7000\nhosts = [\"a\", \"b\", \"a\"]";
-    assert_eq!(values(alone, &table, "tls-port"), some(&[7100, 7100, 7101]));
-    assert_eq!(codes(alone, &table), NONE);
+    let standalone = "topology = \"standalone\"\nport = 7000\nhosts = [\"a\", \"b\", \"a\"]";
+    assert_eq!(values(standalone, &table, "tls-port"), some(&[7100, 7100, 7101]));
+    assert_eq!(rule_names(&spec("7.2", standalone, &table)), NONE);
     let cluster =
         "topology = \"cluster\"\nport = 7000\nhosts = [\"a\", \"b\"]\nshards = 3\nsurvives = \"nothing\"";
     assert_eq!(values(cluster, &table, "tls-port"), some(&[7100, 7100, 7101]));
     let last = TABLE.replace(" }", ", port = 65535 }");
-    assert_eq!(codes(alone, &last), ["invalid-value"]);
+    assert_eq!(rule_names(&spec("7.2", standalone, &last)), ["invalid-value"]);
 }
 
 #[test]
 fn replication_uses_tls_if_there_are_replicas() {
-    let alone = "topology = \"standalone\"\nhosts = [\"a\", \"b\"]";
-    assert_eq!(values(alone, TABLE, "tls-replication"), [None, None]);
+    let standalone = "topology = \"standalone\"\nhosts = [\"a\", \"b\"]";
+    assert_eq!(values(standalone, TABLE, "tls-replication"), [None, None]);
     let on = Some("true".to_owned());
     assert_eq!(values(REPLICATED, TABLE, "tls-replication"), [on.clone(), on.clone()]);
-    let asked = TABLE.replace(" }", ", replication = true }");
-    assert_eq!(values(alone, &asked, "tls-replication"), [on.clone(), on]);
+    let explicit = TABLE.replace(" }", ", replication = true }");
+    assert_eq!(values(standalone, &explicit, "tls-replication"), [on.clone(), on]);
     // Without certificate checks, no authority is needed.
     let open = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }";
-    assert_eq!(codes(alone, open), NONE);
-    assert_eq!(codes(REPLICATED, open), ["incomplete-tls"]);
+    assert_eq!(rule_names(&spec("7.2", standalone, open)), NONE);
+    assert_eq!(rule_names(&spec("7.2", REPLICATED, open)), ["incomplete-tls"]);
 }
 
 #[test]
 fn key_passwords_need_a_server_that_supports_them() {
     let table = TABLE.replace(" }", ", key-file-password = { env = \"KEY\" } }");
     for (version, expected) in [("6.0", 1), ("6.2", 1), ("6.2.2", 0), ("7.2", 0)] {
-        let compiled = compiled(version, REPLICATED, &table);
-        let own = compiled
+        let compiled = compile_example(&spec(version, REPLICATED, &table), &[]);
+        let relevant = compiled
             .findings
             .iter()
             .filter(|finding| finding.rule != crate::check::rules::exposed_version::RULE);
-        let titles: Vec<_> = own.map(|finding| finding.title.as_str()).collect();
+        let titles: Vec<_> = relevant.map(|finding| finding.title.as_str()).collect();
         let title = format!("`tls.key-file-password` needs Redis 6.2.2, and `s` runs {version}");
         assert_eq!(titles, vec![title.as_str(); expected], "{version}");
     }
@@ -108,9 +106,15 @@ fn key_passwords_need_a_server_that_supports_them() {
 
 #[test]
 fn missing_tls_settings_or_build_support_are_reported() {
-    assert_eq!(codes(REPLICATED, &format!("{TABLE}\nconfig.tls-replication = true")), NONE);
-    assert_eq!(codes(REPLICATED, &format!("tls = 3\n{FILES}config.tls-replication = true")), ["wrong-type"]);
+    assert_eq!(
+        rule_names(&spec("7.2", REPLICATED, &format!("{TABLE}\nconfig.tls-replication = true"))),
+        NONE
+    );
+    assert_eq!(
+        rule_names(&spec("7.2", REPLICATED, &format!("tls = 3\n{FILES}config.tls-replication = true"))),
+        ["wrong-type"]
+    );
     let without = "build = { tls = false }\nconfig.tls-replication = true";
-    assert!(!codes(REPLICATED, without).contains(&"derived-by-hand"));
-    assert!(codes(REPLICATED, without).contains(&"contradictory-settings"));
+    assert!(!rule_names(&spec("7.2", REPLICATED, without)).contains(&"derived-by-hand"));
+    assert!(rule_names(&spec("7.2", REPLICATED, without)).contains(&"contradictory-settings"));
 }

@@ -1,39 +1,23 @@
-use std::path::Path;
-
 use super::*;
 use crate::diagnostic::builtin;
 use crate::model::{Model, Setting};
-use crate::pipeline::{Compiled, compile};
-use crate::spec::{Date, ReadText};
+use crate::pipeline::example::compile_example;
+use crate::testing::rule_names;
 
-struct One(String);
-
-impl ReadText for One {
-    fn read(&self, _: &Path) -> Result<String, String> {
-        Ok(self.0.clone())
-    }
-}
-
-fn compiled(version: &str, set: &str, watch: &str, address: &str) -> Compiled {
-    let text = format!(
-        "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
+fn spec(version: &str, set: &str, watch: &str) -> String {
+    format!(
+        "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
          [sentinels.main]\nversion = \"{version}\"\nhosts = [\"a\", \"b\"]\n{set}\n\
          [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\nconfig.protected-mode = false\nsurvives = \"nothing\"\nlints.open-server = \"allow\"\n\
          [redis.s.sentinel]\nset = \"main\"\nquorum = 2\n{watch}\n"
-    );
-    let today = Date { year: 2026, month: 1, day: 1 };
-    compile(Path::new("a.toml"), &One(text), today)
+    )
 }
 
 fn model(version: &str, set: &str, watch: &str) -> Model {
-    let compiled = compiled(version, set, watch, "10.0.0.1");
+    let compiled = compile_example(&spec(version, set, watch), &[]);
     let titles: Vec<_> = compiled.findings.iter().map(|finding| &finding.title).collect();
     assert!(titles.is_empty(), "{titles:?}");
     compiled.model.unwrap()
-}
-
-fn codes(version: &str, set: &str, watch: &str) -> Vec<&'static str> {
-    compiled(version, set, watch, "10.0.0.1").findings.iter().map(|finding| finding.rule.name).collect()
 }
 
 #[test]
@@ -70,7 +54,7 @@ fn a_set_has_nodes_plain_directives_and_sentinel_settings() {
     assert_eq!(names(&set.nodes[0]), ["bind", "dir", "loglevel", "port"]);
     assert_eq!(lines(set.global.list()), ["deny-scripts-reconfig yes"]);
     assert!(set.global.get("sentinel-pass").unwrap().secret().is_some());
-    let own: Vec<_> = set.globals(&set.nodes[1]).into_iter().map(|one| one.name.as_str()).collect();
+    let own: Vec<_> = set.globals(&set.nodes[1]).into_iter().map(|setting| setting.name.as_str()).collect();
     assert_eq!(own, ["announce-ip", "deny-scripts-reconfig", "sentinel-pass"]);
 }
 
@@ -87,7 +71,7 @@ fn deployment_settings_depend_on_the_version_of_the_sentinels() {
 
 #[test]
 fn each_mistake_is_reported_once() {
-    let watch = |text| codes("7.0", "", text);
+    let watch = |text| rule_names(&spec("7.0", "", text));
     assert_eq!(watch("down-after-milliseconds = \"30s\""), ["reinterpreted-value"]);
     assert_eq!(watch("down-after-milliseconds = 0"), ["invalid-value"]);
     assert_eq!(watch("down-after-miliseconds = 5"), ["unknown-directive"]);
@@ -97,8 +81,11 @@ fn each_mistake_is_reported_once() {
     assert_eq!(watch("auth-user = \"my app\""), ["unrepresentable"]);
     assert_eq!(watch("monitor = \"x\""), ["derived-by-hand"]);
     assert_eq!(watch("rename-command = [\"CONFIG a\", \"config b\"]"), ["contradictory-settings"]);
-    assert_eq!(codes("6.2", "", "master-reboot-down-after-period = 5"), ["unavailable-directive"]);
-    let set = |text: &str| codes("7.0", &format!("[sentinels.main.config]\n{text}"), "");
+    assert_eq!(
+        rule_names(&spec("6.2", "", "master-reboot-down-after-period = 5")),
+        ["unavailable-directive"]
+    );
+    let set = |text: &str| rule_names(&spec("7.0", &format!("[sentinels.main.config]\n{text}"), ""));
     assert_eq!(set("resolve-hostname = true"), ["unknown-directive"]);
     assert_eq!(set("parallel-syncs = 2"), ["misplaced-key"]);
     assert_eq!(set("port = 26380"), ["derived-by-hand"]);
@@ -108,12 +95,13 @@ fn each_mistake_is_reported_once() {
 
 #[test]
 fn host_names_need_resolve_hostnames() {
-    let named = |version, set| compiled(version, set, "", "cache-a.example");
-    let set = named("7.0", "").model.unwrap().sentinels.remove(0);
+    let with_hostname =
+        |version, set| compile_example(&spec(version, set, "").replace("10.0.0.1", "cache-a.example"), &[]);
+    let set = with_hostname("7.0", "").model.unwrap().sentinels.remove(0);
     assert_eq!(lines(set.global.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
-    let by_hand = named("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
-    assert_eq!(by_hand.findings.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
-    let old = named("6.0", "");
+    let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
+    assert_eq!(explicit.findings.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
+    let old = with_hostname("6.0", "");
     assert!(old.findings.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
     assert!(old.model.unwrap().sentinels[0].global.is_empty());
 }
@@ -129,15 +117,15 @@ fn an_observer_creates_an_acl_file() {
         let file = set.setting(&set.nodes[0], "aclfile").is_some();
         (users, file)
     };
-    let named = |default: usize| vec![("default".to_owned(), default), ("o".to_owned(), 1)];
-    assert_eq!(with("6.2", ""), (named(0), true));
-    assert_eq!(with("7.2", "config.requirepass = { env = \"P\" }"), (named(1), true));
+    let expected = |default: usize| vec![("default".to_owned(), default), ("o".to_owned(), 1)];
+    assert_eq!(with("6.2", ""), (expected(0), true));
+    assert_eq!(with("7.2", "config.requirepass = { env = \"P\" }"), (expected(1), true));
     for (version, rest) in [
         ("6.0", ""),
         ("7.2", "nodes.a.config.requirepass = { env = \"P\" }"),
         ("7.2", "config.user = \"x on nopass +ping\""),
     ] {
-        let codes = codes(version, &format!("{observer}\n{rest}"), "");
-        assert_eq!(codes, ["contradictory-settings"], "{version} {rest}");
+        let rules = rule_names(&spec(version, &format!("{observer}\n{rest}"), ""));
+        assert_eq!(rules, ["contradictory-settings"], "{version} {rest}");
     }
 }

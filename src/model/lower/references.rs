@@ -3,97 +3,94 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strum::IntoEnumIterator as _;
+
 use super::Lowering;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Rule, Span, builtin, listed, nearest};
 use crate::spec::{Spec, literal_secret, literal_secrets};
 
-/// What a name refers to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+/// Longer lists of alternatives would drown the message.
+pub(super) const MAX_LISTED_NAMES: usize = 12;
+/// How many further uses of an undefined name are shown.
+const MAX_RELATED_SPANS: usize = 3;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::EnumIter)]
+#[strum(serialize_all = "lowercase")]
+pub(super) enum ReferenceKind {
     Host,
     Profile,
+    #[strum(to_string = "set of sentinels")]
     Sentinels,
 }
 
-impl Kind {
-    const ALL: [Kind; 3] = [Kind::Host, Kind::Profile, Kind::Sentinels];
-
-    fn what(self) -> &'static str {
-        match self {
-            Kind::Host => "host",
-            Kind::Profile => "profile",
-            Kind::Sentinels => "set of sentinels",
-        }
-    }
-
+impl ReferenceKind {
     fn table(self) -> &'static str {
         match self {
-            Kind::Host => "[hosts]",
-            Kind::Profile => "[profiles]",
-            Kind::Sentinels => "[sentinels]",
+            ReferenceKind::Host => "[hosts]",
+            ReferenceKind::Profile => "[profiles]",
+            ReferenceKind::Sentinels => "[sentinels]",
         }
     }
 
     fn undefined(self) -> &'static Rule {
         match self {
-            Kind::Host => builtin::UNDEFINED_HOST,
-            Kind::Profile => builtin::UNDEFINED_PROFILE,
-            Kind::Sentinels => builtin::UNDEFINED_SENTINELS,
+            ReferenceKind::Host => builtin::UNDEFINED_HOST,
+            ReferenceKind::Profile => builtin::UNDEFINED_PROFILE,
+            ReferenceKind::Sentinels => builtin::UNDEFINED_SENTINELS,
         }
     }
 
     fn unused(self) -> &'static Rule {
         match self {
-            Kind::Host => builtin::UNUSED_HOST,
-            Kind::Profile => builtin::UNUSED_PROFILE,
-            Kind::Sentinels => builtin::UNUSED_SENTINELS,
+            ReferenceKind::Host => builtin::UNUSED_HOST,
+            ReferenceKind::Profile => builtin::UNUSED_PROFILE,
+            ReferenceKind::Sentinels => builtin::UNUSED_SENTINELS,
         }
     }
 
     fn declared(self, spec: &Spec) -> BTreeMap<&str, Span> {
-        fn names<T>(named: &crate::spec::Named<T>) -> BTreeMap<&str, Span> {
-            named.entries().map(|entry| (entry.name.value.as_str(), entry.name.span)).collect()
+        fn names<T>(records: &crate::spec::Named<T>) -> BTreeMap<&str, Span> {
+            records.entries().map(|entry| (entry.name.value.as_str(), entry.name.span)).collect()
         }
         match self {
-            Kind::Host => names(&spec.hosts),
-            Kind::Profile => names(&spec.profiles),
-            Kind::Sentinels => names(&spec.sentinels),
+            ReferenceKind::Host => names(&spec.hosts),
+            ReferenceKind::Profile => names(&spec.profiles),
+            ReferenceKind::Sentinels => names(&spec.sentinels),
         }
     }
 }
 
-/// Every use of a name so far.
+/// The spans of all references seen so far.
 #[derive(Debug, Default)]
-pub(super) struct Uses {
-    spans: BTreeMap<(Kind, String), BTreeSet<Span>>,
+pub(super) struct References {
+    spans: BTreeMap<(ReferenceKind, String), BTreeSet<Span>>,
 }
 
-impl Uses {
-    /// Notes a use.
-    pub(super) fn note(&mut self, kind: Kind, name: &At<String>) {
+impl References {
+    pub(super) fn record(&mut self, kind: ReferenceKind, name: &At<String>) {
         self.spans.entry((kind, name.value.clone())).or_default().insert(name.span);
     }
 
     /// Reports undefined names and, if `all_seen`, unused declarations. A typo makes one name undefined and another
     /// one unused. It is reported once, at its first use.
     pub(super) fn report(&self, spec: &Spec, all_seen: bool, findings: &mut Diagnostics) {
-        for kind in Kind::ALL {
+        for kind in ReferenceKind::iter() {
             let declared = kind.declared(spec);
             let mut unused: BTreeMap<&str, Span> = declared
                 .iter()
                 .filter(|(name, _)| !self.spans.contains_key(&(kind, (**name).to_owned())))
                 .map(|(name, span)| (*name, *span))
                 .collect();
-            for ((_, name), spans) in self.spans.iter().filter(|((of, _), _)| *of == kind) {
+            for ((_, name), spans) in self.spans.iter().filter(|((other, _), _)| *other == kind) {
                 if !declared.contains_key(name.as_str()) {
                     findings.extend(undefined(kind, name, spans, &declared, &mut unused));
                 }
             }
-            if kind == Kind::Profile {
-                findings.extend(unused.keys().flat_map(|name| secrets_of(spec, name)));
+            if kind == ReferenceKind::Profile {
+                findings.extend(unused.keys().flat_map(|name| literal_secrets_in_profile(spec, name)));
             }
             for (name, span) in unused.into_iter().filter(|_| all_seen) {
-                let title = format!("nothing uses the {} `{name}`", kind.what());
+                let title = format!("nothing uses the {kind} `{name}`");
                 findings.push(Diagnostic::new(kind.unused(), span, title).help("use it or remove it"));
             }
         }
@@ -115,7 +112,7 @@ impl Lowering<'_> {
                     "it is a set of sentinels: artifacts select those with `engines = [\"sentinel\"]`"
                         .to_owned()
                 }
-                Some(near) => format!("did you mean `{near}`?"),
+                Some(similar) => format!("did you mean `{similar}`?"),
                 None if known.is_empty() => "the spec has no deployment".to_owned(),
                 None => format!("the deployments are {}", listed(&known)),
             };
@@ -125,8 +122,8 @@ impl Lowering<'_> {
     }
 }
 
-/// Literal secrets in unused profiles, whose settings are never typed.
-fn secrets_of(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
+/// Reports literal secrets in an unused profile, whose settings are not otherwise validated.
+fn literal_secrets_in_profile(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
     let config = spec.profiles.get(profile).and_then(|profile| profile.config.as_ref());
     let entries = config.map_or(&[][..], |config| &config.value.entries);
     let secrets = entries.iter().flat_map(|entry| literal_secrets(&entry.name.value, &entry.value));
@@ -134,31 +131,31 @@ fn secrets_of(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
 }
 
 fn undefined(
-    kind: Kind,
+    kind: ReferenceKind,
     name: &str,
     spans: &BTreeSet<Span>,
     declared: &BTreeMap<&str, Span>,
     unused: &mut BTreeMap<&str, Span>,
 ) -> Option<Diagnostic> {
     let (first, others) = (spans.first()?, spans.iter().skip(1));
-    let title = format!("`{name}` is not a declared {}", kind.what());
+    let title = format!("`{name}` is not a declared {kind}");
     let mut finding = Diagnostic::new(kind.undefined(), *first, title);
-    for other in others.take(3) {
+    for other in others.take(MAX_RELATED_SPANS) {
         finding = finding.related(*other, "also used here");
     }
-    if let Some(twin) = nearest(name, unused.keys().copied())
-        && let Some(span) = unused.remove(twin)
+    if let Some(intended) = nearest(name, unused.keys().copied())
+        && let Some(span) = unused.remove(intended)
     {
-        let label = format!("`{twin}` is declared here but not used");
-        return Some(finding.related(span, label).help(format!("did you mean `{twin}`?")));
+        let label = format!("`{intended}` is declared here but not used");
+        return Some(finding.related(span, label).help(format!("did you mean `{intended}`?")));
     }
     let known: Vec<&str> = declared.keys().copied().collect();
     Some(match nearest(name, known.iter().copied()) {
-        Some(near) => {
+        Some(similar) => {
             let declare = format!("declare it under {}", kind.table());
-            finding.help(format!("did you mean `{near}`? If not, {declare}"))
+            finding.help(format!("did you mean `{similar}`? If not, {declare}"))
         }
-        None if known.is_empty() || known.len() > 12 => {
+        None if known.is_empty() || known.len() > MAX_LISTED_NAMES => {
             finding.help(format!("declare it under {}", kind.table()))
         }
         None => finding.help(format!("declare it under {}, or use one of {}", kind.table(), listed(&known))),

@@ -1,5 +1,5 @@
-//! Computes a user's rights: simulates `ACLSetUser` (acl.c of 6.0.16, 6.2.14, 7.0.15, 7.2.6) for the commands of one
-//! version. [`super::judge()`] checks whether a server accepts the rules.
+//! Computes a user's permissions by simulating `ACLSetUser` (acl.c of 6.0.16, 6.2.14, 7.0.15, 7.2.6) with the
+//! commands of one version. `validate.rs` checks whether a server accepts the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use crate::servers::catalog::acl::{self, Command};
 use crate::servers::catalog::{Catalog, CommandSet, Version, VersionCommands};
 use crate::servers::text::acl::AclRule;
 
-/// A user's rights after all of its rules.
+/// A user's permissions after all of its rules.
 #[derive(Debug, Clone)]
 pub struct Rights {
     /// Whether it is `on`.
@@ -17,32 +17,30 @@ pub struct Rights {
     pub free: bool,
     /// Whether its rules add a password that no later rule removes.
     pub has_hash: bool,
-    /// Its own rights.
+    /// The root selector: the rules outside parentheses.
     pub root: Access,
-    /// The rights of its selectors. Each selector applies independently.
+    /// Additional selectors. Each applies independently.
     pub selectors: Vec<Access>,
 }
 
 impl Rights {
-    /// Its own rights and those of each selector.
+    /// The root selector, followed by the others.
     pub fn all(&self) -> impl Iterator<Item = &Access> {
         std::iter::once(&self.root).chain(&self.selectors)
     }
 
-    /// Whether any of its rights has the command.
+    /// Whether any selector allows the command.
     pub fn may(&self, name: &str, sub: Option<&str>) -> bool {
         self.all().any(|access| access.may(name, sub))
     }
 }
 
-/// Commands, keys and channels that can be used together.
+/// An ACL selector: commands, keys and channels that can be used together.
 #[derive(Debug, Clone)]
 pub struct Access {
-    /// All keys.
     pub all_keys: bool,
     /// Key patterns: read, write, pattern.
     pub keys: Vec<(bool, bool, Vec<u8>)>,
-    /// All channels.
     pub all_channels: bool,
     /// Channel patterns.
     pub channels: Vec<Vec<u8>>,
@@ -52,19 +50,19 @@ pub struct Access {
     commands: CommandSet,
     /// Commands that are only allowed with a certain first argument.
     first_arguments: BTreeSet<(String, String)>,
-    server: Server,
+    context: AclContext,
 }
 
-/// The server that the commands belong to.
+/// The server version that rules are evaluated for.
 #[derive(Debug, Clone)]
-struct Server {
+struct AclContext {
     catalog: Catalog,
     version: Version,
-    has: Arc<VersionCommands>,
+    commands: Arc<VersionCommands>,
     channels_open: bool,
 }
 
-/// The rights that rules give on a version. `channels_open` is the value of `acl-pubsub-default`.
+/// The permissions that rules give on a version. `channels_open` is the value of `acl-pubsub-default`.
 pub fn rights<'r>(
     rules: impl IntoIterator<Item = &'r AclRule>,
     catalog: impl Into<Catalog>,
@@ -72,15 +70,16 @@ pub fn rights<'r>(
     channels_open: bool,
 ) -> Rights {
     let catalog = catalog.into();
-    let server = Server { catalog, version, has: VersionCommands::of(catalog, version), channels_open };
-    let fresh = || Rights {
+    let context =
+        AclContext { catalog, version, commands: VersionCommands::of(catalog, version), channels_open };
+    let new_user = || Rights {
         enabled: false,
         free: false,
         has_hash: false,
-        root: Access::new(&server),
+        root: Access::new(&context),
         selectors: Vec::new(),
     };
-    let mut rights = fresh();
+    let mut rights = new_user();
     for rule in rules {
         match rule {
             AclRule::On => rights.enabled = true,
@@ -88,10 +87,10 @@ pub fn rights<'r>(
             AclRule::NoPass => (rights.free, rights.has_hash) = (true, false),
             AclRule::ResetPass => (rights.free, rights.has_hash) = (false, false),
             AclRule::AddHash(_) | AclRule::AddPassword(_) => (rights.free, rights.has_hash) = (false, true),
-            AclRule::Reset => rights = fresh(),
+            AclRule::Reset => rights = new_user(),
             AclRule::ClearSelectors => rights.selectors.clear(),
             AclRule::Selector(inner) => {
-                let mut access = Access::new(&server);
+                let mut access = Access::new(&context);
                 for rule in inner {
                     access.apply(rule);
                 }
@@ -104,38 +103,39 @@ pub fn rights<'r>(
 }
 
 impl Access {
-    fn new(server: &Server) -> Self {
+    fn new(context: &AclContext) -> Self {
         Access {
             all_keys: false,
             keys: Vec::new(),
-            all_channels: server.channels_open,
+            all_channels: context.channels_open,
             channels: Vec::new(),
             databases: None,
             commands: CommandSet::default(),
             first_arguments: BTreeSet::new(),
-            server: server.clone(),
+            context: context.clone(),
         }
     }
 
     /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
     pub fn may(&self, name: &str, sub: Option<&str>) -> bool {
         let Some(sub) = sub else { return self.has(name, None) };
-        let own = acl::command(self.server.catalog, name, Some(sub))
-            .is_some_and(|command| self.server.has.known_only && command.at(self.server.version).is_some());
-        if own {
+        let is_subcommand = acl::command(self.context.catalog, name, Some(sub)).is_some_and(|command| {
+            self.context.commands.known_only && command.at(self.context.version).is_some()
+        });
+        if is_subcommand {
             return self.has(name, Some(sub));
         }
         self.has(name, None) || self.first_arguments.contains(&(name.to_owned(), sub.to_owned()))
     }
 
     fn has(&self, name: &str, sub: Option<&str>) -> bool {
-        acl::position(self.server.catalog, name, sub).is_some_and(|at| self.commands.contains(at))
+        acl::position(self.context.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
     }
 
     /// The commands and subcommands that are allowed with all arguments.
     pub fn commands(&self) -> impl Iterator<Item = &'static Command> + '_ {
-        let commands = acl::commands(self.server.catalog);
-        self.commands.places().map(|at| &commands[at])
+        let commands = acl::commands(self.context.catalog);
+        self.commands.places().map(|index| &commands[index])
     }
 
     /// Whether its patterns allow reading a key, or writing it.
@@ -151,9 +151,8 @@ impl Access {
                 .any(|(read, write, pattern)| *(if to_write { write } else { read }) && matches(pattern))
     }
 
-    /// Whether all commands are allowed.
     pub fn has_all_commands(&self) -> bool {
-        self.commands.has_all(&self.server.has.all)
+        self.commands.has_all(&self.context.commands.all)
     }
 
     /// Whether no command is allowed, not even with a certain first argument.
@@ -163,12 +162,12 @@ impl Access {
 
     /// Whether both allow the same, however it is written.
     pub fn is_same(&self, other: &Access) -> bool {
-        self.key() == other.key() && self.commands.is_same(&other.commands)
+        self.normalized_scope() == other.normalized_scope() && self.commands.is_same(&other.commands)
     }
 
-    /// Whether everything that the other allows is certainly allowed here too.
+    /// Whether this allows all commands of `other`, on the same keys and channels.
     pub fn includes(&self, other: &Access) -> bool {
-        self.key() == other.key() && self.lacks(other).next().is_none()
+        self.normalized_scope() == other.normalized_scope() && self.lacks(other).next().is_none()
     }
 
     /// The names of commands that the other allows and this one does not.
@@ -185,11 +184,11 @@ impl Access {
     }
 
     /// Everything except the commands, normalized: separate patterns for reading and writing are merged.
-    fn key(&self) -> impl PartialEq + use<> {
+    fn normalized_scope(&self) -> impl PartialEq + use<> {
         let mut keys: BTreeMap<Vec<u8>, (bool, bool)> = BTreeMap::new();
         for (read, write, pattern) in &self.keys {
-            let rights = keys.entry(pattern.clone()).or_default();
-            *rights = (rights.0 || *read, rights.1 || *write);
+            let access = keys.entry(pattern.clone()).or_default();
+            *access = (access.0 || *read, access.1 || *write);
         }
         let channels: BTreeSet<Vec<u8>> = self.channels.iter().cloned().collect();
         let channels = (self.all_channels, channels);
@@ -207,7 +206,7 @@ impl Access {
             AclRule::ResetChannels => (self.all_channels, self.channels) = (false, Vec::new()),
             AclRule::Channel(pattern) => self.channels.push(pattern.clone()),
             AclRule::AllCommands => {
-                self.commands.clone_from(&self.server.has.all);
+                self.commands.clone_from(&self.context.commands.all);
                 self.first_arguments.clear();
             }
             AclRule::NoCommands => {
@@ -216,7 +215,7 @@ impl Access {
             }
             AclRule::Category { allow, name } => self.set_category(name, *allow),
             AclRule::Command { allow, name, sub: None } => self.set(name, *allow),
-            AclRule::Command { allow, name, sub: Some(sub) } => self.set_sub(name, sub, *allow),
+            AclRule::Command { allow, name, sub: Some(sub) } => self.set_subcommand(name, sub, *allow),
             AclRule::AllDatabases => self.databases = None,
             AclRule::ResetDatabases => self.databases = Some(BTreeSet::new()),
             AclRule::Databases(list) => self.databases = Some(list.iter().copied().collect()),
@@ -226,48 +225,48 @@ impl Access {
     }
 
     fn set_category(&mut self, name: &str, allow: bool) {
-        let Some(set) = self.server.has.categories.get(name) else { return };
+        let Some(set) = self.context.commands.categories.get(name) else { return };
         self.commands.set_all(set, allow);
-        let catalog = self.server.catalog;
-        let is_set = |name: &str| acl::position(catalog, name, None).is_some_and(|at| set.contains(at));
+        let catalog = self.context.catalog;
+        let is_set = |name: &str| acl::position(catalog, name, None).is_some_and(|index| set.contains(index));
         self.first_arguments.retain(|(command, _)| !is_set(command));
     }
 
     /// Allows or forbids a command with all of its subcommands, or a single subcommand by its full name.
     fn set(&mut self, name: &str, allow: bool) {
-        let Server { catalog, version, .. } = self.server;
+        let AclContext { catalog, version, .. } = self.context;
         let (parent, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
         let Some(command) = acl::command(catalog, parent, sub) else { return };
-        self.put(parent, sub, allow);
+        self.set_bit(parent, sub, allow);
         if sub.is_none() {
             self.first_arguments.retain(|(other, _)| other != command.name);
-            if self.server.has.known_only {
+            if self.context.commands.known_only {
                 for full in acl::subcommands(catalog, parent, version) {
-                    self.put(parent, full.name.split_once('|').map(|(_, sub)| sub), allow);
+                    self.set_bit(parent, full.name.split_once('|').map(|(_, sub)| sub), allow);
                 }
             }
         }
     }
 
-    fn set_sub(&mut self, name: &str, sub: &str, allow: bool) {
-        let known_only = self.server.has.known_only;
-        if known_only && acl::command(self.server.catalog, name, Some(sub)).is_some() {
-            self.put(name, Some(sub), allow);
+    fn set_subcommand(&mut self, name: &str, sub: &str, allow: bool) {
+        let known_only = self.context.commands.known_only;
+        if known_only && acl::command(self.context.catalog, name, Some(sub)).is_some() {
+            self.set_bit(name, Some(sub), allow);
         } else if allow {
             // On 6.x, this removes the whole command. Later versions keep it and ignore the argument.
             if !known_only {
-                self.put(name, None, false);
+                self.set_bit(name, None, false);
             }
             self.first_arguments.insert((name.to_owned(), sub.to_owned()));
         }
     }
 
-    fn put(&mut self, name: &str, sub: Option<&str>, allow: bool) {
-        let Some(at) = acl::position(self.server.catalog, name, sub) else { return };
+    fn set_bit(&mut self, name: &str, sub: Option<&str>, allow: bool) {
+        let Some(index) = acl::position(self.context.catalog, name, sub) else { return };
         if allow {
-            self.commands.insert(at);
+            self.commands.insert(index);
         } else {
-            self.commands.remove(at);
+            self.commands.remove(index);
         }
     }
 }
@@ -278,55 +277,55 @@ mod tests {
     use crate::servers::catalog::Engine;
     use crate::servers::text::acl::read_rules;
 
-    fn of(version: &str, rules: &str) -> Rights {
+    fn evaluate(version: &str, rules: &str) -> Rights {
         let read = read_rules(rules).plain();
         rights(&read, Engine::Redis, version.parse().unwrap(), version.starts_with('6'))
     }
 
     #[test]
     fn the_last_rule_wins() {
-        let app = of("7.0.15", "on ~app:* +@read +@write -@dangerous");
+        let app = evaluate("7.0.15", "on ~app:* +@read +@write -@dangerous");
         assert!(app.enabled && !app.free && !app.root.all_keys && app.root.keys.len() == 1);
         assert!(app.may("get", None) && app.may("set", None));
         assert!(!app.may("flushall", None) && !app.may("keys", None) && !app.may("info", None));
-        assert!(of("7.0.15", "+@write").may("flushall", None));
-        assert!(!of("7.0.15", "+info -@dangerous").may("info", None));
-        assert!(of("7.0.15", "-flushall +@all").root.has_all_commands());
-        assert!(of("7.0.15", "+@all -@all").root.has_no_commands());
-        assert!(!of("7.0.15", "on nopass ~* +@all reset").enabled);
+        assert!(evaluate("7.0.15", "+@write").may("flushall", None));
+        assert!(!evaluate("7.0.15", "+info -@dangerous").may("info", None));
+        assert!(evaluate("7.0.15", "-flushall +@all").root.has_all_commands());
+        assert!(evaluate("7.0.15", "+@all -@all").root.has_no_commands());
+        assert!(!evaluate("7.0.15", "on nopass ~* +@all reset").enabled);
     }
 
     #[test]
     fn subcommands_are_separate_from_7_0_on() {
-        let config = of("7.0.15", "+config -@dangerous");
+        let config = evaluate("7.0.15", "+config -@dangerous");
         assert!(!config.may("config", Some("get")) && config.may("config", Some("help")));
-        assert!(of("7.0.15", "+config|get").may("config", Some("get")));
-        assert!(!of("7.0.15", "+config|get").may("config", Some("set")));
+        assert!(evaluate("7.0.15", "+config|get").may("config", Some("get")));
+        assert!(!evaluate("7.0.15", "+config|get").may("config", Some("set")));
         // A command in a category includes its subcommands, whatever their own categories are.
-        assert!(of("7.0.15", "+@slow").may("config", Some("set")));
-        assert!(of("7.0.15", "+config|set +config|get -config|set").may("config", Some("get")));
+        assert!(evaluate("7.0.15", "+@slow").may("config", Some("set")));
+        assert!(evaluate("7.0.15", "+config|set +config|get -config|set").may("config", Some("get")));
     }
 
     #[test]
     fn subcommands_are_first_arguments_before_7_0() {
-        let client = of("6.2.14", "+client +client|setname");
+        let client = evaluate("6.2.14", "+client +client|setname");
         assert!(!client.may("client", Some("kill")) && client.may("client", Some("setname")));
-        assert!(of("6.2.14", "+client").may("client", Some("kill")));
-        assert!(!of("6.2.14", "+client|kill -client").may("client", Some("kill")));
+        assert!(evaluate("6.2.14", "+client").may("client", Some("kill")));
+        assert!(!evaluate("6.2.14", "+client|kill -client").may("client", Some("kill")));
     }
 
     #[test]
     fn selectors_apply_independently() {
-        let user = of("7.2.6", "~a:* +get (~b:* +set) (%R~c +@read)");
+        let user = evaluate("7.2.6", "~a:* +get (~b:* +set) (%R~c +@read)");
         assert_eq!(user.selectors.len(), 2);
         assert!(user.may("set", None) && !user.root.may("set", None));
-        assert!(of("7.2.6", "(~b +set) clearselectors").selectors.is_empty());
+        assert!(evaluate("7.2.6", "(~b +set) clearselectors").selectors.is_empty());
     }
 
     #[test]
     fn channels_are_closed_from_7_0_on() {
-        assert!(of("6.2.14", "+subscribe").root.all_channels);
-        assert!(!of("7.2.6", "+subscribe").root.all_channels);
-        assert_eq!(of("7.2.6", "&a &b").root.channels.len(), 2);
+        assert!(evaluate("6.2.14", "+subscribe").root.all_channels);
+        assert!(!evaluate("7.2.6", "+subscribe").root.all_channels);
+        assert_eq!(evaluate("7.2.6", "&a &b").root.channels.len(), 2);
     }
 }

@@ -12,16 +12,15 @@ use crate::servers::catalog::{Catalog, Version};
 use crate::servers::text::Span;
 use crate::servers::text::acl::{AclRule, SpannedRule};
 
-/// A rule that a server refuses.
+/// A rule that a server rejects.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Judged {
-    /// The rule's place in its text.
+pub struct RejectedRule {
+    /// Relative to the text that the rule was parsed from.
     pub span: Span,
-    /// Why.
     pub problem: AclProblem,
 }
 
-/// Every rule that a server of this version refuses in an ACL file, in order. `channels_open` is the value of
+/// Every rule that a server of this version rejects in an ACL file, in order. `channels_open` is the value of
 /// `acl-pubsub-default`. Rules are checked as written by [`crate::servers::text::acl::write_rule`], so `%RW~a`, which 6.x does
 /// not know, counts as `~a`.
 pub fn judge(
@@ -29,47 +28,47 @@ pub fn judge(
     catalog: impl Into<Catalog>,
     version: Version,
     channels_open: bool,
-) -> Vec<Judged> {
+) -> Vec<RejectedRule> {
     let catalog = catalog.into();
-    let known_only =
+    let validates_subcommands =
         acl::behaviour(catalog, version).is_some_and(|b| b.subcommands == Subcommands::KnownOnly);
-    let server = Server { catalog, version, channels_open, known_only };
-    let mut root = Rights::new(&server);
+    let dialect = AclDialect { catalog, version, channels_open, validates_subcommands };
+    let mut root = SelectorState::new(&dialect);
     let mut passwords = BTreeSet::new();
-    let mut judged = Vec::new();
+    let mut rejected = Vec::new();
     for rule in rules {
-        let refused = match &rule.rule {
-            AclRule::Selector(inner) => match server.word("(") {
+        let result = match &rule.rule {
+            AclRule::Selector(inner) => match dialect.check_keyword("(") {
                 Err(problem) => Err(problem),
                 Ok(()) => {
-                    let mut rights = Rights::new(&server);
+                    let mut selector = SelectorState::new(&dialect);
                     for (inner, &span) in inner.iter().zip(&rule.inner) {
-                        if let Err(problem) = rights.apply(&server, inner) {
-                            judged.push(Judged { span, problem });
+                        if let Err(problem) = selector.apply(&dialect, inner) {
+                            rejected.push(RejectedRule { span, problem });
                         }
                     }
                     Ok(())
                 }
             },
             AclRule::Reset => {
-                root = Rights::new(&server);
+                root = SelectorState::new(&dialect);
                 passwords.clear();
                 Ok(())
             }
-            one => match passwords_after(one, &mut passwords) {
+            other => match apply_password_rule(other, &mut passwords) {
                 Some(result) => result,
-                None => root.apply(&server, one),
+                None => root.apply(&dialect, other),
             },
         };
-        if let Err(problem) = refused {
-            judged.push(Judged { span: rule.span, problem });
+        if let Err(problem) = result {
+            rejected.push(RejectedRule { span: rule.span, problem });
         }
     }
-    judged
+    rejected
 }
 
-/// The passwords after a rule; `None` if it is not about passwords.
-fn passwords_after(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<Result<(), AclProblem>> {
+/// Applies a rule to the set of password hashes; `None` if it is not a password rule.
+fn apply_password_rule(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<Result<(), AclProblem>> {
     let remove = |known: &mut BTreeSet<String>, hash: &str| {
         if known.remove(hash) { Ok(()) } else { Err(AclProblem::NoSuchPassword) }
     };
@@ -101,16 +100,16 @@ pub fn password_hash(password: &[u8]) -> String {
     })
 }
 
-struct Server {
+struct AclDialect {
     catalog: Catalog,
     version: Version,
     channels_open: bool,
-    known_only: bool,
+    validates_subcommands: bool,
 }
 
-impl Server {
-    /// Checks that the version knows a word or prefix.
-    fn word(&self, word: &'static str) -> Result<(), AclProblem> {
+impl AclDialect {
+    /// Checks that the version supports a keyword or prefix.
+    fn check_keyword(&self, word: &'static str) -> Result<(), AclProblem> {
         match acl::rules(self.catalog).iter().find(|rule| rule.text == word) {
             Some(rule) if rule.since <= self.version => Ok(()),
             Some(rule) => Err(AclProblem::NotYet { what: word.to_owned(), since: rule.since }),
@@ -120,20 +119,20 @@ impl Server {
 
     fn command(&self, name: &str, sub: Option<&str>) -> Result<(), AclProblem> {
         let Some(command) = acl::command(self.catalog, name, sub) else {
-            return Err(AclProblem::UnknownCommand { name: full(name, sub) });
+            return Err(AclProblem::UnknownCommand { name: full_name(name, sub) });
         };
         if command.at(self.version).is_some() {
             return Ok(());
         }
         let later = command.revisions.iter().map(|facts| facts.since).find(|since| *since > self.version);
         Err(match later {
-            Some(since) => AclProblem::NotYet { what: full(name, sub), since },
-            None => AclProblem::Gone { name: full(name, sub) },
+            Some(since) => AclProblem::NotYet { what: full_name(name, sub), since },
+            None => AclProblem::Gone { name: full_name(name, sub) },
         })
     }
 
-    /// Whether it refuses to allow a command with some arguments after allowing it with all: only 6.0 does (EBUSY,
-    /// acl.c of 6.0.20). Nothing else depends on the allowed commands.
+    /// Whether `+command|arg` is rejected once the whole command is allowed. Only 6.0 does that (EBUSY, acl.c of
+    /// 6.0.20), so other versions need not track the allowed commands.
     fn checks_allowed_commands(&self) -> bool {
         self.version < Version::new(6, 2, 0)
     }
@@ -143,42 +142,42 @@ impl Server {
     }
 
     fn in_category<'c>(&'c self, category: &'c str) -> impl Iterator<Item = &'static str> + 'c {
-        let holds = move |command: &&acl::Command| {
+        let has_category = move |command: &&acl::Command| {
             command.at(self.version).is_some_and(|facts| facts.categories.contains(&category))
         };
-        acl::commands(self.catalog).iter().filter(holds).map(|command| command.name)
+        acl::commands(self.catalog).iter().filter(has_category).map(|command| command.name)
     }
 }
 
-fn full(name: &str, sub: Option<&str>) -> String {
+fn full_name(name: &str, sub: Option<&str>) -> String {
     sub.map_or_else(|| name.to_owned(), |sub| format!("{name}|{sub}"))
 }
 
-/// The rights of a user or selector, as far as they affect later rules.
-struct Rights {
+/// The state of a user or selector that determines whether later rules are valid.
+struct SelectorState {
     all_keys: bool,
     all_channels: bool,
-    commands: Allowed,
+    commands: AllowedCommands,
 }
 
 /// The commands allowed with all arguments.
-enum Allowed {
+enum AllowedCommands {
     Only(BTreeSet<String>),
     AllBut(BTreeSet<String>),
 }
 
-impl Allowed {
+impl AllowedCommands {
     fn has(&self, name: &str) -> bool {
         match self {
-            Allowed::Only(names) => names.contains(name),
-            Allowed::AllBut(names) => !names.contains(name),
+            AllowedCommands::Only(names) => names.contains(name),
+            AllowedCommands::AllBut(names) => !names.contains(name),
         }
     }
 
     fn set(&mut self, name: &str, allow: bool) {
         let (names, insert) = match self {
-            Allowed::Only(names) => (names, allow),
-            Allowed::AllBut(names) => (names, !allow),
+            AllowedCommands::Only(names) => (names, allow),
+            AllowedCommands::AllBut(names) => (names, !allow),
         };
         if insert {
             names.insert(name.to_owned());
@@ -188,32 +187,32 @@ impl Allowed {
     }
 }
 
-impl Rights {
-    fn new(server: &Server) -> Self {
-        Rights {
+impl SelectorState {
+    fn new(dialect: &AclDialect) -> Self {
+        SelectorState {
             all_keys: false,
-            all_channels: server.channels_open,
-            commands: Allowed::Only(BTreeSet::new()),
+            all_channels: dialect.channels_open,
+            commands: AllowedCommands::Only(BTreeSet::new()),
         }
     }
 
-    fn apply(&mut self, server: &Server, rule: &AclRule) -> Result<(), AclProblem> {
+    fn apply(&mut self, dialect: &AclDialect, rule: &AclRule) -> Result<(), AclProblem> {
         match rule {
             AclRule::AllKeys => self.all_keys = true,
             AclRule::ResetKeys => self.all_keys = false,
-            AclRule::AllCommands => self.commands = Allowed::AllBut(BTreeSet::new()),
-            AclRule::NoCommands => self.commands = Allowed::Only(BTreeSet::new()),
+            AclRule::AllCommands => self.commands = AllowedCommands::AllBut(BTreeSet::new()),
+            AclRule::NoCommands => self.commands = AllowedCommands::Only(BTreeSet::new()),
             AclRule::AllChannels => {
-                server.word("allchannels")?;
+                dialect.check_keyword("allchannels")?;
                 self.all_channels = true;
             }
             AclRule::ResetChannels => {
-                server.word("resetchannels")?;
+                dialect.check_keyword("resetchannels")?;
                 self.all_channels = false;
             }
             AclRule::KeyPattern { read, write, pattern } => {
                 // `~*` is a keyword. To be a pattern, a single star must be written as `%RW~*`.
-                server.word(match (read, write) {
+                dialect.check_keyword(match (read, write) {
                     (true, true) if pattern == b"*" => "%RW~",
                     (true, true) => "~",
                     (true, false) => "%R~",
@@ -224,32 +223,32 @@ impl Rights {
                 }
             }
             AclRule::Channel(_) => {
-                server.word("&")?;
+                dialect.check_keyword("&")?;
                 if self.all_channels {
-                    return Err(AclProblem::ChannelsAfterAll { by_default: server.channels_open });
+                    return Err(AclProblem::ChannelsAfterAll { by_default: dialect.channels_open });
                 }
             }
-            AclRule::Command { allow, name, sub } => self.command(server, *allow, name, sub.as_deref())?,
+            AclRule::Command { allow, name, sub } => self.command(dialect, *allow, name, sub.as_deref())?,
             AclRule::Category { allow, name } => {
-                match acl::category(server.catalog, name) {
+                match acl::category(dialect.catalog, name) {
                     None => return Err(AclProblem::UnknownCategory { name: name.clone() }),
-                    Some(known) if known.since > server.version => {
+                    Some(known) if known.since > dialect.version => {
                         return Err(AclProblem::NotYet { what: format!("@{name}"), since: known.since });
                     }
                     Some(_) => {}
                 }
-                if server.checks_allowed_commands() {
-                    for command in server.in_category(name) {
+                if dialect.checks_allowed_commands() {
+                    for command in dialect.in_category(name) {
                         self.commands.set(command, *allow);
                     }
                 }
             }
-            AclRule::SanitizePayload => server.word("sanitize-payload")?,
-            AclRule::SkipSanitizePayload => server.word("skip-sanitize-payload")?,
-            AclRule::ClearSelectors => server.word("clearselectors")?,
-            AclRule::Databases(_) => server.word("db=")?,
-            AclRule::AllDatabases => server.word("alldbs")?,
-            AclRule::ResetDatabases => server.word("resetdbs")?,
+            AclRule::SanitizePayload => dialect.check_keyword("sanitize-payload")?,
+            AclRule::SkipSanitizePayload => dialect.check_keyword("skip-sanitize-payload")?,
+            AclRule::ClearSelectors => dialect.check_keyword("clearselectors")?,
+            AclRule::Databases(_) => dialect.check_keyword("db=")?,
+            AclRule::AllDatabases => dialect.check_keyword("alldbs")?,
+            AclRule::ResetDatabases => dialect.check_keyword("resetdbs")?,
             // Passwords, `on` and `off` belong to the user, and selectors do not nest.
             _ => {}
         }
@@ -258,31 +257,31 @@ impl Rights {
 
     fn command(
         &mut self,
-        server: &Server,
+        dialect: &AclDialect,
         allow: bool,
         name: &str,
         sub: Option<&str>,
     ) -> Result<(), AclProblem> {
-        server.command(name, None)?;
+        dialect.command(name, None)?;
         let Some(sub) = sub else {
             self.commands.set(name, allow);
             return Ok(());
         };
-        if !server.known_only {
+        if !dialect.validates_subcommands {
             if !allow {
                 return Err(AclProblem::CannotForbidArgument { name: name.to_owned() });
             }
-            if server.checks_allowed_commands() && self.commands.has(name) {
+            if dialect.checks_allowed_commands() && self.commands.has(name) {
                 return Err(AclProblem::AlreadyAllowed { name: name.to_owned() });
             }
             self.commands.set(name, false);
             return Ok(());
         }
         if sub.contains('|') {
-            return Err(AclProblem::UnknownCommand { name: full(name, Some(sub)) });
+            return Err(AclProblem::UnknownCommand { name: full_name(name, Some(sub)) });
         }
-        if server.has_subcommands(name) {
-            return server.command(name, Some(sub));
+        if dialect.has_subcommands(name) {
+            return dialect.command(name, Some(sub));
         }
         if allow { Ok(()) } else { Err(AclProblem::CannotForbidArgument { name: name.to_owned() }) }
     }

@@ -1,0 +1,253 @@
+//! Traces a node's settings to their origins, for `cachewright why`. `report::why` prints the result.
+
+use super::lower::last_known;
+use super::{AnyNode, Deployment, Model, Node, SentinelSet, Setting, Topology, Watch};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
+use crate::servers::catalog::sentinel::{self, Scope, SentinelFacts};
+use crate::servers::catalog::{self, Engine, VersionRange, memcached};
+use crate::spec::SecretRef;
+
+/// The value of one setting on one node, and where it came from.
+#[derive(Debug)]
+pub struct Explanation<'m> {
+    pub key: ExplainedKey<'m>,
+    pub provenance: Provenance<'m>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum ExplainedKey<'m> {
+    /// A redis.conf directive or a memcached option.
+    Plain(&'m str),
+    /// `sentinel NAME`
+    SentinelGlobal(&'m str),
+    /// `sentinel NAME MASTER_NAME`
+    SentinelPrimary { name: &'m str, master_name: &'m str },
+}
+
+#[derive(Debug)]
+pub enum Provenance<'m> {
+    /// Set in the spec or derived from it.
+    Set {
+        setting: &'m Setting,
+        default: Option<&'static str>,
+    },
+    Unset {
+        default: Option<&'static str>,
+    },
+    /// Set to an invalid value. Holds the span of the error, if it can be found.
+    Invalid(Option<Span>),
+    /// `replicaof`, which servers change at run time, so it is never rendered. Holds the address and port of the
+    /// initial primary, unless the node starts as a primary.
+    ReplicaOf(Option<(&'m str, u16)>),
+    /// `sentinel monitor`, derived from the initial primary and the quorum.
+    Monitor {
+        primary: At<(&'m str, u16)>,
+        quorum: At<i64>,
+    },
+    /// `sentinel auth-user`, derived from the set's `auth`.
+    AuthUser(&'m At<String>),
+    /// `sentinel auth-pass`, derived from the set's `auth`.
+    AuthPass(&'m At<SecretRef>),
+}
+
+/// Why a name is not a setting of a node.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NoSuchSetting {
+    /// No version of the engine has it.
+    Unknown { engine: Engine, similar: Option<&'static str> },
+    /// Only other versions have it.
+    NotInVersion { engine: Engine, versions: VersionRange },
+}
+
+/// Explains the settings of one node.
+#[derive(Debug, Clone, Copy)]
+pub struct Explainer<'m> {
+    pub model: &'m Model,
+    pub node: AnyNode<'m>,
+    /// The spec's diagnostics. The model drops invalid values, so only these know their spans.
+    pub diagnostics: &'m Diagnostics,
+}
+
+impl<'m> Explainer<'m> {
+    /// Every setting that is set in the spec or derived from it.
+    pub fn all(&self) -> Vec<Explanation<'m>> {
+        let explain = |setting| self.set_value(setting);
+        match self.node {
+            AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
+            AnyNode::Memcached(_, node) => node.own.list().map(explain).collect(),
+            AnyNode::Sentinel(set, node) => {
+                let globals = set.globals(node).into_iter().map(|setting| sentinel_value(setting, None));
+                let per_primary = self.model.watches(set).flat_map(|(_, _, watch)| {
+                    watch.settings.list().map(move |setting| sentinel_value(setting, Some(watch)))
+                });
+                set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
+            }
+        }
+    }
+
+    /// One setting, by any of its aliases. A per-primary Sentinel setting has one explanation for each monitored
+    /// deployment.
+    ///
+    /// # Errors
+    /// If the node's version has no such setting.
+    pub fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
+        if let AnyNode::Sentinel(set, node) = self.node
+            && let Some(explanations) = self.sentinel_directive(set, node, name)
+        {
+            return Ok(explanations);
+        }
+        Ok(vec![match self.node {
+            AnyNode::Memcached(_, node) => self.memcached_option(node, name)?,
+            AnyNode::Server(..) | AnyNode::Sentinel(..) => self.directive(name)?,
+        }])
+    }
+
+    fn directive(&self, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
+        let target = self.node.target();
+        let (engine, versions) = (target.engine, target.versions);
+        let directive = catalog::directive(target, name);
+        let facts = directive.and_then(|directive| directive.within(versions).last());
+        // Module settings can be set without being in the catalog.
+        if let Some(setting) = self.node.setting(facts.map_or(name, |facts| facts.name)) {
+            return Ok(self.set_value(setting));
+        }
+        let Some(directive) = directive else {
+            let similar = catalog::suggest(target, versions, name).first().copied();
+            return Err(NoSuchSetting::Unknown { engine, similar });
+        };
+        let facts =
+            directive.at(last_known(target)).ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
+        let provenance = match self.node {
+            AnyNode::Server(deployment, node) if directive.name == "replicaof" => {
+                let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
+                Provenance::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
+            }
+            _ => self.invalid_or_unset(facts.name, facts.default),
+        };
+        Ok(Explanation { key: ExplainedKey::Plain(facts.name), provenance })
+    }
+
+    fn memcached_option(&self, node: &'m Node, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
+        if let Some(setting) = node.own.get(name) {
+            return Ok(self.set_value(setting));
+        }
+        let (engine, versions) = (Engine::Memcached, self.node.target().versions);
+        let Some(option) = memcached::option(name) else {
+            let similar = memcached::suggest(versions, name).first().copied();
+            return Err(NoSuchSetting::Unknown { engine, similar });
+        };
+        let facts = option.within(versions).last().ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
+        let provenance = self.invalid_or_unset(option.name, facts.default.or(Some("off")));
+        Ok(Explanation { key: ExplainedKey::Plain(option.name), provenance })
+    }
+
+    /// Returns `None` if `name` is not a `sentinel …` directive.
+    fn sentinel_directive(
+        &self,
+        set: &'m SentinelSet,
+        node: &Node,
+        name: &str,
+    ) -> Option<Vec<Explanation<'m>>> {
+        let target = &set.target;
+        let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
+        let facts = directive.within(target.versions).last()?;
+        let mut explanations: Vec<_> = if directive.scope == Scope::Primary {
+            let watches = self.model.watches(set);
+            watches
+                .filter_map(|(deployment, _, watch)| self.per_primary(facts, set, deployment, watch))
+                .collect()
+        } else {
+            let globals = set.globals(node).into_iter().filter(|setting| setting.name == facts.name);
+            globals.map(|setting| sentinel_value(setting, None)).collect()
+        };
+        if explanations.is_empty() {
+            let provenance = self.invalid_or_unset(facts.name, facts.default.or(Some("")));
+            explanations.push(Explanation { key: ExplainedKey::SentinelGlobal(facts.name), provenance });
+        }
+        Some(explanations)
+    }
+
+    fn per_primary(
+        &self,
+        facts: &'static SentinelFacts,
+        set: &'m SentinelSet,
+        deployment: &'m Deployment,
+        watch: &'m Watch,
+    ) -> Option<Explanation<'m>> {
+        let name = facts.name;
+        if let Some(setting) = watch.settings.get(name) {
+            return Some(sentinel_value(setting, Some(watch)));
+        }
+        let provenance = match (name, &set.auth) {
+            _ if deployment.invalid.contains(name) => self.invalid(&deployment.name, name),
+            ("monitor", _) => {
+                let node = initial_primary(deployment)?;
+                let primary = At::new(self.replication_address(deployment, node), node.span);
+                Provenance::Monitor { primary, quorum: watch.quorum }
+            }
+            ("auth-user", Some(login)) => Provenance::AuthUser(login.user.as_ref()?),
+            ("auth-pass", Some(login)) => Provenance::AuthPass(&login.password),
+            _ => Provenance::Unset { default: Some(facts.default?) },
+        };
+        Some(Explanation {
+            key: ExplainedKey::SentinelPrimary { name, master_name: &watch.master_name },
+            provenance,
+        })
+    }
+
+    fn set_value(&self, setting: &'m Setting) -> Explanation<'m> {
+        let target = self.node.target();
+        let default = if target.engine == Engine::Memcached {
+            memcached::option(&setting.name).and_then(|option| option.within(target.versions).last()?.default)
+        } else {
+            setting.directive.and_then(|directive| directive.at(last_known(target))?.default)
+        };
+        Explanation {
+            key: ExplainedKey::Plain(&setting.name),
+            provenance: Provenance::Set { setting, default },
+        }
+    }
+
+    fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> Provenance<'m> {
+        let invalid = match self.node {
+            AnyNode::Server(deployment, _) => &deployment.invalid,
+            AnyNode::Sentinel(set, _) => &set.invalid,
+            AnyNode::Memcached(deployment, _) => &deployment.invalid,
+        };
+        if invalid.contains(name) {
+            self.invalid(self.node.declared(), name)
+        } else {
+            Provenance::Unset { default }
+        }
+    }
+
+    fn invalid(&self, owner: &str, name: &str) -> Provenance<'m> {
+        let quoted = format!("`{name}`");
+        let mut matching = self.diagnostics.iter().filter(|diagnostic| {
+            diagnostic.title.contains(&quoted)
+                && diagnostic.owner.as_ref().is_none_or(|other| other.name() == owner)
+        });
+        Provenance::Invalid(matching.find_map(Diagnostic::span))
+    }
+
+    fn replication_address(&self, deployment: &Deployment, node: &Node) -> (&'m str, u16) {
+        (&self.model.host(node.host).address.value, deployment.replication_port(node))
+    }
+}
+
+fn sentinel_value<'m>(setting: &'m Setting, watch: Option<&'m Watch>) -> Explanation<'m> {
+    let key = match watch {
+        Some(watch) => ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &watch.master_name },
+        None => ExplainedKey::SentinelGlobal(&setting.name),
+    };
+    Explanation { key, provenance: Provenance::Set { setting, default: None } }
+}
+
+fn initial_primary(deployment: &Deployment) -> Option<&Node> {
+    match deployment.topology {
+        Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
+            deployment.nodes.get(primary)
+        }
+        Topology::Standalone | Topology::Cluster { .. } => None,
+    }
+}

@@ -1,0 +1,228 @@
+//! Resolves a key of a `config` table to a directive, a Sentinel setting or a memcached option of the target version.
+
+use super::config::{ConfigContext, ConfigKind};
+use super::{directive, memcached_option, sentinel_setting};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
+use crate::servers::catalog::memcached::{self, MemcachedOption};
+use crate::servers::catalog::sentinel::{self, SentinelDirective, SentinelFacts};
+use crate::servers::catalog::{self, Directive, Facts, Revision, Target, Version, Versioned};
+use crate::servers::value::{Unknown, unknown_directive};
+
+/// A catalog entry, with its facts in the newest target version.
+#[derive(Debug, Clone)]
+pub(super) enum ResolvedName {
+    Directive(&'static Directive, &'static Facts),
+    Sentinel(&'static SentinelDirective, &'static SentinelFacts),
+    Option(&'static MemcachedOption),
+    /// A setting that is not in the catalog, but may belong to a module or a newer version.
+    Unchecked(String),
+}
+
+impl ResolvedName {
+    pub(super) fn name(&self) -> &str {
+        match self {
+            ResolvedName::Directive(_, facts) => facts.name,
+            ResolvedName::Sentinel(_, facts) => facts.name,
+            ResolvedName::Option(option) => option.name,
+            ResolvedName::Unchecked(name) => name,
+        }
+    }
+
+    pub(super) fn directive(&self) -> Option<&'static Directive> {
+        match self {
+            ResolvedName::Directive(directive, _) => Some(directive),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_secret(&self) -> bool {
+        match self {
+            ResolvedName::Directive(directive, _) => directive.secret,
+            ResolvedName::Sentinel(directive, _) => directive.secret,
+            ResolvedName::Option(_) | ResolvedName::Unchecked(_) => false,
+        }
+    }
+}
+
+/// Resolves a key. If the target has no such setting, reports it and returns the name to mark as invalid.
+pub(super) fn resolve(
+    name: &At<String>,
+    context: ConfigContext<'_>,
+    findings: &mut Diagnostics,
+) -> Result<ResolvedName, String> {
+    match context.kind {
+        ConfigKind::Server => directive::resolve(name, context, findings),
+        ConfigKind::Sentinel(set, scope) => sentinel_setting::resolve(name, set, scope, context, findings),
+        ConfigKind::Memcached => memcached_option::resolve(name, context, findings),
+    }
+}
+
+/// The target's name for a setting, if it is known.
+pub(super) fn canonical_name(name: &str, context: ConfigContext<'_>) -> Option<&'static str> {
+    fn newest<D, F>(definition: &Versioned<D, F>, target: &Target) -> &'static str {
+        definition.within(target.versions).last().map_or(definition.name, |facts| facts.name)
+    }
+    let target = context.target;
+    match context.kind {
+        ConfigKind::Server => catalog::directive(target, name).map(|definition| newest(definition, target)),
+        ConfigKind::Sentinel(..) => {
+            sentinel::directive(target, name).map(|definition| newest(definition, target))
+        }
+        ConfigKind::Memcached => memcached::option(name).map(|definition| newest(definition, target)),
+    }
+}
+
+/// The facts of the newest version, if every version of the target has the setting by this name.
+pub(super) fn check_available<D, F>(
+    definition: &'static Versioned<D, F>,
+    name: &At<String>,
+    context: ConfigContext<'_>,
+) -> Result<&'static Revision<F>, Box<Diagnostic>> {
+    let target = context.target;
+    let in_all = definition.at(last_known(target)).and(definition.at(target.versions.first));
+    let (Some(first), Some(last)) = (in_all, definition.within(target.versions).last()) else {
+        return Err(Box::new(not_in_version(definition, name, context)));
+    };
+    match [first, last].into_iter().find(|facts| !facts.knows(name)) {
+        None => Ok(last),
+        Some(facts) => {
+            let (engine, versions) = (target.engine.title(), target.versions);
+            let title = format!("`{}` is called `{}` in {engine} {versions}", name.value, facts.name);
+            Err(Box::new(
+                Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title)
+                    .related(context.version_span, context.version_label())
+                    .help(format!("write `{}`", facts.name))
+                    .fix(name.span, facts.name),
+            ))
+        }
+    }
+}
+
+/// Reports an old name that still works.
+pub(super) fn check_old_name<F>(facts: &Revision<F>, name: &At<String>) -> Option<Diagnostic> {
+    let title = format!("`{}` is the old name of `{}`", name.value, facts.name);
+    (!facts.name.eq_ignore_ascii_case(name)).then(|| {
+        Diagnostic::new(builtin::RENAMED_DIRECTIVE, name.span, title)
+            .help(format!("write `{}`", facts.name))
+            .fix(name.span, facts.name)
+    })
+}
+
+/// The newest version of the target with known facts.
+pub(in crate::model) fn last_known(target: &Target) -> Version {
+    let minor = catalog::minor(target, target.versions.first);
+    minor.map_or(target.versions.last, |minor| {
+        minor.last_known.min(target.versions.last).max(target.versions.first)
+    })
+}
+
+fn not_in_version<D, F>(
+    definition: &'static Versioned<D, F>,
+    name: &At<String>,
+    context: ConfigContext<'_>,
+) -> Diagnostic {
+    let target = context.target;
+    let engine = target.engine.title();
+    let runs = match context.kind {
+        ConfigKind::Sentinel(..) => format!("the sentinels run {}", target.versions),
+        _ => format!("`{}` runs {}", context.owner, target.versions),
+    };
+    let later = definition.revisions.iter().find(|facts| facts.since > target.versions.first);
+    let removed = definition.revisions.iter().rev().find_map(|facts| facts.until.map(|until| (until, facts)));
+    let finding = |title: String| {
+        Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title)
+            .related(context.version_span, context.version_label())
+            .note(startup_failure_note(context))
+    };
+    match (later, removed) {
+        (Some(facts), _) => {
+            let (since, noun) = (short_version(facts.since), context.setting_noun());
+            let qualifier =
+                if matches!(context.kind, ConfigKind::Sentinel(..)) { " of the sentinels" } else { "" };
+            finding(format!("`{}` needs {engine} {since}, and {runs}", name.value))
+                .help(format!("raise `version`{qualifier} to {since} or later, or remove the {noun}"))
+        }
+        (None, Some((until, facts))) => {
+            let finding = finding(format!(
+                "`{}` was removed in {engine} {}, and {runs}",
+                name.value,
+                short_version(until)
+            ));
+            match facts.renamed {
+                Some(renamed) => finding.help(format!("write `{renamed}`")).fix(name.span, renamed),
+                None => finding.help("remove it").fix_by_removing(name.span),
+            }
+        }
+        (None, None) => finding(format!("`{}` is not in {engine} {}", name.value, target.versions)),
+    }
+}
+
+/// Omits a patch of 0: `7.0`, but `6.2.4`.
+pub(super) fn short_version(version: Version) -> String {
+    if version.patch == 0 { format!("{}.{}", version.major, version.minor) } else { version.to_string() }
+}
+
+/// What the target does with an unknown name.
+pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
+    let target = context.target;
+    let server = format!("a {} {} server", target.engine.title(), target.versions);
+    match (context.kind, unknown_directive("name", 1, target)) {
+        (ConfigKind::Sentinel(..), _) => {
+            "a sentinel refuses to start with it (\"Unrecognized sentinel configuration statement\")"
+                .to_owned()
+        }
+        (ConfigKind::Memcached, _) => "memcached refuses to start with an unknown option".to_owned(),
+        (ConfigKind::Server, Unknown::Fatal) => {
+            format!("{server} refuses to start with it (\"Bad directive or wrong number of arguments\")")
+        }
+        (ConfigKind::Server, Unknown::FatalLater | Unknown::PerhapsAModules) => {
+            format!("{server} expects a module to know it, and exits if none does")
+        }
+    }
+}
+
+/// Reports a name that is not in the catalog. This is an error unless the target is newer than the catalog. `similar`
+/// holds suggestions, best match first.
+pub(super) fn report_unknown(
+    name: &At<String>,
+    similar: &[&'static str],
+    context: ConfigContext<'_>,
+    findings: &mut Diagnostics,
+) -> Result<ResolvedName, String> {
+    let hint = (!similar.is_empty())
+        .then(|| format!("did you mean {}?", crate::diagnostic::listed(similar).replace(" and ", " or ")));
+    if context.target.is_unknown() {
+        let finding = unverified_name("directive", name, context.target).of(context.owner);
+        findings.push(match similar.first() {
+            Some(similar) => finding.help(format!("did you mean `{similar}`?")),
+            None => finding,
+        });
+        return Ok(ResolvedName::Unchecked(name.value.clone()));
+    }
+    let title =
+        format!("{} has no {} `{}`", context.product(), context.setting_noun(), name.value.escape_debug());
+    let finding = Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title);
+    let finding = match (similar, hint) {
+        ([similar], _) => {
+            finding.meant(At::new(name, name.span), similar).note(startup_failure_note(context))
+        }
+        ([first, ..], Some(hint)) => {
+            finding.help(hint).guess(name.span, *first).note(startup_failure_note(context))
+        }
+        _ => match directive::other_engine_with(name, context) {
+            Some(other) => finding.help(format!("it is a directive of {}; remove it", other.title())),
+            None => finding.help("remove it, or correct its spelling").note(startup_failure_note(context)),
+        },
+    };
+    findings.push(finding.of(context.owner));
+    Err(name.value.clone())
+}
+
+/// Warns that a name is rendered unchecked, because the target is newer than the catalog.
+pub(in crate::model) fn unverified_name(noun: &str, name: &At<String>, target: &Target) -> Diagnostic {
+    let server = format!("{} {}", target.engine.title(), target.versions);
+    let title =
+        format!("cachewright does not know whether {server} has a {noun} `{}`", name.value.escape_debug());
+    Diagnostic::new(builtin::UNVERIFIED_VERSION, name.span, title)
+        .help("check its spelling: it is rendered as is, and a server may refuse to start with it")
+}

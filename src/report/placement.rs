@@ -1,0 +1,55 @@
+//! The output of `cachewright place`: a table of cluster nodes, or a spec layer that pins them.
+
+use toml_edit::{InlineTable, Key};
+
+use super::table::Table;
+use crate::model::{ClusterMember, Deployment, Host, Model};
+use crate::spec::PinRole;
+
+/// Marks a file as generated. `place --write` overwrites no other file.
+pub(crate) const PINS_HEADER: &str = "# Pins of cluster nodes, written by `cachewright place --write`. Commit this file and name it in the\n\
+                      # spec's `extends`: then later changes move as few nodes as they can.\n";
+
+pub(crate) fn table(model: &Model) -> Table {
+    let mut table =
+        Table::with_header(["CLUSTER", "SHARD", "INITIAL ROLE", "NODE", "ZONE", "PINNED", "SLOTS"]);
+    for cluster in model.clusters() {
+        for ClusterMember { node, shard, role, is_pinned } in cluster.cluster_members() {
+            table.row([
+                cluster.name.value.as_str(),
+                &shard.id.0.to_string(),
+                role.name(),
+                &node.id.0,
+                model.host(node.host).zone().unwrap_or("-"),
+                if is_pinned { "yes" } else { "no" },
+                &if role == PinRole::Primary { shard.slots.to_string() } else { String::new() },
+            ]);
+        }
+    }
+    table
+}
+
+pub(crate) fn pins_layer(model: &Model) -> String {
+    let tables: Vec<String> = model.clusters().map(|cluster| pins_table(&model.hosts, cluster)).collect();
+    format!("{PINS_HEADER}\n{}", tables.join("\n"))
+}
+
+/// A TOML table with one pin per node.
+pub(crate) fn pins_table(hosts: &[Host], cluster: &Deployment) -> String {
+    let mut members = cluster.cluster_members();
+    // Pins are read back in name order. Sorting replicas the same way keeps a second `place --write` from changing the file.
+    members.sort_by_key(|member| (member.shard.id, member.role == PinRole::Replica, &member.node.id));
+    let mut lines = vec![format!("[{}.{}.pins]\n", cluster.target.engine, Key::new(cluster.name.as_str()))];
+    for ClusterMember { node, shard, role, .. } in members {
+        let mut pin = InlineTable::new();
+        pin.insert("host", hosts[node.host.0].name.as_str().into());
+        pin.insert("port", i64::from(node.port).into());
+        pin.insert("shard", i64::from(shard.id.0).into());
+        pin.insert("role", role.name().into());
+        if role == PinRole::Primary {
+            pin.insert("slots", shard.slots.to_string().into());
+        }
+        lines.push(format!("{} = {pin}\n", Key::new(node.id.0.as_str())));
+    }
+    lines.concat()
+}

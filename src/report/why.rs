@@ -1,0 +1,194 @@
+//! The output of `cachewright why`: each setting's value, where it was set, what it overrides, and its default.
+
+use crate::diagnostic::{Redaction, Sources, Span, listed};
+use crate::model::{
+    AnyNode, Derivation, ExplainedKey, Explanation, NoSuchSetting, NodeLookupError, Origin, Provenance,
+};
+use crate::servers::catalog::Engine;
+
+/// Keeps the list of nodes in an error within one screen.
+const MAX_LISTED_NODES: usize = 20;
+
+pub(crate) struct WhyReport<'a> {
+    pub(crate) node: AnyNode<'a>,
+    pub(crate) sources: &'a Sources,
+    pub(crate) redaction: &'a Redaction,
+}
+
+impl WhyReport<'_> {
+    /// One paragraph per explanation, with secrets redacted.
+    pub(crate) fn render(&self, explanations: &[Explanation<'_>]) -> String {
+        let paragraphs: Vec<String> =
+            explanations.iter().map(|explanation| self.paragraph(explanation)).collect();
+        self.redaction.message(&paragraphs.join("\n")).into_owned()
+    }
+
+    fn paragraph(&self, Explanation { key, provenance }: &Explanation<'_>) -> String {
+        let key = match *key {
+            ExplainedKey::Plain(name) => name.to_owned(),
+            ExplainedKey::SentinelGlobal(name) => format!("sentinel {name}"),
+            ExplainedKey::SentinelPrimary { name, master_name } => format!("sentinel {name} {master_name}"),
+        };
+        let value = value(provenance).map(|value| format!(" = {}", quote_empty(&value))).unwrap_or_default();
+        format!("{key}{value}  ({})\n  {}\n", self.node.name(), self.details(provenance).join("\n  "))
+    }
+
+    fn details(&self, provenance: &Provenance<'_>) -> Vec<String> {
+        let target = self.node.target();
+        let version = format!("{} {}", target.engine.title(), target.versions);
+        let set_by = |origin| format!("set by     {}", self.origin(origin));
+        match *provenance {
+            Provenance::Set { setting, default } => {
+                let mut lines = vec![set_by(setting.origin)];
+                lines.extend(
+                    setting.overrode.iter().map(|origin| format!("overrides  {}", self.origin(*origin))),
+                );
+                lines.extend(
+                    default.map(|default| format!("default    {}  ({version})", quote_empty(default))),
+                );
+                lines
+            }
+            Provenance::Unset { default: Some(_) } => {
+                vec![format!("not set: this is the default of {version}")]
+            }
+            Provenance::Unset { default: None } => vec!["not set, and without a default".to_owned()],
+            Provenance::Invalid(span) => {
+                let mut lines = vec!["its value in the spec is invalid, see below".to_owned()];
+                lines.extend(span.map(Origin::Deployment).map(set_by));
+                lines
+            }
+            Provenance::ReplicaOf(primary) => vec![
+                "managed by the servers: no rendered file sets it".to_owned(),
+                match primary {
+                    Some((host, port)) => {
+                        format!("at the first start, start.sh sets `replicaof {host} {port}`")
+                    }
+                    None => "at the first start, this node is not a replica".to_owned(),
+                },
+                "later, start.sh keeps the value that the server last saved in its working file".to_owned(),
+            ],
+            Provenance::Monitor { primary, quorum } => {
+                let (primary, quorum) = (self.sources.locate(primary.span), self.sources.locate(quorum.span));
+                vec![format!("set by     {primary}  (derived from the topology; the quorum: {quorum})")]
+            }
+            Provenance::AuthUser(user) => vec![set_by(Origin::Derived(Derivation::SentinelAuth, user.span))],
+            Provenance::AuthPass(secret) => {
+                vec![set_by(Origin::Derived(Derivation::SentinelAuth, secret.span))]
+            }
+        }
+    }
+
+    fn origin(&self, origin: Origin) -> String {
+        let explicit =
+            |span, table| format!("{}  ({table})  {}", self.sources.locate(span), self.source_line(span));
+        match origin {
+            Origin::Default => "the server's default".to_owned(),
+            Origin::Profile(span) => explicit(span, "a profile"),
+            Origin::Deployment(span) => explicit(span, "the deployment"),
+            Origin::Node(span) => explicit(span, "the node"),
+            Origin::Derived(derivation, span) => {
+                format!("{}  (derived from {derivation})", self.sources.locate(span))
+            }
+        }
+    }
+
+    fn source_line(&self, span: Span) -> String {
+        let source = self.sources.get(span.source);
+        let line = source.line_range(source.line_column(span.start).line);
+        self.redaction.slice(self.sources, Sources::span(span.source, line)).trim().to_owned()
+    }
+}
+
+fn value(provenance: &Provenance<'_>) -> Option<String> {
+    match provenance {
+        Provenance::Set { setting, .. } => Some(setting.value.to_string()),
+        Provenance::Unset { default } => default.map(str::to_owned),
+        Provenance::Monitor { primary, quorum } => {
+            let (host, port) = primary.value;
+            Some(format!("{host} {port} {}", quorum.value))
+        }
+        Provenance::AuthUser(user) => Some(user.value.clone()),
+        Provenance::AuthPass(secret) => Some(format!("the secret {}", secret.value)),
+        Provenance::Invalid(_) | Provenance::ReplicaOf(_) => None,
+    }
+}
+
+fn quote_empty(text: &str) -> &str {
+    if text.is_empty() { "\"\"" } else { text }
+}
+
+pub(crate) fn node_error(name: &str, error: &NodeLookupError) -> String {
+    match error {
+        NodeLookupError::Misspelled(similar) => {
+            format!("the spec has no node `{name}`; did you mean `{similar}`?")
+        }
+        NodeLookupError::NotFound(candidates) => {
+            let (shown, rest) = candidates.split_at(candidates.len().min(MAX_LISTED_NODES));
+            let more = if rest.is_empty() { String::new() } else { format!("\n  and {} more", rest.len()) };
+            format!("the spec has no node `{name}`; its nodes are\n  {}{more}", shown.join("\n  "))
+        }
+        NodeLookupError::Ambiguous(matches) => {
+            let matches: Vec<&str> = matches.iter().map(String::as_str).collect();
+            format!("several nodes are called `{name}`: name one of {}", listed(&matches))
+        }
+    }
+}
+
+pub(crate) fn setting_error(name: &str, error: &NoSuchSetting) -> String {
+    let noun = |engine| if engine == Engine::Memcached { "option" } else { "directive" };
+    match *error {
+        NoSuchSetting::Unknown { engine, similar } => {
+            let hint = similar.map(|similar| format!("; did you mean `{similar}`?")).unwrap_or_default();
+            format!("{} has no {} `{name}`{hint}", engine.title(), noun(engine))
+        }
+        NoSuchSetting::NotInVersion { engine, versions } => {
+            format!("{} {versions} has no {} `{name}`", engine.title(), noun(engine))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Explainer;
+    use crate::pipeline::example::compile_example;
+
+    const SPEC: &str = r#"
+        format = 1
+        name = "x"
+        hosts.a.address = "10.0.0.1"
+        hosts.b.address = "10.0.0.2"
+        sentinels.main = { version = "7.2", hosts = ["a"] }
+        memcached.m = { version = "1.6.0", hosts = ["a"] }
+
+        [redis.s]
+        version = "7.2"
+        topology = "sentinel"
+        initial-primary = "a"
+        replicas = ["b"]
+        sentinel = { set = "main", quorum = 1 }
+        tls = { cert-file = "/c", key-file = "/k", ca-cert-file = "/ca", port = 6380 }
+    "#;
+
+    fn why(node: &str, name: &str) -> String {
+        let compiled = compile_example(SPEC, &[]);
+        let (model, sources) = (compiled.model.as_ref().unwrap(), &compiled.sources);
+        let node = AnyNode::find(model, node).unwrap();
+        let explainer = Explainer { model, node, diagnostics: &compiled.findings };
+        let report = WhyReport { node, sources, redaction: &Redaction::new(sources, &[]) };
+        explainer
+            .setting(name)
+            .map_or_else(|error| setting_error(name, &error), |found| report.render(&found))
+    }
+
+    #[test]
+    fn sentinels_and_replicas_use_the_tls_port_of_the_primary() {
+        assert!(why("sentinels-main/a", "monitor").starts_with("sentinel monitor s = 10.0.0.1 6380 1 "));
+        assert!(why("s/b", "slaveof").contains("`replicaof 10.0.0.1 6380`"));
+    }
+
+    #[test]
+    fn an_option_of_a_later_memcached_has_no_default() {
+        assert_eq!(why("m/a", "napi-ids"), "Memcached 1.6.0 has no option `napi-ids`");
+    }
+}
