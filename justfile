@@ -13,9 +13,10 @@ test *args:
 
 # Tests that start no server
 quick:
-    cargo test --quiet --no-fail-fast --lib --test offline
+    cargo test --quiet --no-fail-fast --lib --test offline --test generated
 
 # Update generated documentation, and review snapshots
 regenerate:
-    -INSTA_UPDATE=new UPDATE_DOCS=1 just quick
+    cargo xtask generate
+    -INSTA_UPDATE=new just quick
     cargo insta review

@@ -78,9 +78,6 @@ pub(super) enum Command {
     Completions(super::completions::CompletionsArgs),
     /// Print the manual page, or write one for every command
     Man(super::man::ManArgs),
-    /// Tools for work on cachewright itself
-    #[command(subcommand, hide = true)]
-    Dev(super::dev::DevCommand),
 }
 
 /// What specs may read.

@@ -2,12 +2,11 @@
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::report::catalog::{self as pages, Match, Scope};
+use crate::report::catalog::{self as pages, Scope, SearchMatch};
 use crate::servers::catalog::lookup::{self, Entry};
 use crate::servers::catalog::{Engine, Release, VersionRange, supported};
 
-/// The most related names to list.
-const MOST_RELATED: usize = 8;
+const MAX_RELATED_NAMES: usize = 8;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CatalogArgs {
@@ -43,11 +42,11 @@ impl From<EngineArg> for Engine {
 }
 
 pub(super) fn run(args: &CatalogArgs, output: &mut Output) -> Exit {
-    let (named, version) = args.version.unzip();
-    let engine = named.flatten().or(args.engine.map(Engine::from));
+    let (named_engine, version) = args.version.unzip();
+    let engine = named_engine.flatten().or(args.engine.map(Engine::from));
     let scopes = match scopes(engine, version) {
         Ok(scopes) => scopes,
-        Err(why) => return output.usage(&why),
+        Err(message) => return output.usage(&message),
     };
     match &args.name {
         None => list(engine, version, &scopes, output),
@@ -55,28 +54,31 @@ pub(super) fn run(args: &CatalogArgs, output: &mut Output) -> Exit {
     }
 }
 
-/// Where to look: in every engine that has the version, or in all versions if none is given.
+/// The scopes to search: each engine that has the version, or all versions if none is given.
 fn scopes(engine: Option<Engine>, version: Option<VersionRange>) -> Result<Vec<Scope>, String> {
     let engines: Vec<Engine> =
-        Engine::ALL.into_iter().filter(|one| engine.is_none_or(|only| only == *one)).collect();
+        Engine::ALL.into_iter().filter(|candidate| engine.is_none_or(|only| only == *candidate)).collect();
     let Some(versions) = version else {
         return Ok(engines.into_iter().filter_map(Scope::all).collect());
     };
-    let has = |engine: &Engine| {
+    let has_version = |engine: &Engine| {
         supported(*engine)
             .iter()
             .any(|minor| minor.range.contains(versions.first) && minor.range.contains(versions.last))
     };
     let scopes: Vec<Scope> =
-        engines.iter().copied().filter(has).map(|engine| Scope { engine, versions }).collect();
+        engines.iter().copied().filter(has_version).map(|engine| Scope { engine, versions }).collect();
     if scopes.is_empty() {
-        return Err(format!("the catalogue has no version {versions}; it knows {}", known(&engines)));
+        return Err(format!(
+            "the catalogue has no version {versions}; it knows {}",
+            supported_versions(&engines)
+        ));
     }
     Ok(scopes)
 }
 
-/// `redis 6.0, 6.2, ...; valkey ...`.
-fn known(engines: &[Engine]) -> String {
+/// Formats as `redis 6.0, 6.2, ...; valkey ...`.
+fn supported_versions(engines: &[Engine]) -> String {
     let each = engines.iter().map(|engine| {
         let minors: Vec<String> = supported(*engine).iter().map(|minor| minor.range.to_string()).collect();
         format!("{engine} {}", minors.join(", "))
@@ -97,7 +99,7 @@ fn list(
         output.err(format!(
             "{}; choose others with --engine and --version: {}\n",
             scope.title(),
-            known(&Engine::ALL)
+            supported_versions(&Engine::ALL)
         ));
     }
     let text = pages::listing(scope, output.width());
@@ -111,10 +113,10 @@ fn look_up(name: &str, scopes: &[Scope], output: &mut Output) -> Exit {
         .iter()
         .flat_map(|scope| lookup::exact(scope.engine, name).into_iter().map(|entry| (*scope, entry)))
         .collect();
-    let here: Vec<&(Scope, Entry)> =
+    let in_scope: Vec<&(Scope, Entry)> =
         exact.iter().filter(|(scope, entry)| entry.exists_in(scope.versions)).collect();
-    if !here.is_empty() {
-        let texts: Vec<String> = here.iter().map(|(scope, entry)| page(entry, *scope, width)).collect();
+    if !in_scope.is_empty() {
+        let texts: Vec<String> = in_scope.iter().map(|(scope, entry)| page(entry, *scope, width)).collect();
         output.out(texts.join("\n"));
         if let Some(related) = related(name, scopes) {
             output.out(format!("\nsee also: {related}\n"));
@@ -137,11 +139,11 @@ fn look_up(name: &str, scopes: &[Scope], output: &mut Output) -> Exit {
         return Exit::Clean;
     }
     let engines: Vec<Engine> = scopes.iter().map(|scope| scope.engine).collect();
-    let near: Vec<String> =
-        lookup::resembling(&engines, name).iter().map(|near| format!("`{near}`")).collect();
-    let hint = match near.as_slice() {
+    let similar: Vec<String> =
+        lookup::resembling(&engines, name).iter().map(|similar| format!("`{similar}`")).collect();
+    let hint = match similar.as_slice() {
         [] => "`cachewright catalog` lists all".to_owned(),
-        near => format!("did you mean {}?", near.join(" or ")),
+        similar => format!("did you mean {}?", similar.join(" or ")),
     };
     output.usage(&format!("the catalogue has nothing named `{name}`; {hint}"))
 }
@@ -158,19 +160,19 @@ fn page(entry: &Entry, scope: Scope, width: Option<usize>) -> String {
 }
 
 /// Names that contain `part`. If several engines have the same name, it is one match.
-fn matches(part: &str, scopes: &[Scope]) -> Vec<Match> {
-    let mut found: Vec<Match> = Vec::new();
+fn matches(part: &str, scopes: &[Scope]) -> Vec<SearchMatch> {
+    let mut found: Vec<SearchMatch> = Vec::new();
     for scope in scopes {
         for entry in lookup::containing(scope.engine, part) {
             if !entry.exists_in(scope.versions) {
                 continue;
             }
-            let (name, what) = (entry.name(), entry.what());
-            match found.iter_mut().find(|one| one.name == name && one.what == what) {
-                Some(one) => one.engines = format!("{}, {}", one.engines, scope.engine),
-                None => found.push(Match {
+            let (name, kind) = (entry.name(), entry.kind());
+            match found.iter_mut().find(|hit| hit.name == name && hit.kind == kind) {
+                Some(hit) => hit.engines = format!("{}, {}", hit.engines, scope.engine),
+                None => found.push(SearchMatch {
                     name,
-                    what,
+                    kind,
                     engines: scope.engine.to_string(),
                     about: entry.about().to_owned(),
                 }),
@@ -182,14 +184,14 @@ fn matches(part: &str, scopes: &[Scope]) -> Vec<Match> {
 
 /// Names that start with this one and a hyphen.
 fn related(name: &str, scopes: &[Scope]) -> Option<String> {
-    let start = format!("{}-", name.to_ascii_lowercase());
-    let mut names: Vec<String> = matches(&start, scopes)
+    let prefix = format!("{}-", name.to_ascii_lowercase());
+    let mut names: Vec<String> = matches(&prefix, scopes)
         .into_iter()
-        .map(|one| one.name)
-        .filter(|one| one.starts_with(&start))
+        .map(|hit| hit.name)
+        .filter(|name| name.starts_with(&prefix))
         .collect();
     names.sort();
     names.dedup();
-    names.truncate(MOST_RELATED);
+    names.truncate(MAX_RELATED_NAMES);
     (!names.is_empty()).then(|| names.join(", "))
 }

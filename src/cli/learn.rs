@@ -69,7 +69,7 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
 }
 
 /// What was learned, in one line.
-pub(super) fn summary(learned: &Learned) -> String {
+fn summary(learned: &Learned) -> String {
     let Learned { engine, version, settings, commands } = learned;
     let counts = |changes: &Changes, what: &str| {
         let removed = changes.values().filter(|change| change.is_none()).count();

@@ -10,7 +10,6 @@ mod completions;
 mod credentials;
 mod data_changes;
 mod design;
-mod dev;
 mod diff;
 mod drift;
 mod exit;
@@ -75,7 +74,6 @@ fn dispatch(command: args::Command, output: &mut Output) -> exit::Exit {
         args::Command::Catalog(args) => catalog::run(&args, output),
         args::Command::Learn(args) => learn::run(&args, output),
         args::Command::Place(args) => place::run(&args, output),
-        args::Command::Dev(command) => dev::run(&command, output),
         args::Command::Design(args) => design::run(&args, output),
         args::Command::Init(args) => init::run(&args, output),
         args::Command::Schema(args) => schema::run(&args, output),

@@ -12,7 +12,7 @@ use crate::servers::catalog::Catalog;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct SchemaArgs {
-    /// Add the settings that this spec knows from its `facts`; `-` reads standard input
+    /// Include the settings from this spec's `facts` files; `-` reads standard input
     #[arg(value_name = "SPEC")]
     spec: Option<PathBuf>,
 
@@ -44,7 +44,7 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
     }
 }
 
-/// What a spec knows beyond our own facts.
+/// The catalogs that a spec extends with `facts` files.
 fn learned(spec: &Path, reading: &ReadingArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
     let compiled = compile_spec(spec, reading);
     let Some(model) = compiled.model.as_ref().filter(|_| !compiled.findings.has_errors()) else {

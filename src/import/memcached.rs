@@ -18,25 +18,25 @@ pub(super) fn options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, Probl
     let (words, mut problems) = words(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(specs_of).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
-    let span = |place: Place| words.get(place.arg).map_or_else(TextSpan::default, |word| word.span);
+    let span = |location: Place| words.get(location.arg).map_or_else(TextSpan::default, |word| word.span);
     let mut options = Table::default();
     for item in read_argv(&values, &specs) {
         match item {
-            Item::Option { spec, place, value } if spec.name == "extended" => {
-                let value = value.map_or((Vec::new(), place), |value| (value.bytes, value.place));
+            Item::Option { spec, location, value } if spec.name == "extended" => {
+                let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 for sub in read_sub_options(&value.0) {
                     let text = sub.value.map(|value| value.lossy().into_owned());
                     let span = at(source, span(value.1));
                     add(&mut options, &sub.name.lossy(), text, span, span);
                 }
             }
-            Item::Option { spec, place, value } => {
+            Item::Option { spec, location, value } => {
                 let text = value.as_ref().map(|value| String::from_utf8_lossy(&value.bytes).into_owned());
-                let value = value.map_or(span(place), |value| span(value.place));
+                let value = value.map_or(span(location), |value| span(value.location));
                 let name = spec.short.and_then(memcached::flag).map_or(spec.name, |option| option.name);
-                add(&mut options, name, text, at(source, value), at(source, span(place)));
+                add(&mut options, name, text, at(source, value), at(source, span(location)));
             }
-            Item::Bad { place, problem } => problems.push((span(place), problem)),
+            Item::Bad { location, problem } => problems.push((span(location), problem)),
             Item::Operand(_) | Item::Terminator(_) => {}
         }
     }

@@ -1,19 +1,19 @@
-//! What a running server was compiled with, found out by what it has and takes.
+//! Detects the build features of a running server.
 
-use super::config_set::{Answer, ConfigSet};
+use super::config_set::{ConfigSetProbe, ProbeResult};
 use crate::live::Failure;
 use crate::live::redis::RedisServer;
 use crate::servers::catalog::{Build, Feature, Modules, Version};
 
-/// The build of a running server.
-pub(super) fn found(server: &mut RedisServer, version: Version) -> Result<Build, Failure> {
-    let defrag = ConfigSet::new(server, version).attempt("activedefrag", "yes")? == Answer::Taken;
-    Ok(Build { defrag, ..shown(server)? })
+/// Like [`detect_read_only`], but also uses `CONFIG SET` to test for active defragmentation.
+pub(super) fn detect(server: &mut RedisServer, version: Version) -> Result<Build, Failure> {
+    let defrag = ConfigSetProbe::new(server, version).probe("activedefrag", "yes")? == ProbeResult::Accepted;
+    Ok(Build { defrag, ..detect_read_only(server)? })
 }
 
-/// What a running server shows of its build without trying anything. TLS support can be seen before 7.0 only, because
-/// later builds always list its directives; neither names nor defaults depend on it. Support of systemd is not shown.
-pub(super) fn shown(server: &mut RedisServer) -> Result<Build, Failure> {
+/// Assumes support for defragmentation and systemd, which no read-only command shows. TLS is only detectable before
+/// 7.0: later builds always list its directives, so names and defaults do not depend on it.
+pub(super) fn detect_read_only(server: &mut RedisServer) -> Result<Build, Failure> {
     let tls = !server.config("tls-port")?.is_empty();
     let modules = match server.texts(&["MODULE", "LIST"]) {
         Ok(loaded) => loaded.iter().fold(Modules::NONE, |modules, name| match name.as_str() {

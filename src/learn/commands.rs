@@ -4,19 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use redis::Value;
 
-use super::report::{Aspect, Report};
+use super::report::{Aspect, CatalogComparison};
 use crate::live::Failure;
 use crate::live::redis::RedisServer;
 use crate::servers::catalog::{Changes, Entry, Target, acl};
 
-/// Commands of the server that the catalogue does not have, those that the server lacks, and those with other ACL
-/// categories.
+/// The commands that were added, removed or moved to other ACL categories, compared with the catalog.
 pub(super) fn learn(
     server: &mut RedisServer,
     target: &Target,
-    report: &mut Report,
+    report: &mut CatalogComparison,
 ) -> Result<Changes, Failure> {
-    let mut found = listed(server)?;
+    let mut found = query_commands(server)?;
     let known = acl::commands(target).iter().filter_map(|command| {
         let facts = command.at(target.versions.first)?;
         Some((command.name.to_owned(), facts.categories.join(" ")))
@@ -36,7 +35,7 @@ pub(super) fn learn(
 }
 
 /// Every command and subcommand of the server, in lower case, with its categories.
-fn listed(server: &mut RedisServer) -> Result<BTreeMap<String, String>, Failure> {
+fn query_commands(server: &mut RedisServer) -> Result<BTreeMap<String, String>, Failure> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut categories = server.texts(&["ACL", "CAT"])?;
     categories.sort();

@@ -1,5 +1,5 @@
-//! `CONFIG INFO` of Valkey 9.2 and later, which describes every setting. It is read as valkey-io/valkey#3050 and its
-//! documentation say; no server that has it was at hand.
+//! Parses `CONFIG INFO` (Valkey 9.2 and later), which describes every setting. Based on valkey-io/valkey#3050 and its
+//! documentation; not tested against a real server.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use crate::live::redis::RedisServer;
 use crate::servers::catalog::Entry;
 
 /// The server's own description of its settings, by name; empty if it does not have the command.
-pub(super) fn ask(server: &mut RedisServer) -> Result<BTreeMap<String, Entry>, Failure> {
+pub(super) fn query(server: &mut RedisServer) -> Result<BTreeMap<String, Entry>, Failure> {
     match server.command(&["CONFIG", "INFO", "*"]) {
-        Ok(Value::Array(settings)) => Ok(settings.iter().filter_map(described).collect()),
+        Ok(Value::Array(settings)) => Ok(settings.iter().filter_map(parse_setting).collect()),
         Ok(_) | Err(Failure::Refused(_)) => Ok(BTreeMap::new()),
         Err(failure) => Err(failure),
     }
 }
 
-/// One setting: fields and their values in turn.
-fn described(setting: &Value) -> Option<(String, Entry)> {
+/// Parses a flat array of alternating field names and values.
+fn parse_setting(setting: &Value) -> Option<(String, Entry)> {
     let Value::Array(parts) = setting else { return None };
     let field = |name: &str| {
         let (fields, _) = parts.as_chunks::<2>();
@@ -59,7 +59,7 @@ fn text(value: &Value) -> Option<&str> {
 mod tests {
     use super::*;
 
-    /// Lists as they are, anything else as a text.
+    /// Converts JSON arrays and strings to a RESP reply.
     fn value(json: &serde_json::Value) -> Value {
         match json {
             serde_json::Value::Array(items) => Value::Array(items.iter().map(value).collect()),
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn settings_are_typed_as_the_server_describes_them() {
-        let read = |json| serde_json::to_value(described(&value(&json)).unwrap().1).unwrap();
+        let read = |json| serde_json::to_value(parse_setting(&value(&json)).unwrap().1).unwrap();
         let words = json!(["name", "mode", "type", "enum", "flags", ["immutable"], "values", ["no", "yes"]]);
         assert_eq!(read(words), json!({ "kind": { "enum": ["no", "yes"] }, "runtime": false }));
         let number = json!(["name", "size", "type", "numeric", "flags", [], "range", ["0", "500"]]);

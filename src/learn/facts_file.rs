@@ -1,30 +1,31 @@
-//! Learned facts as a file that specs can name.
+//! Writes learned facts as a TOML file for the `facts` key of a spec.
 
 use std::fmt::Write as _;
 
 use serde_json::Value;
 
+use crate::escape::string_literal;
 use crate::servers::catalog::{Changes, Learned, minor};
 
-/// How each of these files begins.
+/// Identifies a generated file, which is safe to overwrite.
 pub const FIRST_LINE: &str = "# Written by `cachewright learn`.";
 
-/// The file: one line for each setting and command that differs.
+/// Has one line for each setting and command that differs from the built-in catalog.
 pub fn facts_file(learned: &Learned) -> String {
     let Learned { engine, version, settings, commands } = learned;
-    let near = minor(*engine, *version).map(|minor| minor.range.to_string()).unwrap_or_default();
+    let baseline = minor(*engine, *version).map(|minor| minor.range.to_string()).unwrap_or_default();
     let title = engine.title();
     let mut text = format!(
-        "{FIRST_LINE} A spec that names this file under `facts` knows {title} {version}.\n\
-         # Only what differs from what is known of {title} {near}; `false` is what {version} lacks.\n\
+        "{FIRST_LINE} List this file under `facts` in a spec to support {title} {version}.\n\
+         # It only has the differences from {title} {baseline}; `false` marks what {version} does not have.\n\
          format = 1\nengine = \"{engine}\"\nversion = \"{version}\"\n"
     );
-    table(&mut text, "settings", settings, &|fields| fields.clone());
-    table(&mut text, "commands", commands, &|fields| fields["categories"].clone());
+    write_table(&mut text, "settings", settings, &|fields| fields.clone());
+    write_table(&mut text, "commands", commands, &|fields| fields["categories"].clone());
     text
 }
 
-fn table(text: &mut String, name: &str, changes: &Changes, shown: &dyn Fn(&Value) -> Value) {
+fn write_table(text: &mut String, name: &str, changes: &Changes, select: &dyn Fn(&Value) -> Value) {
     if changes.is_empty() {
         return;
     }
@@ -32,25 +33,21 @@ fn table(text: &mut String, name: &str, changes: &Changes, shown: &dyn Fn(&Value
     let _ = writeln!(text, "\n[{name}]");
     for (name, change) in changes {
         let value =
-            change.as_ref().map_or(Value::Bool(false), |fields| shown(&Value::Object(fields.clone())));
+            change.as_ref().map_or(Value::Bool(false), |fields| select(&Value::Object(fields.clone())));
         let _ = writeln!(text, "{} = {}", key(name), inline(&value));
     }
 }
 
-pub(super) fn key(name: &str) -> String {
+fn key(name: &str) -> String {
     let is_bare = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { quoted(name) }
+    if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { string_literal(name) }
 }
 
-pub(super) fn quoted(text: &str) -> String {
-    crate::escape::string_literal(text)
-}
-
-/// A value on one line.
-pub(super) fn inline(value: &Value) -> String {
+/// Formats a TOML value on one line. TOML libraries would use multi-line strings, letting a server inject whole lines.
+fn inline(value: &Value) -> String {
     let list = |items: Vec<String>| items.join(", ");
     match value {
-        Value::String(text) => quoted(text),
+        Value::String(text) => string_literal(text),
         Value::Array(items) => format!("[{}]", list(items.iter().map(inline).collect())),
         Value::Object(fields) if fields.is_empty() => "{}".to_owned(),
         Value::Object(fields) => {

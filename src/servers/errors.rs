@@ -1,4 +1,4 @@
-//! The errors that servers answer with. Each has a page in `docs/errors/`.
+//! Error replies of Redis and Valkey. Each has a page in `docs/errors/`.
 
 macro_rules! pages {
     ($($name:literal)*) => { &[$(($name, include_str!(concat!("../../docs/errors/", $name, ".md"))),)*] };
@@ -17,7 +17,7 @@ pub fn find(text: &str) -> Option<(&'static str, &'static str)> {
     PAGES.iter().copied().find(|(name, _)| text.eq_ignore_ascii_case(name) || has(name))
 }
 
-/// The end of a message that points to the page of an error.
+/// A message suffix that points to the error's page.
 pub fn see_page(name: &str) -> String {
     format!("; see `cachewright explain {name}`")
 }

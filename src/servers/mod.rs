@@ -1,5 +1,5 @@
-//! What each version of a server knows and does: facts ([`catalog`]), values in one canonical form ([`value`]), and file
-//! formats ([`text`]). Nothing here knows specs.
+//! Knowledge about each server version: settings and commands ([`catalog`]), value parsing ([`value`]) and file formats
+//! ([`text`]). Nothing here depends on specs.
 
 pub mod catalog;
 pub mod errors;

@@ -73,11 +73,3 @@ fn every_name_of_the_list_has_a_page() {
         }
     }
 }
-
-#[test]
-fn the_tool_for_developers_is_not_in_the_help() {
-    let help = String::from_utf8(run(&["--help"]).stdout).unwrap();
-    assert!(help.contains("catalog") && !help.contains("dev"), "{help}");
-    let help = String::from_utf8(run(&["dev", "verify-catalog", "--help"]).stdout).unwrap();
-    assert!(help.contains("PROGRAM"), "{help}");
-}

@@ -1,32 +1,10 @@
-//! `docs/templates.md`: its reference matches the declarations (`UPDATE_DOCS=1 cargo test --test offline templates_docs`
-//! updates it), and its examples render exactly as shown.
+//! The examples in `docs/templates.md` render exactly as shown.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cachewright::render::templates_markdown;
-
-/// The text before the generated part.
-const MARK: &str = "<!-- reference: generated, UPDATE_DOCS=1 cargo test --test offline templates_docs -->\n";
-
 fn page() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/templates.md")
-}
-
-#[test]
-fn the_reference_matches_the_declarations() {
-    let text = std::fs::read_to_string(page()).unwrap();
-    let (prose, written) = text.split_once(MARK).unwrap();
-    let generated = format!("\n{}", templates_markdown());
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(page(), format!("{prose}{MARK}{generated}")).unwrap();
-        return;
-    }
-    let differs = written.lines().zip(generated.lines()).find(|(a, b)| a != b);
-    assert!(
-        written == generated,
-        "docs/templates.md is old, at {differs:?}; write it anew with UPDATE_DOCS=1"
-    );
 }
 
 /// The fenced blocks of a section with a file name, and that name.

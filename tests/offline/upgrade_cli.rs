@@ -59,58 +59,6 @@ fn transcript(folder: &Path, args: &[&str]) -> String {
     )
 }
 
-/// The spec of the example in `docs/upgrade.md`.
-const DOCUMENTED: &str = r#"format = 1
-name = "shop"
-
-[hosts]
-a = { address = "10.0.1.11", zone = "a" }
-b = { address = "10.0.2.11", zone = "b" }
-c = { address = "10.0.3.11", zone = "c" }
-
-[redis.catalog]
-version = "7.2"
-topology = "cluster"
-port = 7000
-hosts = ["a", "b", "c"]
-shards = 3
-replicas = 0
-survives = "nothing"
-replication = { password = { env = "CATALOG_PASSWORD" } }
-config = { save = "" }
-
-[redis.sessions]
-version = "6.2"
-topology = "standalone"
-hosts = ["a"]
-
-[redis.sessions.config]
-maxmemory = "4gb"
-appendonly = true
-hash-max-ziplist-value = 128
-
-[redis.sessions.users.app]
-passwords = [{ env = "APP_PASSWORD" }]
-rules = "~session:* +@read +@write +@connection -@dangerous"
-"#;
-
-/// `UPDATE_DOCS=1` writes the output into the page.
-#[test]
-fn the_documented_example_is_real() {
-    let output = upgrade(folder(DOCUMENTED).path(), &["--to", "8.12"]);
-    assert_eq!(output.status.code(), Some(1));
-    let output = String::from_utf8(output.stdout).unwrap();
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/upgrade.md");
-    let page = std::fs::read_to_string(&path).unwrap();
-    let (before, rest) = page.split_once("```text\n").unwrap();
-    let (shown, after) = rest.split_once("```").unwrap();
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(path, format!("{before}```text\n{output}```{after}")).unwrap();
-    } else {
-        assert_eq!(shown, output, "docs/upgrade.md is old; write it anew with UPDATE_DOCS=1");
-    }
-}
-
 #[test]
 fn to_another_product_and_back() {
     let folder = folder(SPEC);

@@ -1,24 +1,15 @@
-//! Compares the catalogue with every available server: there must be no difference.
+//! `cachewright learn` on real servers.
 
 use std::path::Path;
 use std::process::Command;
 
-use crate::support::long::is_long;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers};
-use cachewright::learn::{Aspect, Report, facts_file, learn_program, verify};
+use cachewright::learn::{facts_file, learn_program};
 use cachewright::servers::catalog::{
     Catalog, Changes, Facts, Kind, Learned, Numeric, Shown, Version, acl, directive, directives,
 };
 use redis::Value;
-
-/// Prints what was compared.
-fn ask(server: &Server) -> Report {
-    let report = verify(&server.program).unwrap();
-    println!("{}", report.summary());
-    report.disagreements.iter().for_each(|one| println!("    {one}"));
-    report
-}
 
 /// A server with default settings, apart from its address and folder.
 fn fresh(server: &Server) -> Running {
@@ -30,32 +21,6 @@ fn fresh(server: &Server) -> Running {
 
 fn servers() -> impl Iterator<Item = &'static Server> {
     Servers::declarable().filter(|server| server.engine.is_redis_like())
-}
-
-#[test]
-fn no_server_contradicts_what_is_known() {
-    let mut disagreements = 0;
-    let memcached = Servers::of(Engine::Memcached);
-    for (server, names, defaults) in
-        servers().map(|server| (server, 200, 120)).chain(memcached.map(|server| (server, 70, 50)))
-    {
-        let report = ask(server);
-        disagreements += report.disagreements.len();
-        assert!(report.compared[&Aspect::Names] > names, "{server}");
-        assert!(report.compared[&Aspect::Defaults] > defaults, "{server}");
-        assert!(server.engine == Engine::Memcached || report.compared[&Aspect::Ranges] > 50, "{server}");
-    }
-    assert_eq!(disagreements, 0, "see above");
-}
-
-/// Redict, a fork of Redis 7.2.4 with some of 7.4, stands in for 7.2, which no package brings. Its differences are
-/// printed, not judged: they are the fork's own or mistakes about 7.2, and only a reader can tell.
-#[test]
-fn a_fork_replaces_redis_7_2() {
-    for server in Servers::of(Engine::Redict).filter(|_| is_long()) {
-        let report = ask(server);
-        assert_eq!(report.identity.fork.as_deref(), Some(format!("redict {}", server.version).as_str()));
-    }
 }
 
 /// The facts about a version that are removed from the catalogue.

@@ -31,6 +31,6 @@ fn exposed(target: &Target, version: Span, sets: impl Fn(&str) -> bool) -> Optio
     let exposure = exposure(engine, running, sets)?;
     let title = format!("{} {running} has serious known security holes", engine.title());
     let mut finding = Diagnostic::new(RULE, version, title).help(exposure.advice(engine, running));
-    finding.notes.extend(exposure.holes.iter().map(|hole| format!("{}: {}", hole.id, hole.what)));
+    finding.notes.extend(exposure.holes.iter().map(|hole| format!("{}: {}", hole.id, hole.impact)));
     Some(finding.note(exposure.caveat()))
 }

@@ -86,7 +86,7 @@ fn missing_feature(
     let unknown_without = all.filter(|facts| facts.without_feature == WithoutFeature::Unknown);
     let feature =
         unknown_without.filter_map(|facts| facts.needs).find(|feature| !target.build.has(*feature))?;
-    let title = format!("`{}` needs a build with {}", name.value, feature.title());
+    let title = format!("`{}` needs a build with {feature}", name.value);
     let help = format!("remove it, or set `build = {{ {} }}` if the build has it", feature.declaration());
     Some(Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title).help(help))
 }

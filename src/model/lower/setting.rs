@@ -208,7 +208,7 @@ impl<'a> RawSetting<'a> {
         }
         let mut finding = match reason {
             Reason::NeedsBuild(feature) => {
-                let title = format!("`{}` needs a build with {}", self.name.value, feature.title());
+                let title = format!("`{}` needs a build with {feature}", self.name.value);
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, self.name.span, title)
                     .help(format!("set `build = {{ {} = true }}` if the build has it", feature.key()))
             }

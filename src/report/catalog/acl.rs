@@ -1,7 +1,7 @@
 //! Pages of commands, command categories and ACL rules.
 
-use super::periods::{by_version, existing};
-use super::{Scope, minor};
+use super::periods::{availability, by_version};
+use super::{Scope, short_version};
 use crate::report::table::Table;
 use crate::servers::catalog;
 use crate::servers::catalog::acl::{AclArg, AclRule, AclScope, Command, commands};
@@ -9,8 +9,8 @@ use crate::servers::catalog::acl::{AclArg, AclRule, AclScope, Command, commands}
 /// A command or subcommand: which versions have it, and its categories.
 pub fn command_page(command: &'static Command, scope: Scope, width: Option<usize>) -> String {
     let mut table = Table::new();
-    let when = existing(command, scope).unwrap_or_else(|| scope.title());
-    table.row(["  exists in".to_owned(), when]);
+    let versions = availability(command, scope).unwrap_or_else(|| scope.title());
+    table.row(["  exists in".to_owned(), versions]);
     let categories = by_version(command, scope, |facts| {
         let names: Vec<String> = facts.categories.iter().map(|name| format!("@{name}")).collect();
         if names.is_empty() { "none".to_owned() } else { names.join(" ") }
@@ -36,7 +36,7 @@ pub fn command_page(command: &'static Command, scope: Scope, width: Option<usize
 
 /// The commands of a category.
 pub fn category_page(category: &str, scope: Scope, width: Option<usize>) -> String {
-    // Each version has its own categories, so show only one.
+    // Category membership differs between versions, so show only the newest.
     let newest = catalog::minor(scope.engine, scope.versions.last);
     let scope = match newest {
         Some(minor) if scope.versions.first < minor.range.first => Scope { versions: minor.range, ..scope },
@@ -60,17 +60,16 @@ pub fn category_page(category: &str, scope: Scope, width: Option<usize>) -> Stri
     )
 }
 
-/// An ACL rule.
 pub fn rule_page(rule: &'static AclRule, scope: Scope, width: Option<usize>) -> String {
     let mut table = Table::new();
     let since = if rule.since > scope.versions.first {
-        format!("{} and later", minor(rule.since))
+        format!("{} and later", short_version(rule.since))
     } else {
         format!("all of {}", scope.title())
     };
     table.row(["  exists in".to_owned(), since]);
     if let Some(arg) = rule.arg {
-        table.row(["  followed by", argument(arg)]);
+        table.row(["  followed by", describe_argument(arg)]);
     }
     if let Some(other) = rule.same_as {
         table.row(["  same as".to_owned(), format!("`{other}`")]);
@@ -85,7 +84,7 @@ pub fn rule_page(rule: &'static AclRule, scope: Scope, width: Option<usize>) -> 
     format!("{}  {}\n{}, ACL rule\n{}", rule.text, rule.about, scope.title(), table.render(width))
 }
 
-fn argument(arg: AclArg) -> &'static str {
+fn describe_argument(arg: AclArg) -> &'static str {
     match arg {
         AclArg::Password => "a password in plain text",
         AclArg::PasswordHash => {

@@ -1,6 +1,5 @@
 //! The page of a directive of redis.conf or valkey.conf.
 
-// Writing to a String cannot fail.
 use std::fmt::Write;
 
 use super::page::{self, Page, quoted};
@@ -8,7 +7,7 @@ use super::periods::by_version;
 use super::{Scope, kinds};
 use crate::servers::catalog::{Directive, Facts, Group, Kind, Owner, Repeat, Shown, Special, WithoutFeature};
 
-/// Everything known about a directive in the versions of one engine, for a terminal of `width` columns.
+/// The page of a directive, wrapped to `width` columns.
 pub fn directive_page(directive: &'static Directive, scope: Scope, width: Option<usize>) -> String {
     let facts: Vec<&'static Facts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
@@ -18,15 +17,16 @@ pub fn directive_page(directive: &'static Directive, scope: Scope, width: Option
     page.facts("in effect", |facts| {
         facts.clamp.map_or(String::new(), |(min, max)| format!("limited to {min} to {max}"))
     });
-    page.facts("at runtime", runtime);
-    page.facts("CONFIG GET", |facts| shown(facts.shown).to_owned());
-    page.facts("several lines", |facts| repeat(facts.repeat).to_owned());
-    let plain = |facts: &&Facts| facts.aliases.is_empty() && facts.renamed.is_none() && !facts.deprecated;
-    if !facts.iter().all(plain) {
-        page.facts("called", names);
+    page.facts("at runtime", describe_mutability);
+    page.facts("CONFIG GET", |facts| describe_visibility(facts.shown).to_owned());
+    page.facts("several lines", |facts| describe_repeat(facts.repeat).to_owned());
+    let has_one_name =
+        |facts: &&Facts| facts.aliases.is_empty() && facts.renamed.is_none() && !facts.deprecated;
+    if !facts.iter().all(has_one_name) {
+        page.facts("called", describe_names);
     }
-    page.facts("build", needs);
-    page.row("written by", owner(directive));
+    page.facts("build", describe_build);
+    page.row("written by", describe_owner(directive));
     if directive.secret {
         page.row("secret", "yes: the spec refers to it, and never contains the value");
     }
@@ -44,8 +44,9 @@ fn file_name(scope: Scope) -> String {
 
 pub(super) fn exists(directive: &Directive, scope: Scope) -> String {
     let text = page::exists(directive, scope);
-    let more = if directive.backported { "; some distributions have added it to older versions" } else { "" };
-    text + more
+    let backport_note =
+        if directive.backported { "; some distributions have added it to older versions" } else { "" };
+    text + backport_note
 }
 
 pub(super) fn default(directive: &Directive, scope: Scope) -> String {
@@ -53,14 +54,14 @@ pub(super) fn default(directive: &Directive, scope: Scope) -> String {
         facts.default.map_or("none".to_owned(), |default| quoted(Some(default)))
     });
     match directive.default_varies {
-        Some(why) if value == "none" => why.to_owned(),
-        Some(why) => format!("{value}; {why}"),
+        Some(reason) if value == "none" => reason.to_owned(),
+        Some(reason) => format!("{value}; {reason}"),
         None if value == "none" => String::new(),
         None => value,
     }
 }
 
-fn runtime(facts: &Facts) -> String {
+fn describe_mutability(facts: &Facts) -> String {
     match (facts.runtime, facts.protected) {
         (_, true) => "only with `enable-protected-configs`",
         (true, false) => "yes, by CONFIG SET",
@@ -69,7 +70,7 @@ fn runtime(facts: &Facts) -> String {
     .to_owned()
 }
 
-fn shown(shown: Shown) -> &'static str {
+fn describe_visibility(shown: Shown) -> &'static str {
     match shown {
         // The usual case needs no mention.
         Shown::Listed => "",
@@ -80,7 +81,7 @@ fn shown(shown: Shown) -> &'static str {
     }
 }
 
-fn repeat(repeat: Repeat) -> &'static str {
+fn describe_repeat(repeat: Repeat) -> &'static str {
     match repeat {
         Repeat::LastWins => "the last one counts",
         Repeat::Accumulate => "they add up",
@@ -89,7 +90,7 @@ fn repeat(repeat: Repeat) -> &'static str {
     }
 }
 
-fn names(facts: &Facts) -> String {
+fn describe_names(facts: &Facts) -> String {
     let mut text = match facts.renamed {
         Some(newer) => format!("`{}`; later `{newer}`", facts.name),
         None => format!("`{}`", facts.name),
@@ -104,17 +105,17 @@ fn names(facts: &Facts) -> String {
     text
 }
 
-fn needs(facts: &Facts) -> String {
+fn describe_build(facts: &Facts) -> String {
     let Some(feature) = facts.needs else { return String::new() };
     let without = match facts.without_feature {
         WithoutFeature::Unknown => "without it the name is unknown",
         WithoutFeature::NoEffect => "without it, it has no effect",
         WithoutFeature::OffOnly => "without it, it can only be off",
     };
-    format!("needs {}; {without}", feature.title())
+    format!("needs {feature}; {without}")
 }
 
-fn owner(directive: &Directive) -> String {
+fn describe_owner(directive: &Directive) -> String {
     match (directive.owner, directive.from_spec) {
         (Owner::Operator, None) => "you, under `config`".to_owned(),
         (Owner::Operator, Some(from)) => format!("you, under `config`; cachewright, from {from}"),
@@ -137,8 +138,8 @@ pub(super) fn group_title(group: Group) -> String {
         }
         text.push(letter.to_ascii_lowercase());
     }
-    for (plain, usual) in [("tls", "TLS"), ("oom", "OOM"), ("cpu", "CPU"), (" io", " I/O")] {
-        text = text.replace(plain, usual);
+    for (lowercase, acronym) in [("tls", "TLS"), ("oom", "OOM"), ("cpu", "CPU"), (" io", " I/O")] {
+        text = text.replace(lowercase, acronym);
     }
     text
 }
@@ -152,7 +153,7 @@ fn example(directive: &Directive, facts: &Facts) -> Option<(String, String)> {
     let (spec, conf) = if directive.secret {
         ("{ env = \"SECRET\" }".to_owned(), "(the secret, added on the host)".to_owned())
     } else {
-        value(facts)?
+        sample_value(facts)?
     };
     let key = if name.contains('.') { format!("\"{name}\"") } else { name.to_owned() };
     let spec = match directive.owner {
@@ -162,12 +163,15 @@ fn example(directive: &Directive, facts: &Facts) -> Option<(String, String)> {
     Some((spec, format!("{name} {conf}")))
 }
 
-/// A value other than the default, as written in the spec and in the file.
-fn value(facts: &Facts) -> Option<(String, String)> {
+/// A sample value, in spec syntax and in redis.conf syntax.
+fn sample_value(facts: &Facts) -> Option<(String, String)> {
     let text = |text: &str| (format!("\"{text}\""), text.to_owned());
     let number = |numeric: &crate::servers::catalog::Numeric| {
-        let usual = facts.default.and_then(|default| default.parse::<i128>().ok());
-        usual.filter(|usual| *usual != 0).unwrap_or_else(|| 100.clamp(numeric.min, numeric.max)).to_string()
+        let default = facts.default.and_then(|default| default.parse::<i128>().ok());
+        default
+            .filter(|default| *default != 0)
+            .unwrap_or_else(|| 100.clamp(numeric.min, numeric.max))
+            .to_string()
     };
     Some(match &facts.kind {
         Kind::Bool => {

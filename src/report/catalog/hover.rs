@@ -2,7 +2,7 @@
 
 use super::directive::{default, exists};
 use super::page::quoted;
-use super::periods::{by_version, existing};
+use super::periods::{availability, by_version};
 use super::sentinel::arguments;
 use super::{Scope, kinds};
 use crate::servers::catalog::memcached::{MemcachedOption, OptionValue};
@@ -11,23 +11,29 @@ use crate::servers::catalog::{Directive, Facts, Kind, Owner};
 
 /// A directive of redis.conf or valkey.conf.
 pub fn directive_hover(directive: &'static Directive, scope: Scope) -> String {
-    let only = |text: String, holds: bool| if holds { text } else { String::new() };
-    let existing = exists(directive, scope);
+    let text_if = |text: String, condition: bool| if condition { text } else { String::new() };
+    let availability = exists(directive, scope);
     paragraph([
         ("", directive.about.to_owned()),
-        ("", only(format!("In {} {existing}", scope.engine.title()), !existing.starts_with("all of"))),
+        (
+            "",
+            text_if(
+                format!("In {} {availability}", scope.engine.title()),
+                !availability.starts_with("all of"),
+            ),
+        ),
         ("Value: ", by_version(directive, scope, value)),
         ("Default: ", default(directive, scope)),
-        ("", only("Needs a restart".to_owned(), directive.revisions.iter().all(|facts| !facts.runtime))),
-        ("", by_owner(directive.owner, directive.from_spec)),
-        ("", only(SECRET.to_owned(), directive.secret)),
+        ("", text_if("Needs a restart".to_owned(), directive.revisions.iter().all(|facts| !facts.runtime))),
+        ("", owner_note(directive.owner, directive.from_spec)),
+        ("", text_if(SECRET_NOTE.to_owned(), directive.secret)),
     ])
 }
 
 /// For settings whose value must not be in the spec.
-const SECRET: &str = "A secret: write `{ env = \"NAME\" }` or `{ file = \"/path\" }`";
+const SECRET_NOTE: &str = "A secret: write `{ env = \"NAME\" }` or `{ file = \"/path\" }`";
 
-/// The value in words, unless the editor's suggestions show it already.
+/// Empty for booleans and enums, whose values the editor already suggests.
 fn value(facts: &'static Facts) -> String {
     match &facts.kind {
         Kind::Bool | Kind::Enum(_) => String::new(),
@@ -35,7 +41,7 @@ fn value(facts: &'static Facts) -> String {
     }
 }
 
-fn by_owner(owner: Owner, from: Option<&str>) -> String {
+fn owner_note(owner: Owner, from: Option<&str>) -> String {
     match owner {
         Owner::Ours => {
             let from = from.unwrap_or("the spec");
@@ -51,21 +57,21 @@ pub fn sentinel_hover(in_engines: &[(&'static SentinelDirective, Scope)]) -> Str
     let newest =
         |directive: &'static SentinelDirective, scope: Scope| directive.within(scope.versions).last();
     let facts = in_engines.iter().find_map(|(directive, scope)| newest(directive, *scope));
-    let existing = in_engines.iter().filter_map(|(directive, scope)| {
-        Some(format!("In {} {}", scope.engine.title(), existing(directive, *scope)?))
+    let availability = in_engines.iter().filter_map(|(directive, scope)| {
+        Some(format!("In {} {}", scope.engine.title(), availability(directive, *scope)?))
     });
     paragraph([
         ("", first.about.to_owned()),
-        ("", existing.collect::<Vec<_>>().join("; ")),
+        ("", availability.collect::<Vec<_>>().join("; ")),
         ("Value: ", facts.map(arguments).unwrap_or_default()),
         ("Default: ", quoted(facts.and_then(|facts| facts.default))),
-        ("", if first.secret { SECRET.to_owned() } else { String::new() }),
+        ("", if first.secret { SECRET_NOTE.to_owned() } else { String::new() }),
     ])
 }
 
 /// An option of memcached.
 pub fn option_hover(option: &'static MemcachedOption, scope: Scope) -> String {
-    let when = existing(option, scope);
+    let when = availability(option, scope);
     paragraph([
         ("", option.about.to_owned()),
         ("", when.map_or(String::new(), |when| format!("In memcached {when}"))),
@@ -77,7 +83,7 @@ pub fn option_hover(option: &'static MemcachedOption, scope: Scope) -> String {
             }),
         ),
         ("Default: ", by_version(option, scope, |facts| quoted(facts.default))),
-        ("", by_owner(option.owner, option.from_spec)),
+        ("", owner_note(option.owner, option.from_spec)),
     ])
 }
 

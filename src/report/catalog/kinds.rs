@@ -1,11 +1,10 @@
-//! Kinds of values in words.
+//! Human-readable descriptions of value kinds.
 
-// Writing to a String cannot fail.
 use std::fmt::Write;
 
 use crate::servers::catalog::{EnumWord, Kind, Numeric, Special, TextRule, Unit};
 
-/// A kind of value in a few words, for a column.
+/// A short label for a table column.
 pub(super) fn short(kind: &Kind) -> String {
     match kind {
         Kind::Bool => "yes/no".to_owned(),
@@ -26,12 +25,12 @@ pub(super) fn short(kind: &Kind) -> String {
     }
 }
 
-/// A kind of value in full.
+/// The full description, with bounds and units.
 pub(super) fn long(kind: &Kind) -> String {
     match kind {
         Kind::Bool => "`yes` or `no`".to_owned(),
-        Kind::Enum(words) => format!("one of {}", words_of(words)),
-        Kind::Flags(words) => format!("several of {}", words_of(words)),
+        Kind::Enum(words) => format!("one of {}", describe_enum(words)),
+        Kind::Flags(words) => format!("several of {}", describe_enum(words)),
         Kind::Integer(numeric) => format!("a whole number, {}", range(numeric)),
         Kind::Memory(numeric) => {
             format!(
@@ -46,8 +45,8 @@ pub(super) fn long(kind: &Kind) -> String {
         Kind::Octal(numeric) => format!("an octal number, {:o} to {:o}", numeric.min, numeric.max),
         Kind::Text { empty_is_unset, rule, max_bytes, .. } => {
             let mut text = rule.map_or("text", text_rule).to_owned();
-            if let Some(most) = max_bytes {
-                let _ = write!(text, ", {most} bytes at most");
+            if let Some(max) = max_bytes {
+                let _ = write!(text, ", {max} bytes at most");
             }
             if *empty_is_unset {
                 text.push_str("; empty means not set");
@@ -59,7 +58,7 @@ pub(super) fn long(kind: &Kind) -> String {
     }
 }
 
-/// `1 to 500 hertz`.
+/// Formats as `1 to 500 (seconds)`.
 pub(super) fn range(numeric: &Numeric) -> String {
     let bounds = match (bound(numeric.min), bound(numeric.max)) {
         (None, None) => "any".to_owned(),
@@ -73,10 +72,10 @@ pub(super) fn range(numeric: &Numeric) -> String {
     }
 }
 
-/// A bound, unless it is only that of the integer type.
+/// `None` if the bound is just the limit of the integer type.
 fn bound(value: i128) -> Option<String> {
-    let ends = [i32::MIN.into(), i64::MIN.into(), i64::MAX.into(), u64::MAX.into()];
-    (!ends.contains(&value)).then(|| value.to_string())
+    let type_limits = [i32::MIN.into(), i64::MIN.into(), i64::MAX.into(), u64::MAX.into()];
+    (!type_limits.contains(&value)).then(|| value.to_string())
 }
 
 fn unit(unit: Unit) -> Option<&'static str> {
@@ -105,10 +104,10 @@ fn names(words: &[EnumWord]) -> Vec<&'static str> {
     words.iter().map(|word| word.word).collect()
 }
 
-/// The words, each followed by its peculiarities.
-fn words_of(words: &[EnumWord]) -> String {
-    let each = words.iter().map(|word| {
-        let needs = word.needs.map(|feature| format!("needs {}", feature.title()));
+/// Lists enum values, with notes on required features and on how the server prints them.
+fn describe_enum(words: &[EnumWord]) -> String {
+    let items = words.iter().map(|word| {
+        let needs = word.needs.map(|feature| format!("needs {feature}"));
         let prints = (word.prints != word.word).then(|| format!("shown as `{}`", word.prints));
         let notes: Vec<String> = needs.into_iter().chain(prints).collect();
         if notes.is_empty() {
@@ -117,14 +116,14 @@ fn words_of(words: &[EnumWord]) -> String {
             format!("`{}` ({})", word.word, notes.join(", "))
         }
     });
-    each.collect::<Vec<_>>().join(", ")
+    items.collect::<Vec<_>>().join(", ")
 }
 
 fn text_rule(rule: TextRule) -> &'static str {
     match rule {
-        TextRule::FileName => "a file name without a folder",
-        TextRule::NonEmptyFileName => "a file name without a folder, not empty",
-        TextRule::DirName => "a folder's name without a path",
+        TextRule::FileName => "a file name without a directory",
+        TextRule::NonEmptyFileName => "a file name without a directory, not empty",
+        TextRule::DirName => "a directory's name without a path",
         TextRule::ProcTitleTemplate => "text with fields in braces, such as {title}",
         TextRule::AnnouncedHostname => "a host name",
         TextRule::AnnouncedNodename => "a name of letters, digits and `-`",
@@ -143,7 +142,7 @@ fn special_short(special: Special) -> &'static str {
     match special {
         Special::Bind { .. } => "addresses",
         Special::ClientOutputBufferLimit { .. } => "limits by class",
-        Special::Dir => "folder",
+        Special::Dir => "directory",
         Special::Include { .. } => "file",
         Special::LatencyTrackingInfoPercentiles => "percentiles",
         Special::Loadmodule => "path and arguments",
@@ -172,10 +171,10 @@ fn special_long(special: Special) -> String {
             text
         }
         Special::ClientOutputBufferLimit { strict } => {
-            let how = if strict { "several per line" } else { "one per line" };
-            format!("class (`normal`, `replica` or `pubsub`), hard limit, soft limit, seconds; {how}")
+            let per_line = if strict { "several per line" } else { "one per line" };
+            format!("class (`normal`, `replica` or `pubsub`), hard limit, soft limit, seconds; {per_line}")
         }
-        Special::Dir => "a folder that exists".to_owned(),
+        Special::Dir => "a directory that exists".to_owned(),
         Special::Include { glob: true } => "a file, or a pattern of files".to_owned(),
         Special::Include { glob: false } => "a file".to_owned(),
         Special::LatencyTrackingInfoPercentiles => "numbers from 0 to 100; empty turns it off".to_owned(),
@@ -189,8 +188,8 @@ fn special_long(special: Special) -> String {
         Special::Replicaof { .. } => "the primary's host and port, or `no one`".to_owned(),
         Special::RenameCommand => "a command and its new name; an empty one removes the command".to_owned(),
         Special::Save { strict } => {
-            let how = if strict { "one or more pairs per line" } else { "one pair per line" };
-            format!("seconds and changes after which the data is saved, {how}; `\"\"` turns it off")
+            let per_line = if strict { "one or more pairs per line" } else { "one pair per line" };
+            format!("seconds and changes after which the data is saved, {per_line}; `\"\"` turns it off")
         }
         Special::Sentinel => "see sentinel.conf; only for Sentinel".to_owned(),
         Special::User => "a name and ACL rules".to_owned(),

@@ -7,8 +7,8 @@ use crate::servers::catalog::memcached::{OptionFacts, OptionValue, Spelling, opt
 use crate::servers::catalog::sentinel::{SentinelArgKind, SentinelFacts};
 use crate::servers::catalog::{Directive, Engine, Facts, Group, Kind, Shown, directives, sentinel};
 
-/// Wider values and defaults are cut; the page of the setting has them in full.
-const WIDEST: usize = 20;
+/// Longer values and defaults are truncated; the setting's page shows them in full.
+const MAX_CELL_WIDTH: usize = 20;
 
 /// Everything that these versions have, in the order of the configuration file.
 pub fn listing(scope: Scope, width: Option<usize>) -> String {
@@ -64,8 +64,8 @@ fn directive_row(directive: &Directive, facts: &Facts, table: &mut Table) {
     let default = facts.default.map_or("-", |default| if default.is_empty() { "\"\"" } else { default });
     table.row([
         facts.name,
-        &truncate(&kinds::short(&facts.kind), WIDEST),
-        &truncate(default, WIDEST),
+        &truncate(&kinds::short(&facts.kind), MAX_CELL_WIDTH),
+        &truncate(default, MAX_CELL_WIDTH),
         if facts.protected {
             "protected"
         } else if facts.runtime {
@@ -105,24 +105,21 @@ fn list_options(scope: Scope, table: &mut Table) {
     }
 }
 
-/// A match of a search by part of a name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Match {
+pub struct SearchMatch {
     /// Its name, as `catalog NAME` takes it.
     pub name: String,
-    /// What it is: `directive`, `sentinel`, `option`, `command`.
-    pub what: &'static str,
+    /// For example `directive`, `sentinel`, `option` or `command`.
+    pub kind: &'static str,
     /// The engines that have it, separated by commas.
     pub engines: String,
-    /// What it does.
     pub about: String,
 }
 
-/// A table of matches.
-pub fn matches(found: &[Match], width: Option<usize>) -> String {
+pub fn matches(found: &[SearchMatch], width: Option<usize>) -> String {
     let mut table = Table::with_header(["NAME", "WHAT", "WHERE", "ABOUT"]).overflow(Overflow::Truncate);
-    for Match { name, what, engines, about } in found {
-        table.row([name.as_str(), *what, engines, about]);
+    for SearchMatch { name, kind, engines, about } in found {
+        table.row([name.as_str(), *kind, engines, about]);
     }
     table.render(width)
 }

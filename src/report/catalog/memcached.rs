@@ -1,6 +1,5 @@
 //! The page of a memcached option.
 
-// Writing to a String cannot fail.
 use std::fmt::Write;
 
 use super::page::{Page, exists, quoted};
@@ -8,9 +7,9 @@ use super::{Scope, kinds};
 use crate::servers::catalog::Owner;
 use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionValue, Spelling, StatFormat};
 
-/// Everything known about an option.
 pub fn option_page(option: &'static MemcachedOption, scope: Scope, width: Option<usize>) -> String {
-    let listed = |names: &[&str]| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
+    let code_list =
+        |names: &[&str]| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let mut page = Page::new(option, scope);
     page.row("exists in", exists(option, scope));
     page.facts("value", |facts| long(&facts.value));
@@ -28,16 +27,14 @@ pub fn option_page(option: &'static MemcachedOption, scope: Scope, width: Option
         None => "does not show it".to_owned(),
     });
     page.row("repeated", if option.accumulates { "they add up" } else { "the last one counts" });
-    page.facts("not with", |facts| listed(facts.conflicts));
-    page.facts("only with", |facts| listed(facts.requires));
+    page.facts("not with", |facts| code_list(facts.conflicts));
+    page.facts("only with", |facts| code_list(facts.requires));
     page.facts("also sets", |facts| {
         facts.forces.iter().map(|(name, value)| format!("`{name} = {value}`")).collect::<Vec<_>>().join(", ")
     });
     page.facts("turns off", |facts| quoted(facts.negates));
     page.facts("must precede", |facts| quoted(facts.before));
-    page.facts("build", |facts| {
-        facts.build.map_or(String::new(), |build| format!("needs {}", build.title()))
-    });
+    page.facts("build", |facts| facts.build.map_or(String::new(), |build| format!("needs {build}")));
     page.row(
         "written by",
         match (option.owner, option.from_spec) {
@@ -52,7 +49,7 @@ pub fn option_page(option: &'static MemcachedOption, scope: Scope, width: Option
     text
 }
 
-/// A kind of value in a word or two.
+/// A short label for a table column.
 pub(super) fn short(value: &OptionValue) -> String {
     match value {
         OptionValue::Switch => "switch",
@@ -75,10 +72,10 @@ pub(super) fn short(value: &OptionValue) -> String {
 }
 
 pub(super) fn long(value: &OptionValue) -> String {
-    let fraction = |above: Option<f64>, most: Option<f64>| {
+    let fraction = |above: Option<f64>, max: Option<f64>| {
         let above = above.map(|above| format!(", above {above}")).unwrap_or_default();
-        let most = most.map(|most| format!(", {most} at most")).unwrap_or_default();
-        format!("a number with a fraction{above}{most}")
+        let max = max.map(|max| format!(", {max} at most")).unwrap_or_default();
+        format!("a number with a fraction{above}{max}")
     };
     match value {
         OptionValue::Switch => "none: the option is enough".to_owned(),
@@ -94,10 +91,10 @@ pub(super) fn long(value: &OptionValue) -> String {
         OptionValue::Strtol(numeric) | OptionValue::Strtoul(numeric) => {
             format!("a whole number, {}", kinds::range(numeric))
         }
-        OptionValue::Atof { above, most } => {
-            format!("{}; anything after it is ignored", fraction(*above, *most))
+        OptionValue::Atof { above, max } => {
+            format!("{}; anything after it is ignored", fraction(*above, *max))
         }
-        OptionValue::Strtod { above, most } => fraction(*above, *most),
+        OptionValue::Strtod { above, max } => fraction(*above, *max),
         OptionValue::Octal => "an octal number".to_owned(),
         OptionValue::Size(numeric) => {
             format!("a number of bytes, {}; units `k` = 1024 and `m`, no `g`", kinds::range(numeric))
@@ -107,7 +104,7 @@ pub(super) fn long(value: &OptionValue) -> String {
             format!("one of {}", words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", "))
         }
         OptionValue::List { separator } => format!("several, separated by `{separator}`"),
-        OptionValue::Path => "a file or folder".to_owned(),
+        OptionValue::Path => "a file or directory".to_owned(),
         OptionValue::PathAndSize => "a file, a colon, and a size with `m`, `g`, `t` or `p`".to_owned(),
         OptionValue::Text => "text".to_owned(),
     }

@@ -1,4 +1,4 @@
-//! The catalogue as pages and tables for people. The caller chooses what to show; nothing here searches.
+//! Formats catalog entries as pages, tables and hover text. Searching is in [`crate::servers::catalog::lookup`].
 
 mod acl;
 mod directive;
@@ -15,21 +15,19 @@ use crate::servers::catalog::{Catalog, Engine, Version, VersionRange, supported}
 pub use acl::{category_page, command_page, rule_page};
 pub use directive::directive_page;
 pub use hover::{directive_hover, option_hover, sentinel_hover};
-pub use list::{Match, listing, matches};
+pub use list::{SearchMatch, listing, matches};
 pub use memcached::option_page;
 pub use sentinel::sentinel_page;
 
 /// Which versions of an engine a page or table is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scope {
-    /// The engine.
     pub engine: Engine,
-    /// Its versions.
     pub versions: VersionRange,
 }
 
 impl Scope {
-    /// All supported versions of an engine; `None` if the catalogue has no version of it.
+    /// All supported versions of an engine; `None` if the catalog has no version of it.
     pub fn all(catalog: impl Into<Catalog>) -> Option<Self> {
         let catalog = catalog.into();
         let (engine, minors) = (catalog.engine(), supported(catalog));
@@ -44,12 +42,12 @@ impl Scope {
         if (first.major, first.minor) == (last.major, last.minor) {
             format!("{engine} {}", self.versions)
         } else {
-            format!("{engine} {} to {}.{}", minor(first), last.major, last.minor)
+            format!("{engine} {} to {}.{}", short_version(first), last.major, last.minor)
         }
     }
 }
 
 /// A version in its shortest form: `7.0` for 7.0.0.
-fn minor(version: Version) -> String {
+fn short_version(version: Version) -> String {
     if version.patch == 0 { format!("{}.{}", version.major, version.minor) } else { version.to_string() }
 }

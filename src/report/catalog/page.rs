@@ -1,23 +1,23 @@
 //! The page of a setting: a table with a row for each fact.
 
 use super::Scope;
-use super::periods::{by_version, existing};
+use super::periods::{availability, by_version};
 use crate::report::table::Table;
 use crate::servers::catalog::{Revision, Version, VersionRange, Versioned, supported};
 
 /// The page of a setting in the versions of one engine.
 pub(super) struct Page<D: 'static, F: 'static> {
-    of: &'static Versioned<D, F>,
+    entry: &'static Versioned<D, F>,
     scope: Scope,
     table: Table,
 }
 
 impl<D, F> Page<D, F> {
-    pub(super) fn new(of: &'static Versioned<D, F>, scope: Scope) -> Self {
-        Page { of, scope, table: Table::new() }
+    pub(super) fn new(entry: &'static Versioned<D, F>, scope: Scope) -> Self {
+        Page { entry, scope, table: Table::new() }
     }
 
-    /// A row, if there is something to say.
+    /// Adds a row, unless `text` is empty.
     pub(super) fn row(&mut self, name: &str, text: impl Into<String>) {
         let text = text.into();
         if !text.is_empty() {
@@ -25,47 +25,47 @@ impl<D, F> Page<D, F> {
         }
     }
 
-    /// A row for what may differ between versions.
+    /// Adds a row whose text may differ between versions.
     pub(super) fn facts(&mut self, name: &str, text: impl Fn(&'static Revision<F>) -> String) {
-        self.row(name, by_version(self.of, self.scope, text));
+        self.row(name, by_version(self.entry, self.scope, text));
     }
 
     /// The page for a terminal of `width` columns.
     pub(super) fn text(mut self, name: &str, width: Option<usize>) -> String {
         self.row("sources", self.sources());
-        format!("{name}  {}\n{}\n{}", self.of.about, self.scope.title(), self.table.render(width))
+        format!("{name}  {}\n{}\n{}", self.entry.about, self.scope.title(), self.table.render(width))
     }
 
     /// The versions on which the facts were confirmed.
     fn sources(&self) -> String {
         let minors =
-            supported(self.scope.engine).iter().filter(|minor| meets(minor.range, self.scope.versions));
+            supported(self.scope.engine).iter().filter(|minor| overlaps(minor.range, self.scope.versions));
         let mut verified = Vec::new();
         let mut measured = Vec::new();
         for minor in minors {
-            let here = |versions: &'static [Version]| {
-                versions.iter().filter(|version| self.of.at(**version).is_some())
+            let with_entry = |versions: &'static [Version]| {
+                versions.iter().filter(|version| self.entry.at(**version).is_some())
             };
-            verified.extend(here(minor.verified).map(ToString::to_string));
-            let only = here(minor.measured).filter(|version| !minor.verified.contains(version));
-            measured.extend(only.map(ToString::to_string));
+            verified.extend(with_entry(minor.verified).map(ToString::to_string));
+            let unverified = with_entry(minor.measured).filter(|version| !minor.verified.contains(version));
+            measured.extend(unverified.map(ToString::to_string));
         }
         let all = [("checked on", verified), ("measured on", measured)];
         let parts = all.into_iter().filter(|(_, list)| !list.is_empty());
-        parts.map(|(how, list)| format!("{how} {}", list.join(", "))).collect::<Vec<_>>().join("; ")
+        parts.map(|(label, list)| format!("{label} {}", list.join(", "))).collect::<Vec<_>>().join("; ")
     }
 }
 
-fn meets(a: VersionRange, b: VersionRange) -> bool {
+fn overlaps(a: VersionRange, b: VersionRange) -> bool {
     a.first <= b.last && b.first <= a.last
 }
 
 /// The versions that have a setting.
-pub(super) fn exists<D, F>(of: &Versioned<D, F>, scope: Scope) -> String {
-    existing(of, scope).unwrap_or_else(|| format!("all of {}", scope.title()))
+pub(super) fn exists<D, F>(entry: &Versioned<D, F>, scope: Scope) -> String {
+    availability(entry, scope).unwrap_or_else(|| format!("all of {}", scope.title()))
 }
 
-/// A default as it is written.
+/// Formats a default as inline code.
 pub(super) fn quoted(default: Option<&str>) -> String {
     match default {
         Some("") => "empty".to_owned(),

@@ -1,17 +1,15 @@
 //! The page of a directive of sentinel.conf.
 
-// Writing to a String cannot fail.
 use std::fmt::Write;
 
 use super::page::{Page, exists, quoted};
 use super::{Scope, kinds};
 use crate::servers::catalog::Owner;
 use crate::servers::catalog::sentinel::{
-    Scope as About, SentinelArg, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelQuotes,
+    Scope as AppliesTo, SentinelArg, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelQuotes,
     SentinelRepeat, SentinelRewrite,
 };
 
-/// Everything known about a Sentinel directive in the versions of one engine.
 pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width: Option<usize>) -> String {
     let facts: Vec<&'static SentinelFacts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
@@ -19,13 +17,13 @@ pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width:
     page.row(
         "applies to",
         match directive.scope {
-            About::Primary => "a watched primary",
-            About::Global => "the Sentinel itself",
+            AppliesTo::Primary => "a watched primary",
+            AppliesTo::Global => "the Sentinel itself",
         },
     );
     page.facts("value", arguments);
     page.facts("default", |facts| quoted(facts.default));
-    page.facts("at runtime", runtime);
+    page.facts("at runtime", describe_mutability);
     page.facts("several lines", |facts| {
         match facts.repeat {
             SentinelRepeat::LastWins => "the last one counts",
@@ -34,7 +32,7 @@ pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width:
         }
         .to_owned()
     });
-    page.facts("when rewritten", rewritten);
+    page.facts("when rewritten", describe_rewrite);
     if facts.iter().any(|facts| !facts.aliases.is_empty() || facts.renamed.is_some()) {
         page.facts("called", |facts| {
             let names: Vec<String> = facts.names().map(|name| format!("`{name}`")).collect();
@@ -45,7 +43,7 @@ pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width:
         "written by",
         match (directive.owner, directive.from_spec) {
             (Owner::Server, _) => "Sentinel itself".to_owned(),
-            (Owner::Operator, None) if directive.scope == About::Primary => {
+            (Owner::Operator, None) if directive.scope == AppliesTo::Primary => {
                 "you, under the deployment's `sentinel`".to_owned()
             }
             (Owner::Operator, None) => "you, under the set's `config`".to_owned(),
@@ -55,18 +53,17 @@ pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width:
     page.row("secret", if directive.secret { "yes" } else { "" });
     let mut text = page.text(&format!("sentinel {}", directive.name), width);
     if let Some(facts) = facts.last() {
-        let _ = write!(text, "\n  in sentinel.conf  {}\n", line(directive, facts));
+        let _ = write!(text, "\n  in sentinel.conf  {}\n", example_line(directive, facts));
     }
     text
 }
 
-/// What its arguments are.
 pub(super) fn arguments(facts: &SentinelFacts) -> String {
-    let one = facts.args.len() == 1;
-    facts.args.iter().map(|each| arg(each, one)).collect::<Vec<_>>().join("; then ")
+    let is_only_arg = facts.args.len() == 1;
+    facts.args.iter().map(|arg| describe_arg(arg, is_only_arg)).collect::<Vec<_>>().join("; then ")
 }
 
-fn arg(arg: &SentinelArg, one: bool) -> String {
+fn describe_arg(arg: &SentinelArg, is_only_arg: bool) -> String {
     let kind = match arg.kind {
         SentinelArgKind::Atoi(numeric) => {
             format!("a whole number, {}; anything after the digits is ignored", kinds::range(&numeric))
@@ -79,10 +76,10 @@ fn arg(arg: &SentinelArg, one: bool) -> String {
         SentinelArgKind::Text => "text".to_owned(),
     };
     let optional = if arg.optional { ", optional" } else { "" };
-    if one { format!("{kind}{optional}") } else { format!("{}: {kind}{optional}", arg.name) }
+    if is_only_arg { format!("{kind}{optional}") } else { format!("{}: {kind}{optional}", arg.name) }
 }
 
-fn runtime(facts: &SentinelFacts) -> String {
+fn describe_mutability(facts: &SentinelFacts) -> String {
     match (facts.sentinel_set, facts.config_set) {
         (Some(option), _) if facts.scripts_must_be_allowed => {
             format!("`SENTINEL SET NAME {option}`, after `deny-scripts-reconfig no`")
@@ -93,23 +90,23 @@ fn runtime(facts: &SentinelFacts) -> String {
     }
 }
 
-fn rewritten(facts: &SentinelFacts) -> String {
-    let what = match facts.rewrite {
+fn describe_rewrite(facts: &SentinelFacts) -> String {
+    let when = match facts.rewrite {
         SentinelRewrite::Always => "always written, with its current value",
         SentinelRewrite::WhenSet => "written when it is set",
         SentinelRewrite::UnlessDefault => "left out at the default",
         SentinelRewrite::KeptWherePresent => "kept in its place",
     };
     match facts.quotes {
-        SentinelQuotes::Never => what.to_owned(),
-        SentinelQuotes::IfNeeded => format!("{what}, in quotes if needed"),
-        SentinelQuotes::Always => format!("{what}, in quotes"),
+        SentinelQuotes::Never => when.to_owned(),
+        SentinelQuotes::IfNeeded => format!("{when}, in quotes if needed"),
+        SentinelQuotes::Always => format!("{when}, in quotes"),
     }
 }
 
-fn line(directive: &SentinelDirective, facts: &SentinelFacts) -> String {
+fn example_line(directive: &SentinelDirective, facts: &SentinelFacts) -> String {
     let mut words = vec!["sentinel", facts.name];
-    if directive.scope == About::Primary {
+    if directive.scope == AppliesTo::Primary {
         words.push("NAME");
     }
     for arg in facts.args {

@@ -1,13 +1,9 @@
-//! Documents the spec language: a JSON Schema for editors (`cachewright schema`, `schemas/spec.schema.json`) and a
-//! reference (`docs/language.md`). Both are generated from the declarations that decode a spec and from the
-//! catalogue, so no key or setting is named here.
+//! The JSON Schema of specs, for editors (`cachewright schema`). It is generated from the record declarations and the
+//! catalog, so no key or setting is listed here.
 
-mod language;
-mod layout;
 mod modules;
 mod schema;
 mod settings;
-mod value_forms;
+mod value_hint;
 
-pub use language::markdown;
 pub use schema::{is_schema, schema};

@@ -8,60 +8,68 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value, json};
 
-use super::layout::laid_out;
 use super::modules;
 use super::settings::Dialect;
-use super::value_forms::{self, reference};
 use crate::diagnostic::{Rule, RuleGroup};
-use crate::servers::catalog::{Catalog, Engine};
+use crate::servers::catalog::Catalog;
 use crate::spec::shape::{Field, Form as ScalarForm, Presence, Record, Shape, prose};
 use crate::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET, WatchSpec};
 
-/// The name of the definition of a reference to a secret.
-pub(super) const SECRET: &str = "reference-to-a-secret";
+/// The name of the definition of a secret reference.
+const SECRET_REF: &str = "reference-to-a-secret";
+pub(super) const SECRET_SETTING: &str = "secret-setting";
 /// The name of a definition that nothing satisfies. `false` would mean the same, but editors based on taplo would
 /// then mark the whole table. This marks only the entry, and they show its description.
 pub(super) const NO_SUCH_KEY: &str = "no-such-key";
 const TITLE: &str = "A layer of a cachewright spec";
 const KERNEL_SETTINGS: &str = "kernel-settings";
 
-/// The schema of a layer, as a text. It knows our own settings, and those that were learned.
+/// The schema of one layer as JSON, with the built-in settings and those in `learned`.
 pub fn schema(learned: &[Catalog]) -> String {
-    let mut writer = Writer::default();
+    let mut builder = SchemaBuilder::default();
     for dialect in Dialect::ALL {
-        writer.definitions.extend(dialect.definitions(&keys_beside(dialect), learned));
+        builder.definitions.extend(dialect.definitions(&sibling_keys(dialect), learned));
     }
-    writer.definitions.extend(value_forms::definitions());
+    builder.definitions.insert(SECRET_SETTING.to_owned(), secret_setting());
     let no_such_key = json!({ "not": { "description": "the table has no such key" } });
-    writer.definitions.insert(NO_SUCH_KEY.to_owned(), no_such_key);
+    builder.definitions.insert(NO_SUCH_KEY.to_owned(), no_such_key);
     let mut root = json!({
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": TITLE,
     });
-    let table = writer.table(Spec::RECORD, Context::default(), &[&EXTENDS]);
-    for part in [table, modules::in_profiles()] {
+    let table = builder.table(Spec::RECORD, SchemaContext::default(), &[&EXTENDS]);
+    for part in [table, modules::profiles_condition()] {
         merge(&mut root, part);
     }
-    root["definitions"] = Value::Object(writer.definitions.into_iter().collect());
-    laid_out(&root)
+    root["definitions"] = Value::Object(builder.definitions.into_iter().collect());
+    format!("{root:#}\n")
 }
 
-/// Whether a text is a schema from any version of cachewright.
+pub(super) fn reference(name: &str) -> Value {
+    json!({ "$ref": format!("#/definitions/{name}") })
+}
+
+/// The value of a setting such as `requirepass`. Editors flag a plain-text password before it is committed.
+fn secret_setting() -> Value {
+    let overridden = json!({ "type": "object", "required": ["override"] });
+    json!({ "anyOf": [reference(SECRET_REF), { "enum": [""] }, overridden] })
+}
+
+/// Whether a string is a schema from any version of cachewright.
 pub fn is_schema(text: &[u8]) -> bool {
     serde_json::from_slice::<Value>(text).is_ok_and(|schema| schema["title"] == TITLE)
 }
 
 /// Adds the entries of one object to another.
-fn merge(object: &mut Value, more: Value) {
-    if let (Value::Object(object), Value::Object(more)) = (object, more) {
-        object.extend(more);
+pub(super) fn merge(object: &mut Value, extra: Value) {
+    if let (Value::Object(object), Value::Object(extra)) = (object, extra) {
+        object.extend(extra);
     }
 }
 
-/// The context of a place in the spec.
 #[derive(Debug, Clone, Copy, Default)]
-struct Context {
-    /// Whose settings `config` holds.
+struct SchemaContext {
+    /// Which settings a `config` table accepts here.
     dialect: Option<Dialect>,
     /// Whether it is in a list. Layers replace lists as a whole, so required keys are really required, and nothing
     /// can be unset.
@@ -69,13 +77,12 @@ struct Context {
 }
 
 #[derive(Default)]
-struct Writer {
+struct SchemaBuilder {
     definitions: BTreeMap<String, Value>,
 }
 
-impl Writer {
-    /// The schema for one place.
-    fn shape(&mut self, shape: &Shape, context: Context) -> Value {
+impl SchemaBuilder {
+    fn shape(&mut self, shape: &Shape, context: SchemaContext) -> Value {
         match shape {
             Shape::Scalar(scalar) => any_of(&scalar.forms.iter().map(form).collect::<Vec<_>>()),
             Shape::Words(words) => {
@@ -87,7 +94,7 @@ impl Writer {
                 self.record(shape, record, context)
             }
             Shape::List(item) => {
-                let items = self.shape(item, Context { in_list: true, ..context });
+                let items = self.shape(item, SchemaContext { in_list: true, ..context });
                 json!({ "type": "array", "items": items })
             }
             Shape::Names(item) => self.names(item, context),
@@ -101,8 +108,9 @@ impl Writer {
     }
 
     /// A reference to the definition of a record. Creates the definition if needed.
-    fn record(&mut self, shape: &Shape, record: &'static Record, context: Context) -> Value {
-        let context = Context { dialect: context.dialect.filter(|_| holds_config(shape)), ..context };
+    fn record(&mut self, shape: &Shape, record: &'static Record, context: SchemaContext) -> Value {
+        let context =
+            SchemaContext { dialect: context.dialect.filter(|_| contains_config(shape)), ..context };
         let name = definition_name(record, context);
         if !self.definitions.contains_key(&name) {
             let mut table = self.table(record, context, &[]);
@@ -120,23 +128,23 @@ impl Writer {
                     if let Value::Object(table) = &mut table {
                         table.remove("additionalProperties");
                     }
-                    Dialect::Watch.offer_and_accept(&mut table);
+                    Dialect::Watch.add_settings_to(&mut table);
                 }
                 _ => {}
             }
-            merge(&mut table, modules::in_record(record, context.dialect));
+            merge(&mut table, modules::deployment_condition(record, context.dialect));
             self.definitions.insert(name.clone(), table);
         }
         reference(&name)
     }
 
     /// A table with the keys of a record.
-    fn table(&mut self, record: &Record, context: Context, more: &[&Field]) -> Value {
+    fn table(&mut self, record: &Record, context: SchemaContext, extra: &[&Field]) -> Value {
         let mut properties = Map::new();
-        for field in record.fields.iter().chain(more.iter().copied()) {
+        for field in record.fields.iter().chain(extra.iter().copied()) {
             // The name of a table of deployments decides which settings they have.
             let dialect = context.dialect.or_else(|| dialect(field.key));
-            properties.insert(field.key.to_owned(), self.field(field, Context { dialect, ..context }));
+            properties.insert(field.key.to_owned(), self.field(field, SchemaContext { dialect, ..context }));
         }
         if !context.in_list {
             properties.insert(UNSET.key.to_owned(), self.unset());
@@ -160,7 +168,7 @@ impl Writer {
     }
 
     /// The schema of a key's value, with a description.
-    fn field(&mut self, field: &Field, context: Context) -> Value {
+    fn field(&mut self, field: &Field, context: SchemaContext) -> Value {
         let mut value = self.shape(&(field.shape)(), context);
         if let Some((min, max)) = field.bounds {
             merge(&mut value, json!({ "minimum": min, "maximum": max }));
@@ -169,19 +177,19 @@ impl Writer {
             // This draft ignores keywords next to a reference.
             value = json!({ "allOf": [value] });
         }
-        described(&description(field), value)
+        with_description(&description(field), value)
     }
 
     /// The list of keys that a layer removes.
     fn unset(&mut self) -> Value {
         if !self.definitions.contains_key(UNSET.key) {
-            let list = self.field(&UNSET, Context::default());
+            let list = self.field(&UNSET, SchemaContext::default());
             self.definitions.insert(UNSET.key.to_owned(), list);
         }
         reference(UNSET.key)
     }
 
-    fn names(&mut self, item: &Shape, context: Context) -> Value {
+    fn names(&mut self, item: &Shape, context: SchemaContext) -> Value {
         let item = self.shape(item, context);
         json!({
             "type": "object",
@@ -191,17 +199,17 @@ impl Writer {
         })
     }
 
-    fn lints(&mut self, item: &Shape, context: Context) -> Value {
+    fn lints(&mut self, item: &Shape, context: SchemaContext) -> Value {
         const LINTS: &str = "lints";
         if !self.definitions.contains_key(LINTS) {
             let level = self.shape(item, context);
             let mut properties = Map::new();
             for group in RuleGroup::iter() {
                 let about = format!("Every lint of the group `{}`.", group.name());
-                properties.insert(group.name().to_owned(), described(&about, level.clone()));
+                properties.insert(group.name().to_owned(), with_description(&about, level.clone()));
             }
             for rule in Rule::all().filter(|rule| rule.is_lint()) {
-                let lint = described(&format!("{}.", rule.summary()), level.clone());
+                let lint = with_description(&format!("{}.", rule.summary()), level.clone());
                 properties.insert(rule.name.to_owned(), lint);
             }
             properties.insert(UNSET.key.to_owned(), self.unset());
@@ -224,15 +232,15 @@ impl Writer {
 }
 
 /// The keys of the language that share a table with settings.
-fn keys_beside(dialect: Dialect) -> Vec<&'static str> {
+fn sibling_keys(dialect: Dialect) -> Vec<&'static str> {
     match dialect {
         Dialect::Watch => WatchSpec::RECORD.fields.iter().map(|field| field.key).collect(),
         _ => Vec::new(),
     }
 }
 
-/// The schema with its description in the first choice, where editors look for it.
-fn described(about: &str, mut schema: Value) -> Value {
+/// Adds a description. For `anyOf`, it goes into the first alternative, where editors look for it.
+fn with_description(about: &str, mut schema: Value) -> Value {
     let mut described = json!({ "description": about });
     if let Some(first) = schema.get_mut("anyOf").and_then(|choices| choices.get_mut(0))
         && first.get("$ref").is_none()
@@ -245,41 +253,40 @@ fn described(about: &str, mut schema: Value) -> Value {
     described
 }
 
-/// Which settings the tables under a key of the root have.
+/// The dialect of the deployments under a top-level key.
 pub(super) fn dialect(key: &str) -> Option<Dialect> {
-    let engine = Engine::ALL.into_iter().find(|engine| engine.name() == key).map(Dialect::Of);
+    let engine = key.parse().ok().map(Dialect::Engine);
     engine.or_else(|| (key == "sentinels").then_some(Dialect::Sentinel))
 }
 
-fn definition_name(record: &Record, context: Context) -> String {
+fn definition_name(record: &Record, context: SchemaContext) -> String {
     let words: Vec<&str> = record.what.split(' ').collect();
-    let plain = match words.as_slice() {
+    let base_name = match words.as_slice() {
         ["a" | "an", rest @ ..] => rest.join("-"),
         all => all.join("-"),
     };
-    let plain = plain.replace('\'', "");
+    let base_name = base_name.replace('\'', "");
     let list = if context.in_list { "listed-" } else { "" };
     match context.dialect {
         // The names of some records already contain the dialect.
-        Some(dialect) if !plain.starts_with(dialect.prefix()) => {
-            format!("{list}{}-{plain}", dialect.prefix())
+        Some(dialect) if !base_name.starts_with(dialect.prefix()) => {
+            format!("{list}{}-{base_name}", dialect.prefix())
         }
-        _ => format!("{list}{plain}"),
+        _ => format!("{list}{base_name}"),
     }
 }
 
-/// Whether it contains a `config` table.
-fn holds_config(shape: &Shape) -> bool {
+fn contains_config(shape: &Shape) -> bool {
     match shape {
         Shape::Config => true,
-        Shape::Record(record) => record.fields.iter().any(|field| holds_config(&(field.shape)())),
-        Shape::Names(item) | Shape::List(item) => holds_config(item),
+        Shape::Record(record) => record.fields.iter().any(|field| contains_config(&(field.shape)())),
+        Shape::Names(item) | Shape::List(item) => contains_config(item),
         _ => false,
     }
 }
 
-/// A choice. Choices with different types are merged into one schema: other keywords only apply to their own type,
-/// and editors only show descriptions outside of choices.
+/// Merges alternatives of different types into one schema, because editors show no descriptions inside `anyOf`. This
+/// is safe because each keyword only applies to its own type.
 fn any_of(schemas: &[Value]) -> Value {
     let mut types = Vec::new();
     let mut all = Map::new();

@@ -1,58 +1,49 @@
 //! The JSON Schema for `config` tables: the settings of each engine.
 //!
-//! There are two tables for what an editor offers and what it accepts. The first has each setting once, in its usual
-//! form and with its current name; the second has every spelling. With a single table, editors would offer every way
-//! to write each value. The first is in a choice that always matches, so it refuses nothing; the second is where
-//! editors do not look for suggestions.
+//! Each dialect has two definitions. `*-suggestions` has the type, enum values and hover text of each setting under its
+//! current name; it is in an `anyOf` that always matches, so it rejects nothing. `*-constraints` validates, and is
+//! under `if`/`then`, where editors do not look for completions.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::schema::NO_SUCH_KEY;
-use super::value_forms::{
-    Form, accepted, of_directive, of_option, of_sentinel, offered, reference, together,
-};
+use super::schema::{NO_SUCH_KEY, merge, reference};
+use super::value_hint::ValueHint;
 use crate::report::catalog::{Scope, directive_hover, option_hover, sentinel_hover};
-use crate::servers::catalog::sentinel::{self, Scope as About, SentinelDirective, SentinelRepeat};
+use crate::servers::catalog::sentinel::{self, Scope as AppliesTo, SentinelDirective, SentinelRepeat};
 use crate::servers::catalog::{Catalog, Engine, Owner, directives, memcached};
 use crate::spec::UNSET;
 
 /// Which settings a table has. The name of its parent table decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Dialect {
-    /// The settings of one engine.
-    Of(Engine),
-    /// Settings of a whole sentinel, including plain directives, for both products.
+    Engine(Engine),
+    /// Settings of a whole sentinel, including plain directives, for Redis and Valkey.
     Sentinel,
     /// Settings of any server: deployments of every engine can use a profile.
     Any,
-    /// Sentinel's settings for one watched primary, for both products. They share a table with keys of the language.
+    /// Sentinel's settings for one watched primary, for Redis and Valkey. They share a table with keys of the language.
     Watch,
 }
 
-/// A setting.
 #[derive(Debug, Clone)]
-struct Setting {
-    /// The description in editors.
-    about: String,
-    /// The syntax of its values.
-    forms: Vec<Form>,
-    /// Whether this is the current name of the setting; other names are accepted but not offered.
-    present: bool,
-    /// The engine whose table describes it; `None` if this table must do so.
-    described_by: Option<Engine>,
+struct SchemaSetting {
+    hover_text: String,
+    hint: ValueHint,
+    /// Aliases and old names are accepted, but not suggested.
+    is_current_name: bool,
+    /// The engine whose suggestion is identical, and can be referenced instead of repeated.
+    defined_by: Option<Engine>,
 }
 
-/// Settings by name.
-type Settings = BTreeMap<&'static str, Setting>;
+type SchemaSettings = BTreeMap<&'static str, SchemaSetting>;
 
 impl Dialect {
-    /// Every dialect.
     pub(super) const ALL: [Dialect; 6] = [
-        Dialect::Of(Engine::Redis),
-        Dialect::Of(Engine::Valkey),
-        Dialect::Of(Engine::Memcached),
+        Dialect::Engine(Engine::Redis),
+        Dialect::Engine(Engine::Valkey),
+        Dialect::Engine(Engine::Memcached),
         Dialect::Sentinel,
         Dialect::Any,
         Dialect::Watch,
@@ -61,7 +52,7 @@ impl Dialect {
     /// The prefix of the definitions that depend on it.
     pub(super) fn prefix(self) -> &'static str {
         match self {
-            Dialect::Of(engine) => engine.name(),
+            Dialect::Engine(engine) => engine.name(),
             Dialect::Sentinel => "sentinel",
             Dialect::Any => "any",
             Dialect::Watch => "watch",
@@ -73,191 +64,192 @@ impl Dialect {
         format!("{}-settings", self.prefix())
     }
 
-    /// The name of the definition that only allows settings from the catalogue; `None` if [`Dialect::settings`] is
+    /// The name of the definition that only allows settings from the catalog; `None` if [`Dialect::settings`] is
     /// just as strict.
-    pub(super) fn known(self) -> Option<String> {
-        self.may_be_a_modules().then(|| format!("{}-known", self.prefix()))
+    pub(super) fn known_names(self) -> Option<String> {
+        self.allows_module_settings().then(|| format!("{}-known", self.prefix()))
     }
 
-    fn offers(self) -> String {
-        format!("{}-offers", self.prefix())
+    fn suggestions(self) -> String {
+        format!("{}-suggestions", self.prefix())
     }
 
-    fn accepts(self) -> String {
-        format!("{}-accepts", self.prefix())
+    fn constraints(self) -> String {
+        format!("{}-constraints", self.prefix())
     }
 
     /// Whether modules can add unknown settings.
-    fn may_be_a_modules(self) -> bool {
-        !matches!(self, Dialect::Of(Engine::Memcached) | Dialect::Watch)
+    fn allows_module_settings(self) -> bool {
+        !matches!(self, Dialect::Engine(Engine::Memcached) | Dialect::Watch)
     }
 
     /// The pattern for names that cannot be listed: servers accept any case, and most module settings contain a dot.
-    fn other_names(self) -> Option<&'static str> {
+    fn unlisted_names_pattern(self) -> Option<&'static str> {
         match self {
-            Dialect::Of(Engine::Memcached) => None,
+            Dialect::Engine(Engine::Memcached) => None,
             Dialect::Watch => Some("[A-Z]"),
             _ => Some("[A-Z.]"),
         }
     }
 
-    fn all(self, learned: &[Catalog]) -> Settings {
+    fn all(self, learned: &[Catalog]) -> SchemaSettings {
         match self {
-            Dialect::Of(Engine::Memcached) => options(),
-            Dialect::Of(engine) => of_engine(engine, learned),
+            Dialect::Engine(Engine::Memcached) => options(),
+            Dialect::Engine(engine) => engine_settings(engine, learned),
             Dialect::Sentinel => {
-                let shared = [Engine::Redis, Engine::Valkey].map(|engine| of_engine(engine, learned));
-                joined(shared.into_iter().chain([of_sentinels(About::Global)]))
+                let shared = [Engine::Redis, Engine::Valkey].map(|engine| engine_settings(engine, learned));
+                union(shared.into_iter().chain([sentinel_settings(AppliesTo::Global)]))
             }
-            Dialect::Any => joined(Engine::ALL.map(|engine| Dialect::Of(engine).all(learned))),
-            Dialect::Watch => of_sentinels(About::Primary),
+            Dialect::Any => union(Engine::ALL.map(|engine| Dialect::Engine(engine).all(learned))),
+            Dialect::Watch => sentinel_settings(AppliesTo::Primary),
         }
     }
 
-    /// The definitions of its tables by name; `beside` are keys of the language in the same table.
-    pub(super) fn definitions(self, beside: &[&'static str], learned: &[Catalog]) -> Vec<(String, Value)> {
+    /// The definitions of this dialect by name. `sibling_keys` are spec keys that share a table with the settings.
+    pub(super) fn definitions(
+        self,
+        sibling_keys: &[&'static str],
+        learned: &[Catalog],
+    ) -> Vec<(String, Value)> {
         let all = self.all(learned);
-        let names: Vec<&str> = all.keys().copied().chain(beside.iter().copied()).chain([UNSET.key]).collect();
+        let names: Vec<&str> =
+            all.keys().copied().chain(sibling_keys.iter().copied()).chain([UNSET.key]).collect();
         let names: Map<String, Value> =
             names.into_iter().map(|name| (name.to_owned(), true.into())).collect();
         let mut closed = json!({ "properties": names, "additionalProperties": reference(NO_SUCH_KEY) });
-        if let Some(pattern) = self.other_names() {
+        if let Some(pattern) = self.unlisted_names_pattern() {
             closed["patternProperties"] = json!({ pattern: true });
         }
-        let accepts = all.iter().map(|(name, setting)| ((*name).to_owned(), accepted(&setting.forms)));
-        let mut accepts = json!({ "properties": accepts.collect::<Map<_, _>>() });
+        let constraints =
+            all.iter().filter_map(|(name, setting)| Some(((*name).to_owned(), setting.hint.constraint()?)));
+        let mut constraints = json!({ "properties": constraints.collect::<Map<_, _>>() });
         let mut definitions = Vec::new();
-        match self.known() {
+        match self.known_names() {
             Some(name) => definitions.push((name, closed)),
             None => {
-                closed["properties"] = all_of(accepts["properties"].take(), closed["properties"].take());
-                accepts = closed;
+                merge(&mut closed["properties"], constraints["properties"].take());
+                constraints = closed;
             }
         }
-        let offers = all.iter().filter(|(_, setting)| setting.present);
-        let offers = offers.map(|(name, setting)| ((*name).to_owned(), self.offer(name, setting)));
-        definitions.push((self.offers(), json!({ "properties": offers.collect::<Map<_, _>>() })));
-        definitions.push((self.accepts(), accepts));
+        let suggestions = all.iter().filter(|(_, setting)| setting.is_current_name);
+        let suggestions =
+            suggestions.map(|(name, setting)| ((*name).to_owned(), self.suggestion(name, setting)));
+        definitions.push((self.suggestions(), json!({ "properties": suggestions.collect::<Map<_, _>>() })));
+        definitions.push((self.constraints(), constraints));
         let mut table = json!({
             "type": "object",
             "properties": { UNSET.key: reference(UNSET.key) },
         });
-        self.offer_and_accept(&mut table);
+        self.add_settings_to(&mut table);
         definitions.push((self.settings(), table));
         definitions
     }
 
-    /// What is offered for a setting: the same as in an engine's table, if there is one.
-    fn offer(self, name: &str, setting: &Setting) -> Value {
-        match setting.described_by.map(Dialect::Of).filter(|engine| *engine != self) {
-            Some(engine) => reference(&format!("{}/properties/{name}", engine.offers())),
-            None => offered(&setting.forms, &setting.about),
+    fn suggestion(self, name: &str, setting: &SchemaSetting) -> Value {
+        match setting.defined_by.map(Dialect::Engine).filter(|engine| *engine != self) {
+            Some(engine) => reference(&format!("{}/properties/{name}", engine.suggestions())),
+            None => setting.hint.suggestion(&setting.hover_text),
         }
     }
 
-    /// Adds the settings to what a table already accepts.
-    pub(super) fn offer_and_accept(self, table: &mut Value) {
-        table["anyOf"] = json!([reference(&self.offers()), { "type": "object" }]);
+    pub(super) fn add_settings_to(self, table: &mut Value) {
+        table["anyOf"] = json!([reference(&self.suggestions()), { "type": "object" }]);
         table["if"] = json!({});
-        table["then"] = reference(&self.accepts());
+        table["then"] = reference(&self.constraints());
     }
 }
 
-/// The entries of the first object, and missing ones from the second.
-fn all_of(first: Value, second: Value) -> Value {
-    match (first, second) {
-        (Value::Object(first), Value::Object(mut all)) => {
-            all.extend(first);
-            Value::Object(all)
-        }
-        (first, _) => first,
-    }
-}
-
-/// Several lists of settings in one. The first list that has a setting describes it.
-fn joined(all: impl IntoIterator<Item = Settings>) -> Settings {
-    let mut joined = Settings::new();
+/// If several maps have a setting, the first one provides its hover text.
+fn union(all: impl IntoIterator<Item = SchemaSettings>) -> SchemaSettings {
+    let mut union = SchemaSettings::new();
     for (name, setting) in all.into_iter().flatten() {
-        match joined.get_mut(name) {
+        match union.get_mut(name) {
             None => {
-                joined.insert(name, setting);
+                union.insert(name, setting);
             }
             Some(other) => {
-                if other.forms != setting.forms || other.present != setting.present {
-                    other.described_by = None;
+                if other.hint != setting.hint || other.is_current_name != setting.is_current_name {
+                    other.defined_by = None;
                 }
-                other.forms = together(other.forms.drain(..).chain(setting.forms));
-                other.present |= setting.present;
+                other.hint.merge(setting.hint);
+                other.is_current_name |= setting.is_current_name;
             }
         }
     }
-    joined
+    union
 }
 
-/// The directives of redis.conf or valkey.conf, those that were learned included.
-fn of_engine(engine: Engine, learned: &[Catalog]) -> Settings {
+/// The built-in and learned directives of redis.conf or valkey.conf.
+fn engine_settings(engine: Engine, learned: &[Catalog]) -> SchemaSettings {
     let learned = learned.iter().copied().filter(|catalog| catalog.engine() == engine);
-    let mut all = joined([engine.into()].into_iter().chain(learned).map(of_catalog));
+    let mut all = union([engine.into()].into_iter().chain(learned).map(catalog_settings));
     for setting in all.values_mut() {
-        setting.described_by = Some(engine);
+        setting.defined_by = Some(engine);
     }
     all
 }
 
-/// The directives that are known, by every spelling.
-fn of_catalog(catalog: Catalog) -> Settings {
-    let mut all = Settings::new();
+/// Every directive under each of its names.
+fn catalog_settings(catalog: Catalog) -> SchemaSettings {
+    let mut all = SchemaSettings::new();
     let Some(scope) = Scope::all(catalog) else { return all };
     for directive in directives(catalog).iter().filter(|directive| directive.owner != Owner::Server) {
-        let forms = of_directive(directive);
-        if forms.is_empty() {
-            continue;
-        }
-        let about = directive_hover(directive, scope);
+        let Some(hint) = ValueHint::for_directive(directive) else { continue };
+        let hover_text = directive_hover(directive, scope);
         for name in directive.names() {
-            let present = name == directive.name;
-            let setting = Setting { about: about.clone(), forms: forms.clone(), present, described_by: None };
+            let is_current_name = name == directive.name;
+            let setting = SchemaSetting {
+                hover_text: hover_text.clone(),
+                hint: hint.clone(),
+                is_current_name,
+                defined_by: None,
+            };
             all.insert(name, setting);
         }
     }
     all
 }
 
-/// The options of memcached.
-fn options() -> Settings {
-    let Some(scope) = Scope::all(Engine::Memcached) else { return Settings::new() };
-    let settings = memcached::options().iter().map(|option| {
-        let setting = Setting {
-            about: option_hover(option, scope),
-            forms: of_option(option),
-            present: true,
-            described_by: Some(Engine::Memcached),
+fn options() -> SchemaSettings {
+    let Some(scope) = Scope::all(Engine::Memcached) else { return SchemaSettings::new() };
+    let settings = memcached::options().iter().filter_map(|option| {
+        let setting = SchemaSetting {
+            hover_text: option_hover(option, scope),
+            hint: ValueHint::for_option(option)?,
+            is_current_name: true,
+            defined_by: Some(Engine::Memcached),
         };
-        (option.name, setting)
+        Some((option.name, setting))
     });
-    settings.filter(|(_, setting)| !setting.forms.is_empty()).collect()
+    settings.collect()
 }
 
-/// The directives of sentinel.conf with one scope, for both products, by every spelling.
-fn of_sentinels(about: About) -> Settings {
-    let mut all = Settings::new();
-    for in_engines in sentinel_directives(about).into_values() {
-        let forms = together(in_engines.iter().flat_map(|(directive, _)| of_sentinel(directive)));
+/// The directives of sentinel.conf with one scope, for Redis and Valkey, by every spelling.
+fn sentinel_settings(applies_to: AppliesTo) -> SchemaSettings {
+    let mut all = SchemaSettings::new();
+    for in_engines in sentinel_directives(applies_to).into_values() {
+        let directives = in_engines.iter().map(|(directive, _)| *directive);
+        let Some(hint) = ValueHint::for_sentinel(directives) else { continue };
         for name in in_engines.iter().flat_map(|(directive, _)| directive.names()) {
-            let present = in_engines.iter().any(|(directive, _)| directive.name == name);
-            let about = sentinel_hover(&in_engines);
-            all.insert(name, Setting { about, forms: forms.clone(), present, described_by: None });
+            let is_current_name = in_engines.iter().any(|(directive, _)| directive.name == name);
+            let hover_text = sentinel_hover(&in_engines);
+            all.insert(
+                name,
+                SchemaSetting { hover_text, hint: hint.clone(), is_current_name, defined_by: None },
+            );
         }
     }
     all
 }
 
-/// The directives that a spec can set by name, with the products that have them.
-fn sentinel_directives(about: About) -> BTreeMap<&'static str, Vec<(&'static SentinelDirective, Scope)>> {
+/// The directives that a spec can set by name, with the engines that have them.
+fn sentinel_directives(
+    applies_to: AppliesTo,
+) -> BTreeMap<&'static str, Vec<(&'static SentinelDirective, Scope)>> {
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for scope in [Engine::Redis, Engine::Valkey].into_iter().filter_map(Scope::all) {
         for directive in sentinel::directives(scope.engine) {
-            if directive.scope == about && set_by_name(directive) {
+            if directive.scope == applies_to && is_settable(directive) {
                 all.entry(directive.name).or_default().push((directive, scope));
             }
         }
@@ -265,9 +257,8 @@ fn sentinel_directives(about: About) -> BTreeMap<&'static str, Vec<(&'static Sen
     all
 }
 
-/// Whether a spec can set it by name. It cannot set what Sentinel finds out itself, or the line that follows from the
-/// topology.
-fn set_by_name(directive: &SentinelDirective) -> bool {
+/// A spec cannot set Sentinel's own state, or `monitor`, which is derived from the topology.
+fn is_settable(directive: &SentinelDirective) -> bool {
     let once = directive.revisions.iter().any(|facts| facts.repeat == SentinelRepeat::Once);
     directive.owner != Owner::Server && !once
 }

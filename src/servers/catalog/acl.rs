@@ -2,28 +2,26 @@
 
 use serde::Deserialize;
 
-use super::known::Catalog;
-use super::schema::words;
+use super::handle::Catalog;
+use super::reader::words;
 use super::version::Version;
-use super::versioned::{Nothing, Revision, Versioned};
+use super::versioned::{NoFields, Revision, Versioned};
 
-/// A word of an ACL rule.
+/// An ACL keyword (`allkeys`) or prefix (`~`).
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AclRule {
-    /// The word, or the prefix before its argument, without a space between them. Words can have any case.
+    /// The keyword or prefix. Keywords are case-insensitive.
     #[serde(skip)]
     pub text: &'static str,
     /// What it does, without a final period.
     #[serde(skip)]
     pub about: &'static str,
-    /// Where it is allowed.
     pub scope: AclScope,
     /// The argument after the prefix; `None` for a whole word.
     pub arg: Option<AclArg>,
-    /// The rule that it is another spelling of.
+    /// The rule that this one is an alias of.
     pub same_as: Option<&'static str>,
-    /// The first version that knows it.
     #[serde(skip)]
     pub since: Version,
 }
@@ -46,9 +44,7 @@ pub enum AclArg {
     Password,
     /// The SHA-256 of a password: 64 hexadecimal digits in lower case.
     PasswordHash,
-    /// A key pattern.
     KeyPattern,
-    /// A channel pattern.
     ChannelPattern,
     /// A command, or `command|subcommand`; see [`AclBehaviour::subcommands`].
     Command,
@@ -60,17 +56,14 @@ pub enum AclArg {
     Selector,
 }
 
-/// How ACLs behave as a whole, from one version up to another.
+/// ACL behaviour that differs between versions.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AclBehaviour {
-    /// What a second line for a user in an ACL file does.
     pub duplicate_user: DuplicateUser,
     /// New users can use all channels, unless `acl-pubsub-default` is set.
     pub channels_open: bool,
-    /// What can follow the `|` in `+config|get`.
     pub subcommands: Subcommands,
-    /// When `ACL LIST` prints `sanitize-payload` or `skip-sanitize-payload`.
     pub sanitize_printed: SanitizePrinted,
 }
 
@@ -78,7 +71,6 @@ pub struct AclBehaviour {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DuplicateUser {
-    /// The last line wins.
     LastWins,
     /// The server refuses to start.
     Fatal,
@@ -88,7 +80,7 @@ pub enum DuplicateUser {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Subcommands {
-    /// Any first argument, unchecked; `-command|...` is refused.
+    /// Any first argument, unchecked; `-command|...` is rejected.
     AnyFirstArgument,
     /// A subcommand of the command, after `+` and `-`; for a command without subcommands, any first argument
     /// after `+`.
@@ -99,7 +91,6 @@ pub enum Subcommands {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SanitizePrinted {
-    /// Neither of them.
     Never,
     /// `skip-sanitize-payload` only.
     WhenSkipped,
@@ -108,26 +99,25 @@ pub enum SanitizePrinted {
 }
 
 /// A command, or a subcommand as `command|subcommand`. Its name is in lower case.
-pub type Command = Versioned<Nothing, CommandTraits>;
+pub type Command = Versioned<NoFields, CommandProperties>;
 
 /// The facts about a command for a range of versions.
-pub type CommandFacts = Revision<CommandTraits>;
+pub type CommandFacts = Revision<CommandProperties>;
 
-/// What differs between versions of a command.
+/// The version-dependent fields of a command.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct CommandTraits {
+pub struct CommandProperties {
     /// Its categories, sorted, without `all`.
     #[serde(borrow, deserialize_with = "words")]
     pub categories: &'static [&'static str],
 }
 
-/// The words of ACL rules in any version of an engine, sorted.
+/// The ACL keywords and prefixes of all versions of an engine, sorted.
 pub fn rules(catalog: impl Into<Catalog>) -> &'static [AclRule] {
     &catalog.into().tables.acl_rules
 }
 
-/// A category of commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Category {
     /// Its name in the server's spelling, without `@`.
@@ -141,7 +131,7 @@ pub fn categories(catalog: impl Into<Catalog>) -> &'static [Category] {
     &catalog.into().tables.commands.1
 }
 
-/// The category with this name, in any case and without `@`. `all` is one too.
+/// Looks up a category, including `all`, by its case-insensitive name without `@`.
 pub fn category(catalog: impl Into<Catalog>, name: &str) -> Option<Category> {
     let all = Category { name: "all", since: Version::default() };
     let mut known = categories(catalog).iter().copied().chain([all]);
@@ -153,14 +143,14 @@ pub fn commands(catalog: impl Into<Catalog>) -> &'static [Command] {
     &catalog.into().tables.commands.0
 }
 
-/// A command, or a subcommand of it, in any case.
+/// A command, or a subcommand of it (case-insensitive).
 pub fn command(
     catalog: impl Into<Catalog>,
     name: &str,
     subcommand: Option<&str>,
 ) -> Option<&'static Command> {
     let catalog = catalog.into();
-    position(catalog, name, subcommand).map(|at| &commands(catalog)[at])
+    position(catalog, name, subcommand).map(|index| &commands(catalog)[index])
 }
 
 /// The index of a command or subcommand in [`commands`].
@@ -168,11 +158,11 @@ pub fn position(catalog: impl Into<Catalog>, name: &str, subcommand: Option<&str
     let commands = commands(catalog);
     // Names are nearly always in lower case, and comparing them directly is much faster.
     let exact = |name: &str| commands.binary_search_by(|command| command.name.cmp(name)).ok();
-    let whole = match subcommand {
+    let exact_match = match subcommand {
         None => exact(name),
         Some(sub) => exact(&format!("{name}|{sub}")),
     };
-    whole.or_else(|| {
+    exact_match.or_else(|| {
         let wanted = name.bytes();
         let wanted = wanted.chain(subcommand.iter().flat_map(|sub| "|".bytes().chain(sub.bytes())));
         let lower = wanted.map(|byte| byte.to_ascii_lowercase());
@@ -186,16 +176,22 @@ pub fn subcommands<C: Into<Catalog>>(
     name: &str,
     version: Version,
 ) -> impl Iterator<Item = &'static Command> + use<C> {
-    let start = format!("{}|", name.to_ascii_lowercase());
+    let prefix = format!("{}|", name.to_ascii_lowercase());
     let commands = commands(catalog);
-    let first = commands.partition_point(|command| command.name < start.as_str());
-    let below = commands[first..].iter().take_while(move |command| command.name.starts_with(&start));
-    below.filter(move |command| command.at(version).is_some())
+    let first = commands.partition_point(|command| command.name < prefix.as_str());
+    let children = commands[first..].iter().take_while(move |command| command.name.starts_with(&prefix));
+    children.filter(move |command| command.at(version).is_some())
 }
 
 /// How ACLs behave in a version.
 pub fn behaviour(catalog: impl Into<Catalog>, version: Version) -> Option<&'static AclBehaviour> {
-    catalog.into().tables.acl_behaviour.iter().find(|one| one.covers(version)).map(|one| &**one)
+    catalog
+        .into()
+        .tables
+        .acl_behaviour
+        .iter()
+        .find(|revision| revision.covers(version))
+        .map(|revision| &**revision)
 }
 
 #[cfg(test)]
@@ -203,11 +199,11 @@ mod tests {
     use super::*;
     use crate::servers::catalog::Engine;
 
-    const SERVERS: [Engine; 2] = [Engine::Redis, Engine::Valkey];
+    const REDIS_LIKE: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
     /// Commands and subcommands, as measured on servers of these versions.
     #[test]
-    fn counts_are_those_of_running_servers() {
+    fn counts_match_running_servers() {
         for (engine, version, expected) in [
             (Engine::Redis, "6.0.5", (204, 0)),
             (Engine::Redis, "6.0.20", (205, 0)),
@@ -223,22 +219,23 @@ mod tests {
             (Engine::Valkey, "9.1.2", (257, 142)),
         ] {
             let version = version.parse().unwrap();
-            let there = commands(engine).iter().filter(|command| command.at(version).is_some());
-            let (subs, all): (Vec<_>, Vec<_>) = there.partition(|command| command.name.contains('|'));
+            let available = commands(engine).iter().filter(|command| command.at(version).is_some());
+            let (subs, all): (Vec<_>, Vec<_>) = available.partition(|command| command.name.contains('|'));
             assert_eq!((all.len(), subs.len()), expected, "{engine} {version}");
         }
     }
 
     #[test]
     fn tables_are_sorted_and_every_subcommand_has_its_command() {
-        for engine in SERVERS {
+        for engine in REDIS_LIKE {
             assert!(commands(engine).is_sorted_by(|a, b| a.name < b.name));
             assert!(rules(engine).is_sorted_by(|a, b| a.text < b.text));
-            for one in commands(engine) {
-                let (parent, sub) = one.name.split_once('|').map_or((one.name, None), |(p, s)| (p, Some(s)));
-                assert!(command(engine, parent, None).is_some(), "{}", one.name);
-                assert_eq!(command(engine, &parent.to_uppercase(), sub).unwrap().name, one.name);
-                for facts in one.revisions {
+            for entry in commands(engine) {
+                let (parent, sub) =
+                    entry.name.split_once('|').map_or((entry.name, None), |(p, s)| (p, Some(s)));
+                assert!(command(engine, parent, None).is_some(), "{}", entry.name);
+                assert_eq!(command(engine, &parent.to_uppercase(), sub).unwrap().name, entry.name);
+                for facts in entry.revisions {
                     assert!(facts.categories.iter().all(|name| category(engine, name).is_some()));
                 }
             }

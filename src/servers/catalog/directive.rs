@@ -5,17 +5,17 @@ use std::str::FromStr;
 use serde::de::IntoDeserializer;
 use serde::{Deserialize, Serialize};
 
-use super::schema::{list, parsed};
+use super::reader::{list, parsed};
 use super::version::Feature;
 use super::versioned::{Revision, Versioned};
 
 /// A directive of redis.conf or valkey.conf. `CONFIG GET *` shows its aliases as separate rows.
-pub type Directive = Versioned<DirectiveDetails, DirectiveFacts>;
+pub type Directive = Versioned<DirectiveDetails, DirectiveProperties>;
 
 /// The facts about a directive for a range of versions.
-pub type Facts = Revision<DirectiveFacts>;
+pub type Facts = Revision<DirectiveProperties>;
 
-/// What is the same in all versions of a directive.
+/// The fields of a directive that are the same in all versions.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct DirectiveDetails {
@@ -28,16 +28,14 @@ pub struct DirectiveDetails {
     /// Whether distributions backported it to versions before [`Facts::since`], with a security fix.
     #[serde(default)]
     pub backported: bool,
-    /// Why a new server may have another value than [`DirectiveFacts::default`], or no default that is the same
-    /// everywhere.
+    /// Why the default depends on the host or the build, if it does.
     pub default_varies: Option<&'static str>,
 }
 
-/// What differs between versions of a directive.
+/// The version-dependent fields of a directive.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct DirectiveFacts {
-    /// The kind of its values.
+pub struct DirectiveProperties {
     pub kind: Kind,
     /// The default as printed by `CONFIG GET` on a new server that was started with a configuration file. `None` if
     /// nothing is printed, or if it depends on the environment (`dir`).
@@ -46,17 +44,14 @@ pub struct DirectiveFacts {
     /// inside (`hz` since 6.2.2).
     pub clamp: Option<(i128, i128)>,
     /// Whether `CONFIG SET` accepts it.
-    #[serde(default = "yes")]
+    #[serde(default = "default_true")]
     pub runtime: bool,
-    /// How `CONFIG GET` shows it.
     #[serde(default)]
     pub shown: Shown,
-    /// What a second line with the same directive does.
     #[serde(default)]
     pub repeat: Repeat,
-    /// The build feature that it needs; see [`DirectiveFacts::without_feature`].
+    /// The build feature that it needs; see [`DirectiveProperties::without_feature`].
     pub needs: Option<Feature>,
-    /// What happens in a build without [`DirectiveFacts::needs`].
     #[serde(default, rename = "without")]
     pub without_feature: WithoutFeature,
     /// Whether it still works, but is no longer recommended.
@@ -71,7 +66,7 @@ pub struct DirectiveFacts {
     pub protected: bool,
 }
 
-const fn yes() -> bool {
+const fn default_true() -> bool {
     true
 }
 
@@ -79,9 +74,9 @@ const fn yes() -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
 pub enum Kind {
-    /// `yes` or `no`, in any case.
+    /// `yes` or `no` (case-insensitive).
     Bool,
-    /// One of a list of words, in any case, in the server's order.
+    /// One of a list of words (case-insensitive), in the server's order.
     #[serde(borrow, deserialize_with = "list")]
     Enum(&'static [EnumWord]),
     /// Several words from a list (bit flags), each once.
@@ -92,38 +87,31 @@ pub enum Kind {
     /// A number of bytes with an optional unit (`1k` is 1000, `1kb` is 1024).
     Memory(Numeric),
     /// A number of bytes or a percentage (of maxmemory), up to `max_percent`.
-    MemoryOrPercent {
-        /// The bounds of the number of bytes.
-        numeric: Numeric,
-        /// The highest percentage.
-        max_percent: u8,
-    },
+    MemoryOrPercent { numeric: Numeric, max_percent: u8 },
     /// An octal number. The bounds are plain numbers.
     Octal(Numeric),
-    /// Any text.
     Text {
-        /// Whether an empty text means "not set".
+        /// Whether an empty string means "not set".
         #[serde(default)]
         empty_is_unset: bool,
-        /// An additional rule of the server.
+        /// An additional check by the server.
         rule: Option<TextRule>,
         /// The maximum length in bytes, if the server has a limit.
         max_bytes: Option<u32>,
-        /// Whether the server keeps NUL bytes. Other texts end at the first one.
+        /// Whether the server keeps NUL bytes. Other strings end at the first one.
         #[serde(default)]
         binary: bool,
     },
-    /// Its own grammar, implemented in `value`.
+    /// Has its own grammar, implemented in [`crate::servers::value`].
     Special(Special),
     /// Accepted with one argument, but without effect.
     Ignored,
 }
 
-/// A word of an enumeration, optionally with peculiarities.
+/// One value of an enum setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(from = "WrittenWord")]
+#[serde(from = "RawEnumWord")]
 pub struct EnumWord {
-    /// The word as written.
     pub word: &'static str,
     /// The word that the server prints for it. It differs if words share a number (`relative` prints `yes`).
     pub prints: &'static str,
@@ -133,16 +121,16 @@ pub struct EnumWord {
 
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
-enum WrittenWord {
+enum RawEnumWord {
     Plain(&'static str),
-    Peculiar { word: &'static str, prints: Option<&'static str>, needs: Option<Feature> },
+    Detailed { word: &'static str, prints: Option<&'static str>, needs: Option<Feature> },
 }
 
-impl From<WrittenWord> for EnumWord {
-    fn from(written: WrittenWord) -> Self {
-        match written {
-            WrittenWord::Plain(word) => EnumWord { word, prints: word, needs: None },
-            WrittenWord::Peculiar { word, prints, needs } => {
+impl From<RawEnumWord> for EnumWord {
+    fn from(raw: RawEnumWord) -> Self {
+        match raw {
+            RawEnumWord::Plain(word) => EnumWord { word, prints: word, needs: None },
+            RawEnumWord::Detailed { word, prints, needs } => {
                 EnumWord { word, prints: prints.unwrap_or(word), needs }
             }
         }
@@ -152,18 +140,15 @@ impl From<WrittenWord> for EnumWord {
 /// The bounds and unit of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Numeric {
-    /// The lowest valid value.
     pub min: i128,
-    /// The highest valid value.
     pub max: i128,
-    /// What it counts.
     pub unit: Unit,
 }
 
 impl FromStr for Numeric {
     type Err = String;
 
-    /// Reads `0..65535 tcp-port`. A bound is a number, or a type for its highest (with `-`: lowest) value.
+    /// Parses `0..65535 tcp-port`. A bound can be a type name: `i32` is `i32::MAX`, and `-i32` is `i32::MIN`.
     fn from_str(text: &str) -> Result<Self, String> {
         let bound = |text: &str| match text {
             "i32" => Some(i32::MAX.into()),
@@ -195,7 +180,6 @@ impl<'de> Deserialize<'de> for Numeric {
 /// What a number counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "each unit is its own name")]
 pub enum Unit {
     None,
     Bytes,
@@ -218,10 +202,9 @@ pub enum Unit {
     PowerOfTwo,
 }
 
-/// A rule for texts in the server's parser.
+/// A check on a string value, named after its `isValid*` function in config.c.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "named after the servers' own validators (config.c)")]
 pub enum TextRule {
     /// No `/` and no `\`: a file name, not a path (dbfilename).
     FileName,
@@ -261,7 +244,7 @@ pub enum Special {
         /// class, and garbage is read as 0.
         strict: bool,
     },
-    /// An existing folder.
+    /// An existing directory.
     Dir,
     /// A file with more directives.
     Include {
@@ -272,7 +255,7 @@ pub enum Special {
     LatencyTrackingInfoPercentiles,
     /// A path and arguments.
     Loadmodule,
-    /// Letters.
+    /// One letter per event class.
     NotifyKeyspaceEvents {
         /// The letters that `A` stands for, in the order in which they are printed.
         all: &'static str,
@@ -280,12 +263,7 @@ pub enum Special {
         others: &'static str,
     },
     /// Scores of a primary, a replica and a background child.
-    OomScoreAdjValues {
-        /// The lowest valid score.
-        min: i16,
-        /// The highest valid score.
-        max: i16,
-    },
+    OomScoreAdjValues { min: i16, max: i16 },
     /// A host and a port, or `no one`.
     Replicaof {
         /// Whether the port must be a number up to 65535: since 6.0.9.
@@ -332,10 +310,9 @@ pub enum Shown {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Repeat {
-    /// The last line wins.
     #[default]
     LastWins,
-    /// Lines add up.
+    /// Each line adds to the previous ones.
     Accumulate,
     /// The first line clears the built-in defaults, later ones add (`save`).
     AccumulateAfterClearing,
@@ -372,7 +349,6 @@ pub enum Owner {
 /// The section of redis.conf that a directive belongs to, in the order of a rendered file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[expect(missing_docs, reason = "named after the headings of the servers' own redis.conf")]
 pub enum Group {
     Includes,
     Modules,

@@ -1,16 +1,16 @@
 //! The directives of redis.conf and valkey.conf, by engine.
 
 use super::directive::{Directive, Group};
-use super::known::Catalog;
+use super::handle::Catalog;
 use super::minor::Minor;
 use super::version::Version;
 
-/// The supported minors of an engine, oldest first.
+/// The supported minor versions of an engine, oldest first.
 pub fn supported(catalog: impl Into<Catalog>) -> &'static [Minor] {
     &catalog.into().tables.minors
 }
 
-/// The minor with the facts for a version: its own, or the newest known one for a later version.
+/// The minor version that contains `version`, or the nearest older one.
 pub fn minor(catalog: impl Into<Catalog>, version: Version) -> Option<&'static Minor> {
     supported(catalog).iter().rfind(|minor| minor.range.first <= version)
 }
@@ -21,7 +21,7 @@ pub fn directives(catalog: impl Into<Catalog>) -> &'static [Directive] {
     &catalog.into().tables.directives
 }
 
-/// The directive with this name, alias or old name in any version of the engine, in any case.
+/// The directive with this name, alias or old name in any version of the engine (case-insensitive).
 pub fn directive(catalog: impl Into<Catalog>, name: &str) -> Option<&'static Directive> {
     spelled(catalog, name).map(|(directive, _)| directive)
 }
@@ -32,7 +32,7 @@ pub fn spelled(catalog: impl Into<Catalog>, name: &str) -> Option<(&'static Dire
     // Names are nearly always in lower case.
     let found = tables.spellings.get_key_value(name);
     let found = found.or_else(|| tables.spellings.get_key_value(name.to_ascii_lowercase().as_str()));
-    found.map(|(spelling, place)| (&tables.directives[usize::from(*place)], *spelling))
+    found.map(|(spelling, index)| (&tables.directives[usize::from(*index)], *spelling))
 }
 
 /// The directives of one section of the configuration file, sorted by name.

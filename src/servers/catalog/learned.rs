@@ -3,17 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use super::known::Catalog;
-use super::schema::{Entry, Problem};
+use super::handle::Catalog;
+use super::reader::{Entry, Problem};
 use super::tables::Tables;
 use super::version::{Engine, Version};
 
-/// How a release differs from the built-in facts. The differences apply to all patch releases of its minor.
+/// How a release differs from the built-in facts. The differences apply to all patch releases of its minor version.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Learned {
-    /// The product.
     pub engine: Engine,
-    /// The release.
     pub version: Version,
     /// Settings, with the fields of `schemas/directives.toml`.
     pub settings: Changes,
@@ -25,18 +23,18 @@ pub struct Learned {
 pub type Changes = BTreeMap<String, Option<Entry>>;
 
 impl Catalog {
-    /// Merges other facts into the built-in ones. Each invalid setting is a problem.
+    /// Merges learned facts into the built-in ones. Returns an error for each invalid entry.
     pub fn with(learned: &Learned) -> Result<Self, Vec<Problem>> {
         // Facts are never freed, so cache them: specs are compiled repeatedly while fixes are applied.
-        static MADE: Mutex<Vec<(Learned, Catalog)>> = Mutex::new(Vec::new());
-        let mut made = MADE.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, catalog)) = made.iter().find(|(known, _)| known == learned) {
+        static CACHE: Mutex<Vec<(Learned, Catalog)>> = Mutex::new(Vec::new());
+        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, catalog)) = cache.iter().find(|(known, _)| known == learned) {
             return Ok(*catalog);
         }
         let learned: &'static Learned = Box::leak(Box::new(learned.clone()));
         let tables = Tables::read(learned.engine, Some(learned))?;
-        let catalog = Catalog::of(learned.engine, Box::leak(Box::new(tables)));
-        made.push((learned.clone(), catalog));
+        let catalog = Catalog::new(learned.engine, Box::leak(Box::new(tables)));
+        cache.push((learned.clone(), catalog));
         Ok(catalog)
     }
 }
@@ -105,12 +103,12 @@ mod tests {
     }
 
     #[test]
-    fn every_invalid_setting_is_a_problem() {
-        let wrong =
+    fn every_invalid_setting_is_a_data_error() {
+        let invalid =
             json!({ "frob": { "default": "1" }, "hz": { "knd": "bool" }, "port": { "default": "7" } });
-        let problems = Catalog::with(&learned("99.2.5", &wrong)).unwrap_err();
-        let names: Vec<&str> = problems.iter().map(|problem| problem.name.as_str()).collect();
+        let errors = Catalog::with(&learned("99.2.5", &invalid)).unwrap_err();
+        let names: Vec<&str> = errors.iter().map(|error| error.name.as_str()).collect();
         assert_eq!(names, ["hz", "frob"]);
-        assert!(problems[0].message.starts_with("unknown field `knd`"), "{problems:?}");
+        assert!(errors[0].message.starts_with("unknown field `knd`"), "{errors:?}");
     }
 }

@@ -8,34 +8,24 @@ use super::memcached::{self, MemcachedOption, Spelling};
 use super::sentinel::{self, SentinelDirective};
 use super::{Engine, VersionRange, closest, directives};
 
-/// Something in the catalogue that has a name.
-#[derive(Debug, Clone, Copy)]
+/// A named catalog item. Converts to a label for its kind, such as `directive`.
+#[derive(Debug, Clone, Copy, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Entry {
-    /// A directive of redis.conf or valkey.conf.
     Directive(&'static Directive),
-    /// A directive of sentinel.conf.
     Sentinel(&'static SentinelDirective),
-    /// An option of memcached.
+    /// A memcached option.
     Option(&'static MemcachedOption),
-    /// A command or subcommand.
     Command(&'static Command),
-    /// A category of commands, without `@`.
+    /// An ACL category, without `@`.
     Category(&'static str),
-    /// A word of ACL rules.
+    #[strum(serialize = "ACL rule")]
     Rule(&'static AclRule),
 }
 
 impl Entry {
-    /// Its kind.
-    pub const fn what(&self) -> &'static str {
-        match self {
-            Entry::Directive(_) => "directive",
-            Entry::Sentinel(_) => "sentinel",
-            Entry::Option(_) => "option",
-            Entry::Command(_) => "command",
-            Entry::Category(_) => "category",
-            Entry::Rule(_) => "ACL rule",
-        }
+    pub fn kind(&self) -> &'static str {
+        self.into()
     }
 
     /// Its name, in a form that [`exact`] finds.
@@ -50,7 +40,7 @@ impl Entry {
         }
     }
 
-    /// A one-line description; empty for commands and categories, which have none in the catalogue.
+    /// A one-line description; empty for commands and categories, which have none in the catalog.
     pub fn about(&self) -> &'static str {
         match self {
             Entry::Directive(directive) => directive.about,
@@ -74,13 +64,15 @@ impl Entry {
     }
 }
 
-/// Everything of an engine with this name, alias or old name, in any case. Sentinel's directives can have `sentinel`
-/// before them, options can be written as on the command line, and subcommands need `|`.
+/// Finds items by name, alias or old name, ignoring case. Also accepts `sentinel NAME`, `--option` and
+/// `command|subcommand`.
 pub fn exact(engine: Engine, name: &str) -> Vec<Entry> {
     let mut found = Vec::new();
     found.extend(super::directive(engine, name).map(Entry::Directive));
-    let bare =
-        name.get(..9).filter(|start| start.eq_ignore_ascii_case("sentinel ")).map_or(name, |_| &name[9..]);
+    let bare = name
+        .split_once(' ')
+        .filter(|(first, _)| first.eq_ignore_ascii_case("sentinel"))
+        .map_or(name, |(_, rest)| rest);
     found.extend(sentinel::directive(engine, bare.trim()).map(Entry::Sentinel));
     if engine == Engine::Memcached {
         found.extend(option(name).map(Entry::Option));
@@ -113,26 +105,28 @@ fn option(name: &str) -> Option<&'static MemcachedOption> {
         .or_else(|| memcached::by_stat(bare))
 }
 
-/// Everything of an engine with a name that contains this text.
+/// Finds items whose name contains `part`.
 pub fn containing(engine: Engine, part: &str) -> Vec<Entry> {
     let part = part.to_ascii_lowercase();
-    let has = |name: &str| name.contains(&part);
+    let matches = |name: &str| name.contains(&part);
     let mut found = Vec::new();
-    found.extend(directives(engine).iter().filter(|one| one.names().any(has)).map(Entry::Directive));
-    found.extend(sentinel::directives(engine).iter().filter(|one| one.names().any(has)).map(Entry::Sentinel));
+    found.extend(directives(engine).iter().filter(|item| item.names().any(matches)).map(Entry::Directive));
+    found.extend(
+        sentinel::directives(engine).iter().filter(|item| item.names().any(matches)).map(Entry::Sentinel),
+    );
     if engine == Engine::Memcached {
         found.extend(
             memcached::options()
                 .iter()
-                .filter(|one| {
+                .filter(|item| {
                     let stat =
-                        one.revisions.iter().any(|facts| facts.stat.is_some_and(|stat| has(stat.name)));
-                    stat || has(&one.name.to_ascii_lowercase())
+                        item.revisions.iter().any(|facts| facts.stat.is_some_and(|stat| matches(stat.name)));
+                    stat || matches(&item.name.to_ascii_lowercase())
                 })
                 .map(Entry::Option),
         );
     }
-    found.extend(acl::commands(engine).iter().filter(|one| has(one.name)).map(Entry::Command));
+    found.extend(acl::commands(engine).iter().filter(|item| matches(item.name)).map(Entry::Command));
     found.extend(
         acl::categories(engine)
             .iter()
@@ -142,19 +136,19 @@ pub fn containing(engine: Engine, part: &str) -> Vec<Entry> {
     found
 }
 
-/// Similar names in these engines, for an unknown one.
+/// Suggestions for a misspelled name.
 pub fn resembling(engines: &[Engine], name: &str) -> Vec<&'static str> {
     let mut names = BTreeSet::new();
     for engine in engines {
         names.extend(directives(*engine).iter().flat_map(Directive::names));
-        names.extend(sentinel::directives(*engine).iter().map(|one| one.name));
-        names.extend(acl::commands(*engine).iter().map(|one| one.name));
+        names.extend(sentinel::directives(*engine).iter().map(|item| item.name));
+        names.extend(acl::commands(*engine).iter().map(|item| item.name));
         if *engine == Engine::Memcached {
             names.extend(
                 memcached::options()
                     .iter()
-                    .filter(|one| one.spelling == Spelling::Extended || one.name.len() > 1)
-                    .map(|one| one.name),
+                    .filter(|item| item.spelling == Spelling::Extended || item.name.len() > 1)
+                    .map(|item| item.name),
             );
         }
     }
@@ -166,7 +160,7 @@ mod tests {
     use super::*;
 
     fn found(engine: Engine, name: &str) -> Vec<(&'static str, String)> {
-        exact(engine, name).iter().map(|entry| (entry.what(), entry.name())).collect()
+        exact(engine, name).iter().map(|entry| (entry.kind(), entry.name())).collect()
     }
 
     #[test]

@@ -6,25 +6,24 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Deserializer};
 
 use super::directive::Numeric;
-use super::schema::{File, Problem, Schema, list, pairs, parse, unless_empty};
+use super::reader::{DataFile, DataReader, Problem, list, pairs, parse, unless_empty};
 use super::version::{Engine, Version, VersionRange};
 use super::versioned::{Revision, Versioned};
 
 /// An option of memcached. Its name in specs is the long option without dashes, the letter of an option without a long
 /// name (`D`), or the word after `-o`.
-pub type MemcachedOption = Versioned<OptionDetails, OptionTraits>;
+pub type MemcachedOption = Versioned<OptionDetails, OptionProperties>;
 
 /// The facts about an option for a range of versions.
-pub type OptionFacts = Revision<OptionTraits>;
+pub type OptionFacts = Revision<OptionProperties>;
 
-/// What is the same in all versions of an option.
+/// The fields of an option that are the same in all versions.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OptionDetails {
-    /// How it is written on the command line.
     #[serde(default, rename = "flag", deserialize_with = "letter")]
     pub spelling: Spelling,
-    /// Whether repeated options add up (`listen`, `ext_path`); otherwise, the last one wins.
+    /// Whether repeated options accumulate (`listen`, `ext_path`); otherwise, the last one wins.
     #[serde(default)]
     pub accumulates: bool,
 }
@@ -34,7 +33,6 @@ pub struct OptionDetails {
 pub enum Spelling {
     /// `-m 64`, `--memory-limit=64`.
     Flag {
-        /// The letter.
         short: char,
         /// The long name without dashes.
         long: Option<&'static str>,
@@ -44,16 +42,15 @@ pub enum Spelling {
     Extended,
 }
 
-/// An option with a letter. Its long name, if any, is the name of the option.
+/// Deserializes the short flag. [`load`] fills in the long name.
 fn letter<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Spelling, D::Error> {
     char::deserialize(deserializer).map(|short| Spelling::Flag { short, long: None })
 }
 
-/// What differs between versions of an option.
+/// The version-dependent fields of an option.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct OptionTraits {
-    /// The kind of its value.
+pub struct OptionProperties {
     pub value: OptionValue,
     /// The value if the option is given without one.
     pub without_value: Option<&'static str>,
@@ -83,7 +80,7 @@ pub struct OptionTraits {
 }
 
 impl OptionFacts {
-    /// Whether the option has a value. It is optional if [`OptionTraits::without_value`] is set.
+    /// Whether the option has a value. It is optional if [`OptionProperties::without_value`] is set.
     pub fn takes_value(&self) -> bool {
         match self.value {
             OptionValue::Switch | OptionValue::Counter => false,
@@ -103,17 +100,15 @@ pub enum OptionValue {
     Counter,
     /// The option is not a setting: it prints something and exits, or contains the extended options.
     Action {
-        /// Whether it has a value.
         takes_value: bool,
     },
     /// The option is accepted, but has no effect.
     Ignored {
-        /// Whether it has a value.
         takes_value: bool,
     },
     /// Read by `atoi`: leading digits count, the rest is ignored, and no digits mean 0 (`1g` is 1).
     Atoi(Numeric),
-    /// Read by `safe_strtol`: a whole number up to the end or a space; anything else is refused. It silently wraps
+    /// Read by `safe_strtol`: a whole number up to the end or a space; anything else is rejected. It silently wraps
     /// after 32 bits.
     Strtol(Numeric),
     /// Read by `safe_strtoul`: like [`OptionValue::Strtol`], but unsigned. Kilobytes and megabytes are multiplied
@@ -124,14 +119,14 @@ pub enum OptionValue {
         /// The value must be greater than this.
         above: Option<f64>,
         /// The value must not be greater than this.
-        most: Option<f64>,
+        max: Option<f64>,
     },
-    /// Read by `safe_strtod`: a number up to the end or a space; anything else is refused.
+    /// Read by `safe_strtod`: a number up to the end or a space; anything else is rejected.
     Strtod {
         /// The value must be greater than this.
         above: Option<f64>,
         /// The value must not be greater than this.
-        most: Option<f64>,
+        max: Option<f64>,
     },
     /// Read by `strtol` in base 8: leading octal digits count.
     Octal,
@@ -145,51 +140,41 @@ pub enum OptionValue {
     Word(&'static [&'static str]),
     /// Several values.
     List {
-        /// The separator.
         separator: char,
     },
-    /// A file or folder.
     Path,
     /// A file, a colon and a size with a unit (`m`, `g`, `t`, `p`), optionally followed by a colon and a name.
     PathAndSize,
-    /// Any text.
     Text,
 }
 
 /// A build feature of memcached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemcachedFeature {
     /// `--enable-tls`.
+    #[strum(to_string = "TLS")]
     Tls,
     /// `--enable-sasl`.
+    #[strum(to_string = "SASL")]
     Sasl,
     /// `--enable-proxy`.
+    #[strum(to_string = "the proxy")]
     Proxy,
     /// Storage on disk; on unless `--disable-extstore`.
+    #[strum(to_string = "storage on disk")]
     Extstore,
-    /// Dropping of system calls (seccomp and similar). Builds without it still accept the options.
+    /// System call filtering (seccomp and similar). Builds without it still accept the options.
+    #[strum(to_string = "dropping of privileges")]
     DropPrivileges,
-    /// The debugging binary.
+    /// The `memcached-debug` binary.
+    #[strum(to_string = "debugging")]
     Debug,
-    /// A system that supports socket cookies.
+    #[strum(to_string = "socket cookies")]
     SockCookie,
 }
 
 impl MemcachedFeature {
-    /// The name for messages.
-    pub const fn title(self) -> &'static str {
-        match self {
-            MemcachedFeature::Tls => "TLS",
-            MemcachedFeature::Sasl => "SASL",
-            MemcachedFeature::Proxy => "the proxy",
-            MemcachedFeature::Extstore => "storage on disk",
-            MemcachedFeature::DropPrivileges => "dropping of privileges",
-            MemcachedFeature::Debug => "debugging",
-            MemcachedFeature::SockCookie => "socket cookies",
-        }
-    }
-
     /// Whether a build has it. Usual builds have SASL, storage on disk and socket cookies; only special ones have the
     /// others (`build = { modules = true }`).
     pub const fn is_in(self, build: super::version::Build) -> bool {
@@ -215,9 +200,7 @@ impl MemcachedFeature {
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Stat {
-    /// The row's name.
     pub name: &'static str,
-    /// How it prints the value.
     pub format: StatFormat,
     /// The build feature without which the row is missing, although the option is accepted.
     pub build: Option<MemcachedFeature>,
@@ -239,7 +222,7 @@ pub enum StatFormat {
     AsGiven,
     /// All values as given, joined by commas.
     Joined,
-    /// Another word for each value.
+    /// Pairs of option value and printed value.
     #[serde(borrow, deserialize_with = "pairs")]
     Words(&'static [(&'static str, &'static str)]),
     /// This text, whenever the option is given.
@@ -248,8 +231,8 @@ pub enum StatFormat {
     Unsafe,
 }
 
-/// Conditions for combinations of options, in addition to [`OptionTraits::conflicts`], [`OptionTraits::requires`] and
-/// [`OptionTraits::forces`]. Also, `napi-ids` must not exceed `threads`.
+/// Conditions for combinations of options, in addition to [`OptionProperties::conflicts`],
+/// [`OptionProperties::requires`] and [`OptionProperties::forces`]. Also, `napi-ids` must not exceed `threads`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Limits {
@@ -262,8 +245,7 @@ pub struct Limits {
     pub hot_and_warm_percent: u8,
     /// The default of `hashpower`.
     pub default_hashpower: u8,
-    /// The maximum number of threads for each size of the table of item locks, in order; see
-    /// [`Limits::item_lock_power`].
+    /// Pairs of maximum thread count and item lock table size, ascending; see [`Limits::item_lock_power`].
     #[serde(deserialize_with = "list")]
     pub item_lock_powers: &'static [(u32, u8)],
 }
@@ -271,16 +253,16 @@ pub struct Limits {
 impl Limits {
     /// The size of the table of item locks, as a power of two; `hashpower` must be greater.
     pub fn item_lock_power(&self, threads: u32) -> Option<u8> {
-        self.item_lock_powers.iter().find(|(most, _)| threads <= *most).map(|(_, power)| *power)
+        self.item_lock_powers.iter().find(|(max_threads, _)| threads <= *max_threads).map(|(_, power)| *power)
     }
 }
 
-static KNOWN: LazyLock<(Limits, Vec<MemcachedOption>)> =
-    LazyLock::new(|| read().unwrap_or_else(|problems| panic!("our own data is tested: {problems:?}")));
+static BUILT_IN: LazyLock<(Limits, Vec<MemcachedOption>)> =
+    LazyLock::new(|| load().unwrap_or_else(|problems| panic!("invalid built-in catalog: {problems:?}")));
 
-fn read() -> Result<(Limits, Vec<MemcachedOption>), Vec<Problem>> {
-    static FILE: File = LazyLock::new(|| parse(include_str!("../../../schemas/memcached.toml")));
-    let mut schema = Schema::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
+fn load() -> Result<(Limits, Vec<MemcachedOption>), Vec<Problem>> {
+    static FILE: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/memcached.toml")));
+    let mut schema = DataReader::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
     let limits = schema.take("limits")?;
     let mut options: Vec<MemcachedOption> = schema.entries(&["flag", "accumulates"])?;
     for option in &mut options {
@@ -293,17 +275,17 @@ fn read() -> Result<(Limits, Vec<MemcachedOption>), Vec<Problem>> {
 
 /// Conditions for combinations of options, the same in every supported version.
 pub fn limits() -> &'static Limits {
-    &KNOWN.0
+    &BUILT_IN.0
 }
 
 /// Every option in any supported version, sorted by name.
 pub fn options() -> &'static [MemcachedOption] {
-    &KNOWN.1
+    &BUILT_IN.1
 }
 
 /// The option with this name in specs. Names are case-sensitive, like in memcached.
 pub fn option(name: &str) -> Option<&'static MemcachedOption> {
-    options().binary_search_by(|option| option.name.cmp(name)).ok().map(|at| &options()[at])
+    options().binary_search_by(|option| option.name.cmp(name)).ok().map(|index| &options()[index])
 }
 
 /// The option with this letter on the command line.
@@ -320,8 +302,8 @@ pub fn by_stat(row: &str) -> Option<&'static MemcachedOption> {
 
 /// Options of these versions with names similar to `name`, best match first.
 pub fn suggest(versions: VersionRange, name: &str) -> Vec<&'static str> {
-    let writable = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
-    let known = options().iter().filter(|option| option.within(versions).any(writable));
+    let is_setting = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
+    let known = options().iter().filter(|option| option.within(versions).any(is_setting));
     super::closest(name, known.map(|option| option.name))
 }
 
@@ -329,12 +311,12 @@ pub fn suggest(versions: VersionRange, name: &str) -> Vec<&'static str> {
 mod tests {
     use super::*;
 
-    fn at(name: &str, version: &str) -> Option<&'static OptionFacts> {
+    fn facts_at(name: &str, version: &str) -> Option<&'static OptionFacts> {
         option(name).unwrap().at(version.parse().unwrap())
     }
 
     #[test]
-    fn counts_are_those_of_the_real_servers() {
+    fn counts_match_the_real_servers() {
         for (version, expected) in [("1.6.18", 104), ("1.6.38", 106), ("1.6.45", 106)] {
             let version = version.parse().unwrap();
             let count = options().iter().filter(|option| option.at(version).is_some()).count();
@@ -346,17 +328,17 @@ mod tests {
     fn options_are_sorted_and_have_unique_letters_and_descriptions() {
         assert!(options().is_sorted_by(|a, b| a.name < b.name));
         let mut letters = std::collections::BTreeSet::new();
-        let mut abouts = std::collections::BTreeSet::new();
-        for one in options() {
-            assert_eq!(option(one.name).unwrap().name, one.name);
+        let mut descriptions = std::collections::BTreeSet::new();
+        for entry in options() {
+            assert_eq!(option(entry.name).unwrap().name, entry.name);
             assert!(
-                one.about.len() < 100 && !one.about.ends_with('.') && abouts.insert(one.about),
+                entry.about.len() < 100 && !entry.about.ends_with('.') && descriptions.insert(entry.about),
                 "{}",
-                one.name
+                entry.name
             );
-            if let Spelling::Flag { short, .. } = one.spelling {
+            if let Spelling::Flag { short, .. } = entry.spelling {
                 assert!(letters.insert(short), "-{short} twice");
-                assert_eq!(flag(short).unwrap().name, one.name);
+                assert_eq!(flag(short).unwrap().name, entry.name);
             }
         }
         assert_eq!(letters.len(), 37);
@@ -364,11 +346,11 @@ mod tests {
 
     #[test]
     fn every_default_is_a_value_of_its_kind() {
-        for one in options() {
-            for facts in one.revisions {
+        for entry in options() {
+            for facts in entry.revisions {
                 let Some(default) = facts.default else { continue };
                 let number: Result<i128, _> = default.parse();
-                let fits = match facts.value {
+                let is_valid = match facts.value {
                     OptionValue::Switch => matches!(default, "on" | "off"),
                     OptionValue::Counter => number == Ok(0),
                     // 0 can stand for "not set" even if it is not a valid value.
@@ -378,24 +360,22 @@ mod tests {
                         number.is_ok_and(|n| n == 0 || numeric.min <= n && n <= numeric.max)
                     }
                     OptionValue::Size(_) => default == "1m",
-                    OptionValue::Atof { above, most } | OptionValue::Strtod { above, most } => {
-                        default.parse::<f64>().is_ok_and(|n| {
-                            above.is_none_or(|above| n > above) && most.is_none_or(|most| n <= most)
-                        })
-                    }
+                    OptionValue::Atof { above, max } | OptionValue::Strtod { above, max } => default
+                        .parse::<f64>()
+                        .is_ok_and(|n| above.is_none_or(|above| n > above) && max.is_none_or(|max| n <= max)),
                     OptionValue::Word(words) => words.contains(&default),
                     OptionValue::Octal => u32::from_str_radix(default, 8).is_ok(),
                     OptionValue::Char => default.chars().count() == 1,
                     _ => false,
                 };
-                assert!(fits, "{} {}: {default:?}", one.name, facts.since);
+                assert!(is_valid, "{} {}: {default:?}", entry.name, facts.since);
             }
         }
     }
 
     #[test]
     fn versions_differ() {
-        let unit = |version| match at("slab_chunk_max", version).unwrap().value {
+        let unit = |version| match facts_at("slab_chunk_max", version).unwrap().value {
             OptionValue::Strtol(numeric) => numeric.unit,
             other => panic!("{other:?}"),
         };
@@ -403,11 +383,14 @@ mod tests {
             (unit("1.6.23"), unit("1.6.24")),
             (super::super::Unit::Bytes, super::super::Unit::Kilobytes)
         );
-        assert!(at("proxy_arg", "1.6.25").is_none() && at("proxy_arg", "1.6.26").is_some());
-        assert!(at("meta_response_old", "1.6.17").is_some() && at("meta_response_old", "1.6.18").is_none());
-        assert_eq!(at("slab_automove_window", "1.6.18").unwrap().default, Some("30"));
-        assert!(at("slab_automove_window", "1.6.38").unwrap().runtime.is_some());
-        assert_eq!(at("napi-ids", "1.6.38").unwrap().stat.unwrap().format, StatFormat::Unsafe);
+        assert!(facts_at("proxy_arg", "1.6.25").is_none() && facts_at("proxy_arg", "1.6.26").is_some());
+        assert!(
+            facts_at("meta_response_old", "1.6.17").is_some()
+                && facts_at("meta_response_old", "1.6.18").is_none()
+        );
+        assert_eq!(facts_at("slab_automove_window", "1.6.18").unwrap().default, Some("30"));
+        assert!(facts_at("slab_automove_window", "1.6.38").unwrap().runtime.is_some());
+        assert_eq!(facts_at("napi-ids", "1.6.38").unwrap().stat.unwrap().format, StatFormat::Unsafe);
     }
 
     #[test]

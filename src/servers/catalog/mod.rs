@@ -1,16 +1,16 @@
 //! Facts about the servers: directives, Sentinel directives, ACL rules, commands and memcached options, for every
-//! supported version and patch. The data is in `schemas/`; this module has the types and look-ups.
+//! supported version and patch. The data is in `schemas/`; this module has the types and lookups.
 
 pub mod acl;
 mod command_set;
 mod directive;
 mod directives;
-mod known;
+mod handle;
 mod learned;
 pub mod lookup;
 pub mod memcached;
 mod minor;
-mod schema;
+mod reader;
 pub mod sentinel;
 mod suggest;
 mod tables;
@@ -27,10 +27,10 @@ pub use directive::{
     WithoutFeature,
 };
 pub use directives::{directive, directives, in_group, minor, spelled, supported};
-pub use known::Catalog;
+pub use handle::Catalog;
 pub use learned::{Changes, Learned};
 pub use minor::{Minor, UnknownDirectives};
-pub use schema::{Entry, Problem};
+pub use reader::{Entry, Problem};
 pub use suggest::{closest, suggest};
 pub use tables::secrets;
 pub use version::{BadVersion, Build, Engine, Feature, Modules, Release, Target, Version, VersionRange};

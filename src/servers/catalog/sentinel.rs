@@ -4,36 +4,33 @@
 use serde::Deserialize;
 
 use super::directive::Numeric;
-use super::known::Catalog;
-use super::schema::list;
+use super::handle::Catalog;
+use super::reader::list;
 use super::version::Version;
 use super::versioned::{Revision, Versioned};
 
 /// A directive of sentinel.conf, named without the leading word `sentinel`. The server is its owner if Sentinel adds it
 /// itself (`myid`, epochs, `known-*`). Sentinel rewrites aliases to the name.
-pub type SentinelDirective = Versioned<SentinelDetails, SentinelTraits>;
+pub type SentinelDirective = Versioned<SentinelDetails, SentinelProperties>;
 
 /// The facts about a Sentinel directive for a range of versions.
-pub type SentinelFacts = Revision<SentinelTraits>;
+pub type SentinelFacts = Revision<SentinelProperties>;
 
-/// What is the same in all versions of a Sentinel directive.
+/// The fields of a Sentinel directive that are the same in all versions.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SentinelDetails {
-    /// Whether it is about one primary or the Sentinel itself.
     pub scope: Scope,
 }
 
-/// What differs between versions of a Sentinel directive.
+/// The version-dependent fields of a Sentinel directive.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct SentinelTraits {
+pub struct SentinelProperties {
     /// The arguments, without the primary's name that a directive of [`Scope::Primary`] starts with.
     #[serde(deserialize_with = "list")]
     pub args: &'static [SentinelArg],
-    /// The default.
     pub default: Option<&'static str>,
-    /// What a second line does.
     #[serde(default)]
     pub repeat: SentinelRepeat,
     /// The option of `SENTINEL SET` that changes it (for `monitor`: its last argument only).
@@ -47,7 +44,6 @@ pub struct SentinelTraits {
     /// Whether `SENTINEL SET` only accepts it with `deny-scripts-reconfig no`.
     #[serde(default)]
     pub scripts_must_be_allowed: bool,
-    /// How Sentinel treats its line when it rewrites its file.
     pub rewrite: SentinelRewrite,
     /// Whether Sentinel writes the value in quotes. Without quotes, a value with a space or a quote changes, or the
     /// next start fails.
@@ -62,7 +58,7 @@ impl SentinelFacts {
     }
 }
 
-/// What a Sentinel directive is about.
+/// What a Sentinel directive applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Scope {
@@ -72,15 +68,12 @@ pub enum Scope {
     Global,
 }
 
-/// One argument of a Sentinel directive.
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SentinelArg {
     /// Its name for messages.
     pub name: &'static str,
-    /// Its kind.
     pub kind: SentinelArgKind,
-    /// Whether it is optional.
     #[serde(default)]
     pub optional: bool,
 }
@@ -102,7 +95,6 @@ pub enum SentinelArgKind {
     Id,
     /// A number read by `strtoull`.
     Epoch,
-    /// Any text.
     Text,
 }
 
@@ -110,12 +102,11 @@ pub enum SentinelArgKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SentinelRepeat {
-    /// The last line wins.
     #[default]
     LastWins,
     /// With a second line for the same primary, Sentinel does not start (`monitor`).
     Once,
-    /// Lines add up.
+    /// Each line adds to the previous ones.
     Accumulate,
 }
 
@@ -137,13 +128,11 @@ pub enum SentinelRewrite {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SentinelQuotes {
-    /// Never.
     #[default]
     Never,
     /// If the value has a space, a double quote, a backslash or a character that cannot be printed, but not for a
     /// single quote.
     IfNeeded,
-    /// Always.
     Always,
 }
 
@@ -169,14 +158,21 @@ pub fn directives(catalog: impl Into<Catalog>) -> &'static [SentinelDirective] {
     &catalog.into().tables.sentinel.0
 }
 
-/// The directive with this name or alias in any version of the engine, in any case.
+/// The directive with this name or alias in any version of the engine (case-insensitive).
 pub fn directive(catalog: impl Into<Catalog>, name: &str) -> Option<&'static SentinelDirective> {
     directives(catalog).iter().find(|directive| directive.revisions.iter().any(|facts| facts.knows(name)))
 }
 
 /// How this version of Sentinel treats its file.
 pub fn behaviour(catalog: impl Into<Catalog>, version: Version) -> Option<&'static SentinelBehaviour> {
-    catalog.into().tables.sentinel.1.iter().find(|one| one.covers(version)).map(|one| &**one)
+    catalog
+        .into()
+        .tables
+        .sentinel
+        .1
+        .iter()
+        .find(|revision| revision.covers(version))
+        .map(|revision| &**revision)
 }
 
 #[cfg(test)]
@@ -190,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_are_those_of_running_sentinels() {
+    fn counts_match_running_sentinels() {
         for (engine, version, expected) in [
             (Engine::Redis, "6.0.20", 18),
             (Engine::Redis, "6.2.16", 22),
@@ -211,11 +207,11 @@ mod tests {
     fn tables_are_sorted_and_every_name_is_found() {
         for engine in [Engine::Redis, Engine::Valkey] {
             assert!(directives(engine).is_sorted_by(|a, b| a.name < b.name));
-            for one in directives(engine) {
-                let newest = one.revisions.last().unwrap();
-                assert_eq!(newest.name, one.name);
-                assert_eq!(directive(engine, &one.name.to_uppercase()).unwrap().name, one.name);
-                assert!(one.about.len() < 100 && !one.about.ends_with('.'), "{}", one.about);
+            for entry in directives(engine) {
+                let newest = entry.revisions.last().unwrap();
+                assert_eq!(newest.name, entry.name);
+                assert_eq!(directive(engine, &entry.name.to_uppercase()).unwrap().name, entry.name);
+                assert!(entry.about.len() < 100 && !entry.about.ends_with('.'), "{}", entry.about);
             }
         }
     }

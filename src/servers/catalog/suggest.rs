@@ -2,30 +2,35 @@
 
 use super::directive::{Facts, Kind, Shown};
 use super::directives::directives;
-use super::known::Catalog;
+use super::handle::Catalog;
 use super::version::VersionRange;
 
-/// The maximum number of suggestions. More would be a list to read, not a hint.
+/// Keeps the hint short enough for one line.
 const MAX_SUGGESTIONS: usize = 3;
+const LETTERS_PER_TYPO: usize = 4;
+const MAX_TYPOS: usize = 4;
+/// A shorter prefix or suffix matches too many names.
+const MIN_PARTIAL_MATCH_LEN: usize = 6;
 
 /// Directives of these versions with names similar to `name`, best match first.
 ///
 /// Names are compared without case and separators, so that `maxmemory_policy` and `max-memory` are exact.
 pub fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name: &str) -> Vec<&'static str> {
     let known = directives(catalog).iter().flat_map(|directive| {
-        directive.within(versions).filter(|facts| is_worth_writing(facts)).flat_map(Facts::names)
+        directive.within(versions).filter(|facts| is_suggestible(facts)).flat_map(Facts::names)
     });
     closest(name, known)
 }
 
 /// The candidates similar to `name`, best match first, without duplicates.
 pub fn closest(name: &str, candidates: impl Iterator<Item = &'static str>) -> Vec<&'static str> {
-    let wanted = plain(name);
+    let wanted = normalize(name);
     if wanted.is_empty() {
         return Vec::new();
     }
-    let mut ranked: Vec<(usize, &'static str)> =
-        candidates.filter_map(|candidate| Some((distance(&wanted, &plain(candidate))?, candidate))).collect();
+    let mut ranked: Vec<(usize, &'static str)> = candidates
+        .filter_map(|candidate| Some((distance(&wanted, &normalize(candidate))?, candidate)))
+        .collect();
     ranked.sort_unstable();
     ranked.dedup();
     // An exact match leaves no doubt, and others would only distract.
@@ -36,28 +41,27 @@ pub fn closest(name: &str, candidates: impl Iterator<Item = &'static str>) -> Ve
 }
 
 /// Directives without effect and those of special builds are not suggested.
-fn is_worth_writing(facts: &Facts) -> bool {
+fn is_suggestible(facts: &Facts) -> bool {
     facts.kind != Kind::Ignored && facts.shown != Shown::SpecialBuilds
 }
 
-fn plain(name: &str) -> String {
+fn normalize(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
 /// The distance between two names without separators, if they are similar.
 fn distance(wanted: &str, candidate: &str) -> Option<usize> {
-    // Allow one typo for every four letters: one for `port`, two for `appendfsync`, and at most four. Names with very
-    // different lengths are skipped, because users can write names of any length.
-    let most = (wanted.len().max(4) / 4).min(4);
-    if wanted.len().abs_diff(candidate.len()) <= most {
+    let max_edits = (wanted.len() / LETTERS_PER_TYPO).clamp(1, MAX_TYPOS);
+    // Compare lengths first: edit distance is quadratic, and the input can have any length.
+    if wanted.len().abs_diff(candidate.len()) <= max_edits {
         let edits = strsim::damerau_levenshtein(wanted, candidate);
-        if edits <= most {
+        if edits <= max_edits {
             return Some(edits);
         }
     }
     // Names with a missing word at one end (`memory-policy`, `client-output-buffer`) rank after typos.
-    let long_enough = wanted.len() >= 6 && wanted.len() * 2 >= candidate.len();
-    (long_enough && (candidate.starts_with(wanted) || candidate.ends_with(wanted))).then_some(5)
+    let long_enough = wanted.len() >= MIN_PARTIAL_MATCH_LEN && wanted.len() * 2 >= candidate.len();
+    (long_enough && (candidate.starts_with(wanted) || candidate.ends_with(wanted))).then_some(MAX_TYPOS + 1)
 }
 
 #[cfg(test)]

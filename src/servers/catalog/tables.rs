@@ -1,4 +1,4 @@
-//! All facts about one engine, read from `schemas/` when they are first needed.
+//! All facts about one engine, read from `schemas/` on first use.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
@@ -9,48 +9,47 @@ use super::acl::{AclBehaviour, AclRule, Category, Command};
 use super::directive::Directive;
 use super::learned::Learned;
 use super::minor::{Minor, UnknownDirectives};
-use super::schema::{Entry, File, Over, Problem, Schema, parse, problem};
+use super::reader::{DataFile, DataReader, Entry, Overlay, Problem, data_error, parse};
 use super::sentinel::{SentinelBehaviour, SentinelDirective};
 use super::version::{Engine, Version, VersionRange};
-use super::versioned::{Nothing, Revision, Versioned};
+use super::versioned::{NoFields, Revision, Versioned};
 
-static VERSIONS: File = LazyLock::new(|| parse(include_str!("../../../schemas/versions.toml")));
-static DIRECTIVES: File = LazyLock::new(|| parse(include_str!("../../../schemas/directives.toml")));
-static SENTINEL: File = LazyLock::new(|| parse(include_str!("../../../schemas/sentinel.toml")));
-static ACL: File = LazyLock::new(|| parse(include_str!("../../../schemas/acl.toml")));
-static COMMANDS: File = LazyLock::new(|| parse(include_str!("../../../schemas/commands.toml")));
+static VERSIONS: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/versions.toml")));
+static DIRECTIVES: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/directives.toml")));
+static SENTINEL: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/sentinel.toml")));
+static ACL: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/acl.toml")));
+static COMMANDS: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/commands.toml")));
 
-/// A part that is read when it is first needed: most specs do without.
+/// For tables that most specs never need.
 type Lazy<T> = LazyLock<T, Box<dyn FnOnce() -> T + Send>>;
 
 fn lazy<T>(read: impl FnOnce() -> T + Send + 'static) -> Lazy<T> {
     LazyLock::new(Box::new(read))
 }
 
-fn sound<T>(read: Result<T, Vec<Problem>>) -> T {
-    read.unwrap_or_else(|problems| panic!("our own data is tested: {problems:?}"))
+fn expect_valid<T>(read: Result<T, Vec<Problem>>) -> T {
+    read.unwrap_or_else(|problems| panic!("invalid built-in catalog: {problems:?}"))
 }
 
-type Sentinel = (Vec<SentinelDirective>, Vec<Revision<SentinelBehaviour>>);
+type SentinelTables = (Vec<SentinelDirective>, Vec<Revision<SentinelBehaviour>>);
 
-/// What is known of the versions of one engine.
 #[derive(Debug)]
 pub(super) struct Tables {
     pub(super) minors: Vec<Minor>,
     pub(super) directives: Vec<Directive>,
     /// The directives by all their names in any version, in lower case.
     pub(super) spellings: HashMap<&'static str, u16>,
-    pub(super) sentinel: Lazy<Sentinel>,
+    pub(super) sentinel: Lazy<SentinelTables>,
     pub(super) acl_rules: Vec<AclRule>,
     pub(super) acl_behaviour: Vec<Revision<AclBehaviour>>,
     pub(super) commands: Lazy<(Vec<Command>, Vec<Category>)>,
 }
 
 impl Tables {
-    pub(super) fn of(engine: Engine) -> &'static Tables {
-        static REDIS: LazyLock<Tables> = LazyLock::new(|| Tables::built_in(Engine::Redis));
-        static VALKEY: LazyLock<Tables> = LazyLock::new(|| Tables::built_in(Engine::Valkey));
-        static MEMCACHED: LazyLock<Tables> = LazyLock::new(|| Tables::built_in(Engine::Memcached));
+    pub(super) fn built_in(engine: Engine) -> &'static Tables {
+        static REDIS: LazyLock<Tables> = LazyLock::new(|| Tables::load_built_in(Engine::Redis));
+        static VALKEY: LazyLock<Tables> = LazyLock::new(|| Tables::load_built_in(Engine::Valkey));
+        static MEMCACHED: LazyLock<Tables> = LazyLock::new(|| Tables::load_built_in(Engine::Memcached));
         match engine {
             Engine::Redis => &REDIS,
             Engine::Valkey => &VALKEY,
@@ -58,23 +57,23 @@ impl Tables {
         }
     }
 
-    fn built_in(engine: Engine) -> Tables {
-        sound(Tables::read(engine, None))
+    fn load_built_in(engine: Engine) -> Tables {
+        expect_valid(Tables::read(engine, None))
     }
 
-    /// Reads our own data, with facts that others found out laid over it.
+    /// Reads the built-in data and applies the learned facts.
     pub(super) fn read(engine: Engine, learned: Option<&'static Learned>) -> Result<Tables, Vec<Problem>> {
         let first = Version::new(0, 0, 0);
-        let versions = Schema::new(&VERSIONS, engine, first).within(engine.name())?;
+        let versions = DataReader::new(&VERSIONS, engine, first).within(engine.name())?;
         let minors =
             versions.entries(&["last-known", "measured", "verified", "unknown-directives", "rdb"])?;
-        let minors = minors.into_iter().map(|one: Versioned<Minor, Nothing>| {
-            let range = one.name.parse().map_err(|error| problem(one.name, error))?;
-            Ok(Minor { range, ..one.details })
+        let minors = minors.into_iter().map(|entry: Versioned<Minor, NoFields>| {
+            let range = entry.name.parse().map_err(|error| data_error(entry.name, error))?;
+            Ok(Minor { range, ..entry.details })
         });
         let mut minors: Vec<Minor> = minors.collect::<Result<_, Problem>>()?;
         minors.sort_by_key(|minor| minor.range.first);
-        let over = learned.map(|learned| Over {
+        let overlay = learned.map(|learned| Overlay {
             release: learned.version,
             since: add_minor(&mut minors, learned.version),
             until: minors.iter().map(|minor| minor.range.first).find(|first| *first > learned.version),
@@ -93,36 +92,36 @@ impl Tables {
         if engine == Engine::Memcached {
             return Ok(tables);
         }
-        let schema = move |file: &'static File| Schema::new(file, engine, first);
+        let schema = move |file: &'static DataFile| DataReader::new(file, engine, first);
 
         tables.directives =
-            schema(&DIRECTIVES).with(over).entries(&["group", "backported", "default-varies"])?;
-        for (place, directive) in (0..).zip(&mut tables.directives) {
-            directive.details.place = place;
+            schema(&DIRECTIVES).with_overlay(overlay).entries(&["group", "backported", "default-varies"])?;
+        for (index, directive) in (0..).zip(&mut tables.directives) {
+            directive.details.place = index;
             if directive.about.is_empty() {
                 directive.about = "Learned from a server, without a description";
             }
         }
         tables.spellings = spellings(&tables.directives);
-        tables.sentinel = lazy(move || sound(sentinel(schema(&SENTINEL))));
+        tables.sentinel = lazy(move || expect_valid(sentinel(schema(&SENTINEL))));
 
         let mut acl = schema(&ACL);
         tables.acl_behaviour = acl.behaviour("meta")?;
-        let rule = |one: Versioned<AclRule, Nothing>| AclRule {
-            text: one.name,
-            about: one.about,
-            since: one.revisions[0].since,
-            ..one.details
+        let rule = |entry: Versioned<AclRule, NoFields>| AclRule {
+            text: entry.name,
+            about: entry.about,
+            since: entry.revisions[0].since,
+            ..entry.details
         };
         let all = acl.within("rules")?.entries(&["scope", "arg", "same-as"])?;
         tables.acl_rules = all.into_iter().map(rule).collect();
 
-        tables.commands = match over.zip(learned) {
-            None => lazy(move || sound(commands(&schema(&COMMANDS)))),
-            // These may have mistakes, which are reported now.
-            Some((over, learned)) => {
-                let over = Over { changes: &learned.commands, ..over };
-                let commands = commands(&schema(&COMMANDS).with(Some(over)))?;
+        tables.commands = match overlay.zip(learned) {
+            None => lazy(move || expect_valid(commands(&schema(&COMMANDS)))),
+            // Learned commands may be invalid, so read them now to report errors.
+            Some((overlay, learned)) => {
+                let overlay = Overlay { changes: &learned.commands, ..overlay };
+                let commands = commands(&schema(&COMMANDS).with_overlay(Some(overlay)))?;
                 lazy(move || commands)
             }
         };
@@ -136,7 +135,7 @@ pub fn secrets() -> impl Iterator<Item = &'static str> {
     let entries = [&DIRECTIVES, &SENTINEL].into_iter().flat_map(|file| file.iter());
     entries.filter(|(_, entry)| entry["secret"] == true).flat_map(|(name, entry)| {
         let changes = entry["from"].as_object().into_iter().flat_map(Entry::values);
-        let other = changes.chain([entry]).flat_map(|state| {
+        let other_names = changes.chain([entry]).flat_map(|state| {
             state["aliases"]
                 .as_array()
                 .into_iter()
@@ -144,36 +143,38 @@ pub fn secrets() -> impl Iterator<Item = &'static str> {
                 .chain([&state["name"]])
                 .filter_map(Value::as_str)
         });
-        other.chain([name.as_str()])
+        other_names.chain([name.as_str()])
     })
 }
 
-fn sentinel(mut schema: Schema) -> Result<Sentinel, Vec<Problem>> {
+fn sentinel(mut schema: DataReader) -> Result<SentinelTables, Vec<Problem>> {
     let behaviour = schema.behaviour("meta")?;
     Ok((schema.entries(&["scope"])?, behaviour))
 }
 
-fn commands(schema: &Schema) -> Result<(Vec<Command>, Vec<Category>), Vec<Problem>> {
+fn commands(schema: &DataReader) -> Result<(Vec<Command>, Vec<Category>), Vec<Problem>> {
     let commands: Vec<Command> = schema.entries(&[])?;
     let categories = categories(&commands);
     Ok((commands, categories))
 }
 
-/// Sees that the minor of a release is known, as the one before it is; the first release of it.
+/// Adds the release's minor version if it is new, with the properties of the previous one. Returns its first patch.
 fn add_minor(minors: &mut Vec<Minor>, release: Version) -> Version {
-    let at = minors.partition_point(|minor| minor.range.first <= release);
-    let below = at.checked_sub(1).map(|at| &mut minors[at]);
-    match below {
+    let index = minors.partition_point(|minor| minor.range.first <= release);
+    let previous = index.checked_sub(1).map(|index| &mut minors[index]);
+    match previous {
         Some(minor) if minor.range.contains(release) => {
             minor.last_known = minor.last_known.max(release);
             minor.range.first
         }
-        below => {
+        previous => {
             let range = VersionRange::minor(release.major, release.minor);
             let (unknown, rdb) =
-                below.map_or((UnknownDirectives::Fatal, 0), |minor| (minor.unknown, minor.rdb));
-            minors
-                .insert(at, Minor { range, last_known: release, measured: &[], verified: &[], unknown, rdb });
+                previous.map_or((UnknownDirectives::Fatal, 0), |minor| (minor.unknown, minor.rdb));
+            minors.insert(
+                index,
+                Minor { range, last_known: release, measured: &[], verified: &[], unknown, rdb },
+            );
             range.first
         }
     }
@@ -193,8 +194,8 @@ fn categories(commands: &[Command]) -> Vec<Category> {
 
 fn spellings(directives: &[Directive]) -> HashMap<&'static str, u16> {
     let names = |directive: &Directive| {
-        let place = directive.place;
-        directive.names().map(move |name| (name, place))
+        let index = directive.place;
+        directive.names().map(move |name| (name, index))
     };
     directives.iter().flat_map(names).collect()
 }

@@ -2,9 +2,9 @@
 
 use super::*;
 
-const SERVERS: [Engine; 2] = [Engine::Redis, Engine::Valkey];
+const REDIS_LIKE: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
-/// The interesting versions: the first, last known and measured ones of each minor.
+/// The interesting versions: the first, last known and measured ones of each minor version.
 fn versions(engine: Engine) -> Vec<Version> {
     let mut versions: Vec<Version> = supported(engine)
         .iter()
@@ -19,15 +19,15 @@ fn versions(engine: Engine) -> Vec<Version> {
 
 /// The facts for a version, without those of modules.
 fn at(engine: Engine, version: Version) -> impl Iterator<Item = &'static Facts> {
-    let usual = |facts: &&Facts| {
+    let is_core = |facts: &&Facts| {
         facts.needs.is_none_or(|needs| matches!(needs, Feature::Tls | Feature::Defrag | Feature::Systemd))
     };
-    directives(engine).iter().filter_map(move |directive| directive.at(version)).filter(usual)
+    directives(engine).iter().filter_map(move |directive| directive.at(version)).filter(is_core)
 }
 
 /// Directives, rows of `CONFIG GET *`, directives `CONFIG SET` takes: as measured on servers of these versions.
 #[test]
-fn counts_are_those_of_running_servers() {
+fn counts_match_running_servers() {
     let measured = [
         (Engine::Redis, "6.0.20", (147, 151, 113)),
         (Engine::Redis, "6.2.16", (164, 168, 132)),
@@ -68,12 +68,12 @@ fn counts_are_those_of_running_servers() {
 
 #[test]
 fn tables_are_sorted_and_revisions_follow_each_other() {
-    for engine in SERVERS {
+    for engine in REDIS_LIKE {
         assert!(directives(engine).is_sorted_by(|a, b| a.name < b.name), "{engine}");
         for directive in directives(engine) {
             for pair in directive.revisions.windows(2) {
-                let follows = pair[0].until.is_some_and(|until| until <= pair[1].since);
-                assert!(follows, "{engine} {}", directive.name);
+                let in_order = pair[0].until.is_some_and(|until| until <= pair[1].since);
+                assert!(in_order, "{engine} {}", directive.name);
             }
             for facts in directive.revisions {
                 assert!(facts.until.is_none_or(|until| facts.since < until), "{engine} {}", directive.name);
@@ -84,7 +84,7 @@ fn tables_are_sorted_and_revisions_follow_each_other() {
 
 #[test]
 fn every_spelling_is_found_in_any_case_and_means_one_directive() {
-    for engine in SERVERS {
+    for engine in REDIS_LIKE {
         for version in versions(engine) {
             let mut seen = std::collections::BTreeSet::new();
             for directive in directives(engine) {
@@ -103,7 +103,7 @@ fn every_spelling_is_found_in_any_case_and_means_one_directive() {
 
 #[test]
 fn descriptions_are_short_plain_and_unique() {
-    for engine in SERVERS {
+    for engine in REDIS_LIKE {
         let mut seen = std::collections::BTreeSet::new();
         for directive in directives(engine) {
             let about = directive.about;
@@ -114,8 +114,7 @@ fn descriptions_are_short_plain_and_unique() {
     }
 }
 
-/// Whether a default is what its own kind allows.
-fn fits(facts: &Facts, default: &str) -> bool {
+fn is_valid_default(facts: &Facts, default: &str) -> bool {
     let within = |numeric: Numeric| default.parse().is_ok_and(|n: i128| numeric.min <= n && n <= numeric.max);
     match facts.kind {
         Kind::Bool => matches!(default, "yes" | "no"),
@@ -127,7 +126,7 @@ fn fits(facts: &Facts, default: &str) -> bool {
         Kind::Octal(numeric) => {
             i128::from_str_radix(default, 8).is_ok_and(|n| numeric.min <= n && n <= numeric.max)
         }
-        Kind::Text { max_bytes, .. } => max_bytes.is_none_or(|most| default.len() <= most as usize),
+        Kind::Text { max_bytes, .. } => max_bytes.is_none_or(|max| default.len() <= max as usize),
         Kind::Special(Special::UncheckedMemory | Special::UncheckedOctal | Special::NotInFiles) => {
             default.parse::<u64>().is_ok()
         }
@@ -138,14 +137,19 @@ fn fits(facts: &Facts, default: &str) -> bool {
 
 #[test]
 fn every_default_is_a_value_of_its_kind() {
-    for engine in SERVERS {
+    for engine in REDIS_LIKE {
         for directive in directives(engine) {
             for facts in directive.revisions {
                 if let Some(default) = facts.default {
-                    assert!(fits(facts, default), "{engine} {} {}: {default:?}", facts.name, facts.since);
+                    assert!(
+                        is_valid_default(facts, default),
+                        "{engine} {} {}: {default:?}",
+                        facts.name,
+                        facts.since
+                    );
                 } else {
-                    let silent = matches!(facts.shown, Shown::Never) || facts.name == "dir";
-                    assert!(silent, "{engine} {} {} has no default", facts.name, facts.since);
+                    let has_no_default = matches!(facts.shown, Shown::Never) || facts.name == "dir";
+                    assert!(has_no_default, "{engine} {} {} has no default", facts.name, facts.since);
                 }
             }
         }
@@ -177,7 +181,7 @@ fn old_names_and_aliases_lead_to_the_newest() {
 
 #[test]
 fn supported_minors_are_in_order_and_hold_their_versions() {
-    for engine in SERVERS {
+    for engine in REDIS_LIKE {
         assert!(supported(engine).is_sorted_by(|a, b| a.range.first < b.range.first));
         for minor in supported(engine) {
             for version in minor.measured.iter().chain(minor.verified).chain([&minor.last_known]) {

@@ -5,12 +5,26 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::directives::supported;
-use super::known::Catalog;
-use super::schema::parsed;
+use super::handle::Catalog;
+use super::reader::parsed;
 
-/// A server product.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+/// A server product. Displays and parses as its lowercase name.
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Deserialize,
+    strum::Display,
+    strum::EnumString,
+    strum::IntoStaticStr,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case", const_into_str)]
 pub enum Engine {
     /// Redis, from 6.0 on.
     Redis,
@@ -26,11 +40,7 @@ impl Engine {
 
     /// The name in specs and schemas.
     pub const fn name(self) -> &'static str {
-        match self {
-            Engine::Redis => "redis",
-            Engine::Valkey => "valkey",
-            Engine::Memcached => "memcached",
-        }
+        self.into_str()
     }
 
     /// The name for messages.
@@ -43,25 +53,15 @@ impl Engine {
     }
 }
 
-impl fmt::Display for Engine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
 /// One released version, `major.minor.patch`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
-    /// 6 in 6.2.14.
     pub major: u8,
-    /// 2 in 6.2.14.
     pub minor: u8,
-    /// 14 in 6.2.14.
     pub patch: u16,
 }
 
 impl Version {
-    /// A version from its three numbers.
     pub const fn new(major: u8, minor: u8, patch: u16) -> Self {
         Version { major, minor, patch }
     }
@@ -76,7 +76,7 @@ impl fmt::Display for Version {
 impl FromStr for Version {
     type Err = BadVersion;
 
-    /// Reads `6.2.14`; a minor alone (`6.2`) is a [`VersionRange`], not a version.
+    /// Reads `6.2.14`; a minor version alone (`6.2`) is a [`VersionRange`], not a version.
     fn from_str(text: &str) -> Result<Self, BadVersion> {
         let range: VersionRange = text.parse()?;
         if range.first == range.last { Ok(range.first) } else { Err(BadVersion) }
@@ -89,22 +89,13 @@ impl<'de> Deserialize<'de> for Version {
     }
 }
 
-/// The text is neither `MAJOR.MINOR` nor `MAJOR.MINOR.PATCH`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("a version is written as `7.2` (any patch of it) or `7.2.6`")]
 pub struct BadVersion;
 
-impl fmt::Display for BadVersion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a version is written as `7.2` (any patch of it) or `7.2.6`")
-    }
-}
-
-impl std::error::Error for BadVersion {}
-
-/// The possible versions of a declaration: one patch release, or every patch of a minor.
+/// The possible versions of a declaration: one patch release, or every patch of a minor version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VersionRange {
-    /// The first version of the range.
     pub first: Version,
     /// The last version of the range, inclusive.
     pub last: Version,
@@ -116,12 +107,11 @@ impl VersionRange {
         VersionRange { first: version, last: version }
     }
 
-    /// Every patch release of a minor.
+    /// Every patch release of a minor version.
     pub const fn minor(major: u8, minor: u8) -> Self {
         VersionRange { first: Version::new(major, minor, 0), last: Version::new(major, minor, u16::MAX) }
     }
 
-    /// Whether `version` is in the range.
     pub fn contains(self, version: Version) -> bool {
         self.first <= version && version <= self.last
     }
@@ -143,8 +133,9 @@ impl FromStr for VersionRange {
     fn from_str(text: &str) -> Result<Self, BadVersion> {
         fn number<T: FromStr>(part: Option<&str>) -> Result<T, BadVersion> {
             let part = part.ok_or(BadVersion)?;
-            let plain = part.bytes().all(|b| b.is_ascii_digit()) && (part == "0" || !part.starts_with('0'));
-            if plain { part.parse().map_err(|_| BadVersion) } else { Err(BadVersion) }
+            let is_canonical =
+                part.bytes().all(|b| b.is_ascii_digit()) && (part == "0" || !part.starts_with('0'));
+            if is_canonical { part.parse().map_err(|_| BadVersion) } else { Err(BadVersion) }
         }
         let mut parts = text.split('.');
         let (major, minor) = (number(parts.next())?, number(parts.next())?);
@@ -156,12 +147,11 @@ impl FromStr for VersionRange {
     }
 }
 
-/// A server and its version, as arguments name them: `8.2`, `7.2.6` or `valkey-9.0`. Without a name, it is a Redis.
+/// An engine and version from the command line: `8.2`, `7.2.6` or `valkey-9.0`. The engine defaults to Redis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Release {
-    /// The engine.
     pub engine: Engine,
-    /// The version: a minor or a patch release.
+    /// The version: a minor version or a patch release.
     pub versions: VersionRange,
 }
 
@@ -199,7 +189,6 @@ pub struct Build {
     pub defrag: bool,
     /// systemd notification (`USE_SYSTEMD=yes`).
     pub systemd: bool,
-    /// The modules it loads.
     pub modules: Modules,
 }
 
@@ -208,7 +197,6 @@ pub struct Build {
 pub struct Modules(u8);
 
 impl Modules {
-    /// None at all.
     pub const NONE: Self = Modules(0);
     /// Any modules, including unknown ones, so unknown settings are possible.
     pub const ANY: Self = Modules(u8::MAX);
@@ -221,7 +209,6 @@ impl Modules {
         self.0 & Self::OTHERS.0 != 0
     }
 
-    /// Adds a module.
     #[must_use]
     pub const fn with(self, module: Feature) -> Self {
         Modules(self.0 | 1 << module as u8)
@@ -233,40 +220,27 @@ impl Modules {
 }
 
 /// A build feature that a directive or value can depend on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum Feature {
-    /// The module for search and secondary indexes.
+    #[strum(to_string = "the search module")]
     Search,
-    /// The module for JSON documents.
+    #[strum(to_string = "the JSON module")]
     Json,
-    /// The module for time series.
+    #[strum(to_string = "the time series module")]
     Timeseries,
-    /// The module for Bloom and cuckoo filters.
+    #[strum(to_string = "the module for Bloom filters")]
     Bloom,
-    /// See [`Build::tls`].
+    #[strum(to_string = "TLS support")]
     Tls,
-    /// See [`Build::defrag`].
+    #[strum(to_string = "active defragmentation")]
     Defrag,
-    /// See [`Build::systemd`].
+    #[strum(to_string = "systemd support")]
     Systemd,
 }
 
 impl Feature {
-    /// Its name for messages.
-    pub const fn title(self) -> &'static str {
-        match self {
-            Feature::Tls => "TLS support",
-            Feature::Defrag => "active defragmentation",
-            Feature::Systemd => "systemd support",
-            Feature::Search => "the search module",
-            Feature::Json => "the JSON module",
-            Feature::Timeseries => "the time series module",
-            Feature::Bloom => "the module for Bloom filters",
-        }
-    }
-
-    /// What declares it in a spec's `build` table.
+    /// The line that enables it in a spec's `build` table.
     pub const fn declaration(self) -> &'static str {
         match self {
             Feature::Tls => "tls = true",
@@ -281,7 +255,6 @@ impl Feature {
 }
 
 impl Build {
-    /// Whether the build has the feature.
     pub const fn has(self, feature: Feature) -> bool {
         match feature {
             Feature::Tls => self.tls,
@@ -295,13 +268,9 @@ impl Build {
 /// The engine, versions and build that settings are checked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Target {
-    /// The product.
     pub engine: Engine,
-    /// The possible versions.
     pub versions: VersionRange,
-    /// What it was compiled with.
     pub build: Build,
-    /// The facts about the engine.
     pub catalog: Catalog,
 }
 
@@ -347,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_versions_are_refused() {
+    fn invalid_versions_are_rejected() {
         for text in ["", "7", "7.", "07.2", "7.2.x", "7.2.1.0", "v7.2", "7.2-rc1", "+7.2", "300.1", "7.2 "] {
             assert!(text.parse::<VersionRange>().is_err(), "{text}");
         }

@@ -1,5 +1,5 @@
-//! What servers have in some versions: a setting of any kind, or a command. Names, versions and look-ups are the same
-//! for all kinds; what differs is in the types `D` and `F`.
+//! A catalog entry whose facts depend on the server version. `D` has the fields that all versions share, and `F` those
+//! of one revision.
 
 use std::ops::Deref;
 
@@ -13,7 +13,7 @@ use super::version::{Version, VersionRange};
 pub struct Versioned<D, F: 'static> {
     /// Its name in the newest version.
     pub name: &'static str,
-    /// One line in our own words, without a final period; empty for commands.
+    /// A one-line description without a final period; empty for commands.
     pub about: &'static str,
     /// Who controls its value on a running fleet.
     pub owner: Owner,
@@ -21,7 +21,6 @@ pub struct Versioned<D, F: 'static> {
     pub secret: bool,
     /// The key of the spec that sets it, optionally with an explanation; `None` if it can only be set by name.
     pub from_spec: Option<&'static str>,
-    /// What else is the same in all versions.
     pub(super) details: D,
     /// Facts by version: sorted by [`Revision::since`], without overlaps. Gaps mean that it does not exist.
     pub revisions: &'static [Revision<F>],
@@ -43,10 +42,10 @@ pub struct Revision<F: 'static> {
     pub(super) facts: F,
 }
 
-/// For what has no details, or no facts except its versions.
+/// For entries that have no `D` or no `F` fields.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Nothing {}
+pub struct NoFields {}
 
 impl<D, F> Versioned<D, F> {
     /// The facts for a version.
@@ -61,19 +60,19 @@ impl<D, F> Versioned<D, F> {
         })
     }
 
-    /// All its names in any version. Some may come several times.
+    /// Its names and aliases in all versions, possibly with duplicates.
     pub fn names(&self) -> impl Iterator<Item = &'static str> + use<D, F> {
         self.revisions.iter().flat_map(Revision::names)
     }
 }
 
 impl<F> Revision<F> {
-    /// Its name in these versions, then the others that are accepted.
+    /// The name, followed by the aliases.
     pub fn names(&self) -> impl Iterator<Item = &'static str> + use<F> {
         std::iter::once(self.name).chain(self.aliases.iter().copied())
     }
 
-    /// Whether these versions know it by this name, in any case.
+    /// Whether these versions know it by this name (case-insensitive).
     pub fn knows(&self, spelling: &str) -> bool {
         self.names().any(|name| name.eq_ignore_ascii_case(spelling))
     }

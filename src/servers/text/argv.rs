@@ -1,7 +1,7 @@
 //! Arguments of memcached, parsed like `getopt_long` of glibc and musl.
 //!
 //! Splits arguments into options, values, operands and `-o` sub-options. Callers pass in the options from the
-//! catalogue.
+//! catalog.
 
 use std::fmt;
 
@@ -10,7 +10,6 @@ use super::{Format, Problem, Span, Unrepresentable, Word};
 /// Whether an option has a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Takes {
-    /// Never.
     Nothing,
     /// Always: `-m 64`, `-m64`, `--memory-limit 64`, `--memory-limit=64`.
     Value,
@@ -18,18 +17,16 @@ pub enum Takes {
     OptionalLong,
 }
 
-/// An option of the program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct OptionSpec<'a> {
     /// The long name without `--`.
     pub name: &'a str,
     /// The short form without `-`. For memcached, long names with the same short form are the same option.
     pub short: Option<char>,
-    /// Whether it has a value.
     pub takes: Takes,
 }
 
-/// A place in a list of arguments.
+/// A byte range within one argument.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Place {
     /// Index of the argument.
@@ -38,43 +35,32 @@ pub struct Place {
     pub span: Span,
 }
 
-/// An item of the arguments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Item<'a> {
-    /// An option.
     Option {
-        /// Which one.
         spec: OptionSpec<'a>,
         /// The option as written: `-v` of `-vvv` is one byte, `--memory-limit` is all of it.
-        place: Place,
-        /// Its value.
+        location: Place,
         value: Option<Value>,
     },
     /// An argument that is not an option. memcached silently ignores it.
     Operand(Place),
     /// `--`: no options after it.
     Terminator(Place),
-    /// An argument with which the program exits.
-    Bad {
-        /// The invalid bytes.
-        place: Place,
-        /// What is wrong with them.
-        problem: Problem,
-    },
+    /// An argument that makes memcached exit with an error.
+    Bad { location: Place, problem: Problem },
 }
 
-/// The value of an option.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Value {
-    /// The bytes.
     pub bytes: Vec<u8>,
-    /// Their place: in the option's argument, or in the next one.
-    pub place: Place,
+    /// Their span: in the option's argument, or in the next one.
+    pub location: Place,
 }
 
 impl fmt::Debug for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Value({} bytes at {:?})", self.bytes.len(), self.place)
+        write!(f, "Value({} bytes at {:?})", self.bytes.len(), self.location)
     }
 }
 
@@ -83,22 +69,23 @@ impl fmt::Debug for Value {
 ///
 /// Options can follow operands. Long names can be abbreviated if only one option matches.
 pub fn read_argv<'a, A: AsRef<[u8]>>(args: &[A], specs: &[OptionSpec<'a>]) -> Vec<Item<'a>> {
-    let mut reader = Reader { args: args.iter().map(AsRef::as_ref).collect(), specs, next: 0, items: vec![] };
-    while reader.next < reader.args.len() {
-        reader.argument();
+    let mut parser =
+        ArgvParser { args: args.iter().map(AsRef::as_ref).collect(), specs, next: 0, items: vec![] };
+    while parser.next < parser.args.len() {
+        parser.parse_argument();
     }
-    reader.items
+    parser.items
 }
 
-struct Reader<'s, 'a, 'b> {
+struct ArgvParser<'s, 'a, 'b> {
     args: Vec<&'b [u8]>,
     specs: &'s [OptionSpec<'a>],
     next: usize,
     items: Vec<Item<'a>>,
 }
 
-impl<'b> Reader<'_, '_, 'b> {
-    fn argument(&mut self) {
+impl<'b> ArgvParser<'_, '_, 'b> {
+    fn parse_argument(&mut self) {
         let arg = self.next;
         let bytes = self.args[arg];
         let whole = Place { arg, span: Span::new(0, bytes.len()) };
@@ -112,64 +99,64 @@ impl<'b> Reader<'_, '_, 'b> {
                     self.next += 1;
                 }
             }
-            [b'-', b'-', long @ ..] => self.long(arg, long),
-            [b'-', _, ..] => self.bundle(arg, bytes),
+            [b'-', b'-', long @ ..] => self.parse_long_option(arg, long),
+            [b'-', _, ..] => self.parse_short_options(arg, bytes),
             // A single `-` is an operand.
             _ => self.items.push(Item::Operand(whole)),
         }
     }
 
-    fn bad(&mut self, arg: usize, start: usize, end: usize, problem: Problem) {
-        self.items.push(Item::Bad { place: Place { arg, span: Span::new(start, end) }, problem });
+    fn push_error(&mut self, arg: usize, start: usize, end: usize, problem: Problem) {
+        self.items.push(Item::Bad { location: Place { arg, span: Span::new(start, end) }, problem });
     }
 
-    fn long(&mut self, arg: usize, text: &'b [u8]) {
+    fn parse_long_option(&mut self, arg: usize, text: &'b [u8]) {
         let equals = text.iter().position(|&byte| byte == b'=');
         let name = &text[..equals.unwrap_or(text.len())];
         let end = 2 + name.len();
         let spec = match self.find_long(name) {
             Ok(spec) => spec,
-            Err(problem) => return self.bad(arg, 0, end, problem),
+            Err(problem) => return self.push_error(arg, 0, end, problem),
         };
-        let inline = equals.map(|at| Value {
-            bytes: text[at + 1..].to_vec(),
-            place: Place { arg, span: Span::new(at + 3, text.len() + 2) },
+        let inline = equals.map(|offset| Value {
+            bytes: text[offset + 1..].to_vec(),
+            location: Place { arg, span: Span::new(offset + 3, text.len() + 2) },
         });
         let value = match (spec.takes, inline) {
             (Takes::Nothing, Some(_)) => {
-                return self.bad(arg, end, text.len() + 2, Problem::UnexpectedValue);
+                return self.push_error(arg, end, text.len() + 2, Problem::UnexpectedValue);
             }
             (Takes::Value, None) => match self.take_next() {
-                None => return self.bad(arg, 0, end, Problem::MissingValue),
+                None => return self.push_error(arg, 0, end, Problem::MissingValue),
                 next => next,
             },
             (_, inline) => inline,
         };
-        self.items.push(Item::Option { spec, place: Place { arg, span: Span::new(0, end) }, value });
+        self.items.push(Item::Option { spec, location: Place { arg, span: Span::new(0, end) }, value });
     }
 
     /// `-vvm64`: short options, until one uses the rest as its value.
-    fn bundle(&mut self, arg: usize, bytes: &[u8]) {
-        for (at, &byte) in bytes.iter().enumerate().skip(1) {
-            let place = Place { arg, span: Span::new(at, at + 1) };
+    fn parse_short_options(&mut self, arg: usize, bytes: &[u8]) {
+        for (offset, &byte) in bytes.iter().enumerate().skip(1) {
+            let location = Place { arg, span: Span::new(offset, offset + 1) };
             let Some(spec) = self.find_short(byte) else {
-                self.bad(arg, at, at + 1, Problem::UnknownOption);
+                self.push_error(arg, offset, offset + 1, Problem::UnknownOption);
                 continue;
             };
             if spec.takes != Takes::Value {
-                self.items.push(Item::Option { spec, place, value: None });
+                self.items.push(Item::Option { spec, location, value: None });
                 continue;
             }
-            let rest = &bytes[at + 1..];
+            let rest = &bytes[offset + 1..];
             let value = if rest.is_empty() {
                 self.take_next()
             } else {
-                let place = Place { arg, span: Span::new(at + 1, bytes.len()) };
-                Some(Value { bytes: rest.to_vec(), place })
+                let location = Place { arg, span: Span::new(offset + 1, bytes.len()) };
+                Some(Value { bytes: rest.to_vec(), location })
             };
             match value {
-                None => self.bad(arg, at, at + 1, Problem::MissingValue),
-                value => self.items.push(Item::Option { spec, place, value }),
+                None => self.push_error(arg, offset, offset + 1, Problem::MissingValue),
+                value => self.items.push(Item::Option { spec, location, value }),
             }
             return;
         }
@@ -178,13 +165,13 @@ impl<'b> Reader<'_, '_, 'b> {
     /// The next argument as a value, even if it looks like an option.
     fn take_next(&mut self) -> Option<Value> {
         let bytes = self.args.get(self.next)?;
-        let place = Place { arg: self.next, span: Span::new(0, bytes.len()) };
+        let location = Place { arg: self.next, span: Span::new(0, bytes.len()) };
         self.next += 1;
-        Some(Value { bytes: bytes.to_vec(), place })
+        Some(Value { bytes: bytes.to_vec(), location })
     }
 }
 
-impl<'a> Reader<'_, 'a, '_> {
+impl<'a> ArgvParser<'_, 'a, '_> {
     fn find_short(&self, byte: u8) -> Option<OptionSpec<'a>> {
         self.specs.iter().find(|spec| spec.short == Some(char::from(byte))).copied()
     }
@@ -213,14 +200,13 @@ impl<'a> Reader<'_, 'a, '_> {
 /// One entry of the value of `-o`, parsed like `getsubopt`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubOption {
-    /// The text before the first `=`. Empty in `a,,b` and `=x`, which memcached refuses.
+    /// The text before the first `=`. Empty in `a,,b` and `=x`, which memcached rejects.
     pub name: Word,
     /// The text after it.
     pub value: Option<Word>,
 }
 
 impl SubOption {
-    /// The error, if there is one.
     pub fn problem(&self) -> Option<Problem> {
         self.name.value.is_empty().then_some(Problem::EmptySubOption)
     }
@@ -241,7 +227,7 @@ pub fn read_sub_options(value: &[u8]) -> Vec<SubOption> {
         };
         let equals = part.iter().position(|&byte| byte == b'=');
         let name = word(0, equals.unwrap_or(part.len()));
-        options.push(SubOption { name, value: equals.map(|at| word(at + 1, part.len())) });
+        options.push(SubOption { name, value: equals.map(|offset| word(offset + 1, part.len())) });
         start += part.len() + 1;
     }
     options
@@ -267,10 +253,10 @@ pub fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable>
     let mut text = String::new();
     for arg in args {
         let arg = arg.as_ref();
-        if let Some(at) = arg.find(['\n', '\0']) {
+        if let Some(offset) = arg.find(['\n', '\0']) {
             let reason = "contains a line break or a NUL byte";
             return Err(
-                Unrepresentable::new(Format::Argv, "an argument of a file of arguments", reason).at(at)
+                Unrepresentable::new(Format::Argv, "an argument of a file of arguments", reason).at(offset)
             );
         }
         text.push_str(arg);
@@ -284,18 +270,18 @@ pub fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable>
 /// # Errors
 /// A comma in a value, or a NUL byte; a name that is empty or contains a comma or `=`.
 pub fn write_sub_options(options: &[(&str, Option<&str>)]) -> Result<String, Unrepresentable> {
-    let refuse = |what, reason| Unrepresentable::new(Format::Argv, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(Format::Argv, what, reason);
     let mut parts = Vec::new();
     for (name, value) in options {
         if name.is_empty() || name.contains([',', '=', '\0']) {
-            return Err(refuse(
+            return Err(unrepresentable(
                 "the name of an `-o` option",
                 "is empty, or contains a comma, `=` or a NUL byte",
             ));
         }
-        if let Some(at) = value.and_then(|value| value.find([',', '\0'])) {
+        if let Some(offset) = value.and_then(|value| value.find([',', '\0'])) {
             let reason = "contains a comma, which would end it, or a NUL byte";
-            return Err(refuse("the value of an `-o` option", reason).at(at));
+            return Err(unrepresentable("the value of an `-o` option", reason).at(offset));
         }
         parts.push(value.map_or_else(|| (*name).to_owned(), |value| format!("{name}={value}")));
     }
@@ -321,24 +307,25 @@ mod tests {
         spec("enable-sasl-too", 'S', Takes::Nothing),
     ];
 
-    /// Items in short: `m=64`, `v`, `(operand)`, `--`, `!Problem at place`.
+    /// Summarizes each item as `m=64`, `v`, `(operand)`, `--` or `!Error text`.
     fn read(line: &str) -> Vec<String> {
         let args: Vec<&str> = line.split(' ').collect();
-        let show =
-            |place: Place| String::from_utf8_lossy(place.span.of(args[place.arg].as_bytes())).into_owned();
+        let show = |location: Place| {
+            String::from_utf8_lossy(location.span.of(args[location.arg].as_bytes())).into_owned()
+        };
         read_argv(&args, SPECS)
             .into_iter()
             .map(|item| match item {
                 Item::Option { spec, value, .. } => {
                     let value = value.map(|value| {
-                        assert_eq!(show(value.place).as_bytes(), value.bytes);
-                        format!("={}", show(value.place))
+                        assert_eq!(show(value.location).as_bytes(), value.bytes);
+                        format!("={}", show(value.location))
                     });
                     format!("{}{}", spec.short.unwrap_or('?'), value.unwrap_or_default())
                 }
-                Item::Operand(place) => format!("({})", show(place)),
+                Item::Operand(location) => format!("({})", show(location)),
                 Item::Terminator(_) => "--".into(),
-                Item::Bad { place, problem } => format!("!{problem:?} {}", show(place)),
+                Item::Bad { location, problem } => format!("!{problem:?} {}", show(location)),
             })
             .collect()
     }
@@ -389,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn writing() {
+    fn writes_valid_values_and_rejects_others() {
         assert_eq!(write_option("memory-limit", Some("-1")).unwrap(), "--memory-limit=-1");
         assert!(write_option("user", Some("a\0")).is_err());
         assert_eq!(write_lines(&["-v", "--port=1"]).unwrap(), "-v\n--port=1\n");
@@ -407,13 +394,13 @@ mod tests {
             let items = read_argv(&args, SPECS);
             let mut seen = vec![false; args.len()];
             for item in &items {
-                let places = match item {
-                    Item::Option { place, value, .. } => vec![Some(*place), value.as_ref().map(|v| v.place)],
-                    Item::Operand(place) | Item::Terminator(place) | Item::Bad { place, .. } => vec![Some(*place)],
+                let locations = match item {
+                    Item::Option { location, value, .. } => vec![Some(*location), value.as_ref().map(|v| v.location)],
+                    Item::Operand(location) | Item::Terminator(location) | Item::Bad { location, .. } => vec![Some(*location)],
                 };
-                for place in places.into_iter().flatten() {
-                    prop_assert!(place.span.end as usize <= args[place.arg].len());
-                    seen[place.arg] = true;
+                for location in locations.into_iter().flatten() {
+                    prop_assert!(location.span.end as usize <= args[location.arg].len());
+                    seen[location.arg] = true;
                 }
             }
             prop_assert!(seen.into_iter().all(|seen| seen));

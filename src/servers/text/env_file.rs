@@ -7,11 +7,10 @@
 use std::fmt;
 
 use super::lines::lines;
-use super::mapped::Mapped;
+use super::mapped::MappedBytes;
 use super::systemd::split_mapped;
 use super::{Format, Problem, Span, SyntaxError, Unrepresentable, Word};
 
-/// A file of variables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EnvFile {
     text: Vec<u8>,
@@ -19,14 +18,13 @@ pub struct EnvFile {
     errors: Vec<SyntaxError>,
 }
 
-/// One variable. If a name is repeated, the last one counts.
+/// One variable. If a name is repeated, the last one wins.
 #[derive(Clone, PartialEq, Eq)]
 pub struct EnvEntry {
-    /// The name.
     pub name: Word,
     /// The value without its quotes; the span includes them. It can have several lines.
     pub value: Word,
-    /// The words of an unbraced `$NAME` in `ExecStart=`, with their places in the file.
+    /// The words of an unbraced `$NAME` in `ExecStart=`, with their spans in the file.
     pub words: Vec<Word>,
 }
 
@@ -40,15 +38,14 @@ impl EnvFile {
     /// Reads a file. This never fails; [`EnvFile::errors`] has ignored lines and unclosed quotes.
     pub fn parse(text: impl Into<Vec<u8>>) -> Self {
         let text = text.into();
-        let mut reader = Reader { text: &text, at: 0, entries: Vec::new(), errors: Vec::new() };
-        while reader.at < text.len() {
-            reader.line();
+        let mut parser = EnvParser { text: &text, pos: 0, entries: Vec::new(), errors: Vec::new() };
+        while parser.pos < text.len() {
+            parser.line();
         }
-        let Reader { entries, errors, .. } = reader;
+        let EnvParser { entries, errors, .. } = parser;
         Self { text, entries, errors }
     }
 
-    /// The variables, in order.
     pub fn entries(&self) -> &[EnvEntry] {
         &self.entries
     }
@@ -63,55 +60,54 @@ impl EnvFile {
         &self.text
     }
 
-    /// The errors, in order.
     pub fn errors(&self) -> &[SyntaxError] {
         &self.errors
     }
 }
 
-struct Reader<'a> {
+struct EnvParser<'a> {
     text: &'a [u8],
-    at: usize,
+    pos: usize,
     entries: Vec<EnvEntry>,
     errors: Vec<SyntaxError>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum State {
-    /// Before a value, or after a closing quote: blanks are skipped.
+enum ValueState {
+    /// Before a value, or after a closing quote: whitespace is skipped.
     Before,
     Plain,
     Quoted(u8),
 }
 
-impl Reader<'_> {
+impl EnvParser<'_> {
     fn peek(&self) -> Option<u8> {
-        self.text.get(self.at).copied()
+        self.text.get(self.pos).copied()
     }
 
-    fn until(&self, stops: &[u8]) -> usize {
-        let rest = &self.text[self.at..];
-        self.at + rest.iter().position(|byte| stops.contains(byte)).unwrap_or(rest.len())
+    fn find_any(&self, stops: &[u8]) -> usize {
+        let rest = &self.text[self.pos..];
+        self.pos + rest.iter().position(|byte| stops.contains(byte)).unwrap_or(rest.len())
     }
 
     fn line(&mut self) {
         match self.peek() {
-            Some(b' ' | b'\t' | b'\r' | b'\n') => self.at += 1,
-            Some(b'#' | b';') => self.at = self.until(b"\n\r"),
+            Some(b' ' | b'\t' | b'\r' | b'\n') => self.pos += 1,
+            Some(b'#' | b';') => self.pos = self.find_any(b"\n\r"),
             _ => self.assignment(),
         }
     }
 
     fn assignment(&mut self) {
-        let start = self.at;
-        self.at = self.until(b"=\n\r");
-        let name = self.text[start..self.at].trim_ascii_end();
+        let start = self.pos;
+        self.pos = self.find_any(b"=\n\r");
+        let name = self.text[start..self.pos].trim_ascii_end();
         let name = Word { value: name.to_vec(), span: Span::new(start, start + name.len()) };
         if self.peek() != Some(b'=') {
             self.errors.push(SyntaxError::new(name.span, Problem::NotAnAssignment));
             return;
         }
-        self.at += 1;
+        self.pos += 1;
         let (value, span) = self.value();
         if !is_name(&name.value) {
             self.errors.push(SyntaxError::new(name.span, Problem::NotAnAssignment));
@@ -123,54 +119,54 @@ impl Reader<'_> {
     }
 
     /// Reads up to the line break that ends the value, and returns the span of the value.
-    fn value(&mut self) -> (Mapped, Span) {
-        let mut value = Mapped::default();
-        let mut state = State::Before;
-        // Blanks after this many bytes are trailing and are removed.
-        let mut kept = 0;
+    fn value(&mut self) -> (MappedBytes, Span) {
+        let mut value = MappedBytes::default();
+        let mut state = ValueState::Before;
+        // Whitespace after this many bytes is trailing and is removed.
+        let mut trimmed_len = 0;
         let mut start = None;
-        let mut end = self.at;
+        let mut end = self.pos;
         while let Some(byte) = self.peek() {
-            let at = self.at;
-            let mut place = Span::new(at, at + 1);
-            self.at += 1;
+            let byte_pos = self.pos;
+            let mut source = Span::new(byte_pos, byte_pos + 1);
+            self.pos += 1;
             match (state, byte) {
-                (State::Before | State::Plain, b'\n' | b'\r') => break,
-                (State::Before, b' ' | b'\t') => continue,
-                (State::Before, b'\'' | b'"') => state = State::Quoted(byte),
-                (State::Quoted(quote), byte) if byte == quote => state = State::Before,
-                (State::Before | State::Plain | State::Quoted(b'"'), b'\\') => {
+                (ValueState::Before | ValueState::Plain, b'\n' | b'\r') => break,
+                (ValueState::Before, b' ' | b'\t') => continue,
+                (ValueState::Before, b'\'' | b'"') => state = ValueState::Quoted(byte),
+                (ValueState::Quoted(quote), byte) if byte == quote => state = ValueState::Before,
+                (ValueState::Before | ValueState::Plain | ValueState::Quoted(b'"'), b'\\') => {
                     let next = self.peek();
-                    let in_quotes = state != State::Before && state != State::Plain;
-                    place.end = place.end.saturating_add(1);
-                    self.at += 1;
+                    let in_quotes = state != ValueState::Before && state != ValueState::Plain;
+                    source.end = source.end.saturating_add(1);
+                    self.pos += 1;
                     match next {
                         Some(b'\n' | b'\r') | None => {}
                         Some(next) if in_quotes && !b"\"\\`$".contains(&next) => {
-                            value.push(b'\\', place);
-                            value.push(next, place);
+                            value.push(b'\\', source);
+                            value.push(next, source);
                         }
-                        Some(next) => value.push(next, place),
+                        Some(next) => value.push(next, source),
                     }
                     if !in_quotes {
-                        state = State::Plain;
+                        state = ValueState::Plain;
                     }
                 }
-                (State::Before, _) => {
-                    value.push(byte, place);
-                    state = State::Plain;
+                (ValueState::Before, _) => {
+                    value.push(byte, source);
+                    state = ValueState::Plain;
                 }
-                (State::Plain | State::Quoted(_), _) => value.push(byte, place),
+                (ValueState::Plain | ValueState::Quoted(_), _) => value.push(byte, source),
             }
-            start = start.or(Some(at));
-            if state != State::Plain || !matches!(byte, b' ' | b'\t') {
-                kept = value.bytes().len();
-                end = self.at.min(self.text.len());
+            start = start.or(Some(byte_pos));
+            if state != ValueState::Plain || !matches!(byte, b' ' | b'\t') {
+                trimmed_len = value.bytes().len();
+                end = self.pos.min(self.text.len());
             }
         }
-        value.truncate(kept);
+        value.truncate(trimmed_len);
         let span = Span::new(start.unwrap_or(end), end);
-        if let State::Quoted(_) = state {
+        if let ValueState::Quoted(_) = state {
             self.errors.push(SyntaxError::new(span, Problem::UnclosedQuote));
         }
         (value, span)
@@ -188,12 +184,17 @@ fn is_name(name: &[u8]) -> bool {
 /// A name with characters other than letters, digits and `_`, or a value with control characters other than tabs.
 /// Line breaks would be possible, but line-based tools would cut the value.
 pub fn write_variable(name: &str, value: &str) -> Result<String, Unrepresentable> {
-    let refuse = |what, reason| Unrepresentable::new(Format::EnvironmentFile, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(Format::EnvironmentFile, what, reason);
     if !is_name(name.as_bytes()) {
-        return Err(refuse("a variable's name", "has characters other than letters, digits and `_`"));
+        return Err(unrepresentable(
+            "a variable's name",
+            "has characters other than letters, digits and `_`",
+        ));
     }
-    if let Some(at) = value.find(|c: char| c.is_control() && c != '\t') {
-        return Err(refuse("a variable", "contains a line break or another control character").at(at));
+    if let Some(pos) = value.find(|c: char| c.is_control() && c != '\t') {
+        return Err(
+            unrepresentable("a variable", "contains a line break or another control character").at(pos)
+        );
     }
     let mut line = format!("{name}=\"");
     for c in value.chars() {
@@ -210,14 +211,14 @@ pub fn write_variable(name: &str, value: &str) -> Result<String, Unrepresentable
 /// inside the value, so any argument can be written.
 ///
 /// # Errors
-/// What [`write_variable`] refuses.
+/// Anything that [`write_variable`] rejects.
 pub fn write_split_variable<A: AsRef<str>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
-    let words: Vec<String> = args.iter().map(|arg| split_word(arg.as_ref())).collect();
+    let words: Vec<String> = args.iter().map(|arg| quote_word(arg.as_ref())).collect();
     write_variable(name, &words.join(" "))
 }
 
 /// A word that [`split_mapped`] reads back.
-fn split_word(arg: &str) -> String {
+fn quote_word(arg: &str) -> String {
     let special = |c: char| c.is_ascii_whitespace() || matches!(c, '"' | '\'' | '\\');
     if !arg.is_empty() && !arg.contains(special) {
         return arg.to_owned();
@@ -233,18 +234,18 @@ fn split_word(arg: &str) -> String {
     word
 }
 
-/// Whether a text looks like such a file: every line with content is an assignment.
+/// Whether a string looks like such a file: every line with content is an assignment.
 pub fn looks_like_env_file(text: &[u8]) -> bool {
-    let said = |line: &&[u8]| !matches!(line.first(), None | Some(b'#' | b';'));
-    let mut any = false;
-    for line in lines(text).iter().map(|span| span.of(text).trim_ascii()).filter(said) {
-        any = true;
+    let has_content = |line: &&[u8]| !matches!(line.first(), None | Some(b'#' | b';'));
+    let mut has_assignment = false;
+    for line in lines(text).iter().map(|span| span.of(text).trim_ascii()).filter(has_content) {
+        has_assignment = true;
         let name = line.split(|&byte| byte == b'=').next().unwrap_or_default();
         if name.len() == line.len() || !is_name(name) {
             return false;
         }
     }
-    any
+    has_assignment
 }
 
 #[cfg(test)]
@@ -291,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn writing() {
+    fn writes_valid_values_and_rejects_others() {
         assert_eq!(write_variable("A", "a \"b\" $c `d` \\").unwrap(), r#"A="a \"b\" \$c \`d\` \\""#);
         assert!(write_variable("A B", "").is_err());
         assert!(write_variable("A", "a\nb").is_err());
@@ -299,13 +300,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_survive(text in proptest::collection::vec(any::<u8>(), 0..120)) {
+        fn arbitrary_bytes_round_trip(text in proptest::collection::vec(any::<u8>(), 0..120)) {
             let file = EnvFile::parse(text.clone());
             prop_assert_eq!(file.to_bytes(), &text[..]);
         }
 
         #[test]
-        fn any_syntax_is_read(text in "[AB=\"'\\\\ #;$\n]{0,24}") {
+        fn spans_stay_in_bounds(text in "[AB=\"'\\\\ #;$\n]{0,24}") {
             for entry in EnvFile::parse(text.as_str()).entries() {
                 prop_assert!(entry.value.span.end as usize <= text.len());
             }

@@ -1,58 +1,43 @@
-use std::fmt;
-
 use super::Span;
 
 /// A text format. Each has its own quoting, or none.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, strum::Display)]
 pub enum Format {
     /// redis.conf, valkey.conf, and sentinel.conf as rendered.
+    #[strum(to_string = "a configuration file of Redis")]
     RedisConf,
-    /// sentinel.conf as Sentinel itself rewrites it: without quotes.
+    #[strum(to_string = "sentinel.conf, which Sentinel rewrites without quotes")]
     SentinelRewrite,
-    /// An ACL file (`aclfile`).
+    #[strum(to_string = "an ACL file, which has no quoting")]
     AclFile,
-    /// A single ACL rule, wherever it is written.
+    #[strum(to_string = "an ACL rule")]
     AclRule,
-    /// The arguments of a program.
+    #[strum(to_string = "an argument")]
     Argv,
-    /// Debian's /etc/memcached.conf.
+    #[strum(to_string = "Debian's memcached.conf")]
     MemcachedConf,
-    /// A file of `KEY="value"` lines, read by systemd or sourced by sh.
+    #[strum(to_string = "an environment file")]
     EnvironmentFile,
-    /// A word of POSIX sh.
+    #[strum(to_string = "a shell script")]
     Shell,
     /// A word of `ExecStart=` in a systemd unit.
+    #[strum(to_string = "a command line of a systemd unit")]
     SystemdExec,
-    /// A word of `Environment=`, or another value, in a systemd unit.
+    #[strum(to_string = "a value of a systemd unit")]
     SystemdValue,
-    /// A line of a sysctl.d file.
+    #[strum(to_string = "a file of kernel settings")]
     Sysctl,
-}
-
-impl fmt::Display for Format {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::RedisConf => "a configuration file of Redis",
-            Self::SentinelRewrite => "sentinel.conf, which Sentinel rewrites without quotes",
-            Self::AclFile => "an ACL file, which has no quoting",
-            Self::AclRule => "an ACL rule",
-            Self::Argv => "an argument",
-            Self::MemcachedConf => "Debian's memcached.conf",
-            Self::EnvironmentFile => "an environment file",
-            Self::Shell => "a shell script",
-            Self::SystemdExec => "a command line of a systemd unit",
-            Self::SystemdValue => "a value of a systemd unit",
-            Self::Sysctl => "a file of kernel settings",
-        })
-    }
 }
 
 /// A value that cannot be written in a format.
 ///
-/// It never contains the value itself, which may be a secret, only the place of the problem in it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// It never contains the value, which may be a secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{what} cannot be written to {format}: it {reason}{}",
+    .at.map(|offset| format!(" (byte {})", u64::from(offset) + 1)).unwrap_or_default()
+)]
 pub struct Unrepresentable {
-    /// The format.
     pub format: Format,
     /// What should be written: "a password", "the user name".
     pub what: &'static str,
@@ -73,26 +58,13 @@ impl Unrepresentable {
     }
 }
 
-impl fmt::Display for Unrepresentable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot be written to {}: it {}", self.what, self.format, self.reason)?;
-        match self.at {
-            Some(at) => write!(f, " (byte {})", u64::from(at) + 1),
-            None => Ok(()),
-        }
-    }
-}
-
-impl std::error::Error for Unrepresentable {}
-
-/// A place in a text that its reader refuses or misreads.
+/// Input that the server would reject or misread.
 ///
 /// It never contains the text itself, which may be a secret, only its span.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{problem}")]
 pub struct SyntaxError {
-    /// The invalid bytes.
     pub span: Span,
-    /// What is wrong with them.
     pub problem: Problem,
 }
 
@@ -102,93 +74,55 @@ impl SyntaxError {
     }
 }
 
-impl fmt::Display for SyntaxError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.problem.fmt(f)
-    }
-}
-
-impl std::error::Error for SyntaxError {}
-
-/// What is wrong at a place.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Problem {
     /// A quote without its closing quote. Servers say "Unbalanced quotes in configuration line".
+    #[error("this quote is not closed on its line")]
     UnclosedQuote,
-    /// A closing quote without a blank after it. Servers say the same as for an unclosed one.
+    /// A closing quote without whitespace after it. Servers say the same as for an unclosed one.
+    #[error("there must be a space after this closing quote")]
     TextAfterQuote,
-    /// A NUL byte: servers lose the rest of the line with its line break, and so join two lines.
+    #[error("after a NUL byte, servers ignore the rest of this line and join it with the next one")]
     Nul,
-    /// A line of an ACL file that does not start with `user` and a name, each after a single space.
+    #[error("a line of an ACL file starts with `user`, one space and the user's name")]
     AclNotUser,
-    /// A comment in an ACL file, where comments are not allowed.
+    #[error("an ACL file has no comments: servers refuse to start with this line")]
     AclComment,
-    /// A user name with a blank or a NUL byte in it.
+    #[error("a user name cannot contain blanks or NUL bytes")]
     AclName,
-    /// A word that no server knows as an ACL rule.
+    #[error("this is not an ACL rule")]
     AclUnknownRule,
     /// `(` without a word that ends in `)`. `ACLLoadFromFile` of 7.0.15 reports it but then continues with a null
     /// pointer if there are other rules before it.
+    #[error("this selector is not closed: no word after it ends in `)`")]
     AclUnclosedSelector,
-    /// A rule that is only for users, such as `on` or a password, in a selector.
+    #[error("this rule is only for users and cannot be in a selector")]
     AclNotInSelector,
-    /// Unbalanced quotes in a selector. Servers accept it as an empty selector, which grants nothing.
+    #[error("the quotes in this selector are unbalanced, and servers read it as an empty selector")]
     AclSelectorQuotes,
-    /// `#` or `!` without 64 lower-case hexadecimal digits.
+    #[error("a password hash is 64 lower-case hexadecimal digits (SHA-256)")]
     AclHash,
-    /// A blank or NUL byte in a pattern or a command.
+    #[error("a pattern or command cannot contain blanks or NUL bytes")]
     AclBlank,
-    /// `%` without `R`, `W` or both, each once, and `~`.
+    #[error("a key permission is written `%R~`, `%W~` or `%RW~`, with a pattern")]
     AclKeyPermission,
-    /// `+`, `-`, `+@` or `-@` without a name, or `+command|` without a subcommand.
+    #[error("the name of a command or category is missing here")]
     AclNoName,
-    /// `db=` without numbers between commas.
+    #[error("`db=` needs database numbers separated by commas")]
     AclDatabases,
-    /// An option that memcached does not know.
+    #[error("memcached has no such option")]
     UnknownOption,
-    /// An abbreviation of several long options.
+    #[error("this abbreviation matches several options")]
     AmbiguousOption,
-    /// An option whose value is missing.
+    #[error("this option needs a value")]
     MissingValue,
-    /// `--option=value` where the option takes none.
+    #[error("this option takes no value")]
     UnexpectedValue,
     /// Two commas in a row, or a `=` without a name, in the value of `-o`.
+    #[error("the name of an `-o` option is missing here")]
     EmptySubOption,
-    /// A character that makes sh run or expand something.
+    #[error("the shell that starts memcached would expand or run this")]
     ShellExpansion,
-    /// A line of an environment file without `=`; it is ignored.
+    #[error("a line of an environment file is `NAME=value`; this one is ignored")]
     NotAnAssignment,
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::UnclosedQuote => "this quote is not closed on its line",
-            Self::TextAfterQuote => "there must be a space after this closing quote",
-            Self::Nul => {
-                "after a NUL byte, servers ignore the rest of this line and join it with the next one"
-            }
-            Self::AclNotUser => "a line of an ACL file starts with `user`, one space and the user's name",
-            Self::AclComment => "an ACL file has no comments: servers refuse to start with this line",
-            Self::AclName => "a user name cannot contain blanks or NUL bytes",
-            Self::AclUnknownRule => "this is not an ACL rule",
-            Self::AclUnclosedSelector => "this selector is not closed: no word after it ends in `)`",
-            Self::AclNotInSelector => "this rule is only for users and cannot be in a selector",
-            Self::AclSelectorQuotes => {
-                "the quotes in this selector are unbalanced, and servers read it as an empty selector"
-            }
-            Self::AclHash => "a password hash is 64 lower-case hexadecimal digits (SHA-256)",
-            Self::AclBlank => "a pattern or command cannot contain blanks or NUL bytes",
-            Self::AclKeyPermission => "a key permission is written `%R~`, `%W~` or `%RW~`, with a pattern",
-            Self::AclNoName => "the name of a command or category is missing here",
-            Self::AclDatabases => "`db=` needs database numbers separated by commas",
-            Self::UnknownOption => "memcached has no such option",
-            Self::AmbiguousOption => "this abbreviation matches several options",
-            Self::MissingValue => "this option needs a value",
-            Self::UnexpectedValue => "this option takes no value",
-            Self::EmptySubOption => "the name of an `-o` option is missing here",
-            Self::ShellExpansion => "the shell that starts memcached would expand or run this",
-            Self::NotAnAssignment => "a line of an environment file is `NAME=value`; this one is ignored",
-        })
-    }
 }

@@ -1,8 +1,8 @@
-//! Splits a text at `\n` without losing a byte.
+//! Splits a string at `\n` without losing a byte.
 
 use super::Span;
 
-/// The spans of all lines, including line endings. There is no empty line after a final `\n`, and an empty text has
+/// The spans of all lines, including line endings. There is no empty line after a final `\n`, and an empty string has
 /// no lines.
 pub(super) fn lines(text: &[u8]) -> Vec<Span> {
     let mut start = 0;
@@ -24,7 +24,7 @@ pub(super) fn trim(text: &[u8], span: Span, set: &[u8]) -> Span {
     Span::new(start, start + bytes.len() - leading - trailing)
 }
 
-/// The blanks of C's `isspace` in the C locale, which is what servers run with.
+/// C's `isspace` in the C locale, which servers use.
 pub(super) fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | 0x0b | 0x0c)
 }

@@ -1,13 +1,13 @@
 use super::Span;
 
-/// Bytes after unquoting or joining, each with its original place.
+/// Unquoted or joined bytes, each mapped to its range in the source.
 #[derive(Clone, Default)]
-pub(super) struct Mapped {
+pub(super) struct MappedBytes {
     bytes: Vec<u8>,
-    places: Vec<Span>,
+    origins: Vec<Span>,
 }
 
-impl Mapped {
+impl MappedBytes {
     /// Text that is in its source byte for byte, starting at `offset`.
     #[cfg(test)]
     pub(super) fn verbatim(bytes: &[u8], offset: u32) -> Self {
@@ -18,17 +18,17 @@ impl Mapped {
         mapped
     }
 
-    pub(super) fn push(&mut self, byte: u8, place: Span) {
+    pub(super) fn push(&mut self, byte: u8, origin: Span) {
         self.bytes.push(byte);
-        self.places.push(place);
+        self.origins.push(origin);
     }
 
     /// Adds a word: byte by byte if it was written without quotes, otherwise with its whole span.
     pub(super) fn push_word(&mut self, value: &[u8], span: Span) {
         let verbatim = span.range().len() == value.len();
         for (index, &byte) in value.iter().enumerate() {
-            let place = if verbatim { Span::new(index, index + 1).shifted(span.start) } else { span };
-            self.push(byte, place);
+            let origin = if verbatim { Span::new(index, index + 1).shifted(span.start) } else { span };
+            self.push(byte, origin);
         }
     }
 
@@ -39,24 +39,24 @@ impl Mapped {
     /// Removes the bytes from `len` on.
     pub(super) fn truncate(&mut self, len: usize) {
         self.bytes.truncate(len);
-        self.places.truncate(len);
+        self.origins.truncate(len);
     }
 
     /// Where byte `index` came from.
-    pub(super) fn place(&self, index: usize) -> Span {
-        self.places.get(index).or(self.places.last()).copied().unwrap_or_default()
+    pub(super) fn origin(&self, index: usize) -> Span {
+        self.origins.get(index).or(self.origins.last()).copied().unwrap_or_default()
     }
 
-    /// Where the bytes of `span`, a span in these bytes, came from.
+    /// Maps a range of these bytes back to the source.
     pub(super) fn source(&self, span: Span) -> Span {
-        let first = self.place(span.start as usize);
+        let first = self.origin(span.start as usize);
         if span.is_empty() {
             return Span { start: first.start, end: first.start };
         }
-        first.to(self.place(span.end as usize - 1))
+        first.to(self.origin(span.end as usize - 1))
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (u8, Span)> + '_ {
-        self.bytes.iter().copied().zip(self.places.iter().copied())
+        self.bytes.iter().copied().zip(self.origins.iter().copied())
     }
 }

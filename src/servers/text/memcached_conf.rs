@@ -1,14 +1,14 @@
 //! Debian's /etc/memcached.conf, as the package's systemd-memcached-wrapper (1.6.18-1) reads it.
 //!
 //! The script strips comments, drops some lines, joins the others with spaces and passes the result to Perl's `exec`.
-//! That splits it at blanks, or passes it to sh if it contains any character with a special meaning there. So quotes
-//! work after all, and can even close on a later line.
+//! That splits it at whitespace, or passes it to sh if it contains any character with a special meaning there. So
+//! quotes work after all, and can even close on a later line.
 //!
 //! The older start-memcached only differs for lines that do not start with `-`: it supports `logfile` and exits at
 //! any other, while the wrapper ignores all of them.
 
 use super::lines::{is_space, lines};
-use super::mapped::Mapped;
+use super::mapped::MappedBytes;
 use super::{Format, Problem, Span, SyntaxError, Unrepresentable, Word};
 
 /// A file, the meaning of its lines, and the resulting arguments of memcached.
@@ -23,20 +23,17 @@ pub struct MemcachedConf {
 /// One line, including its line break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedLine {
-    /// The whole line.
     pub span: Span,
-    /// How it is read.
     pub kind: MemcachedLineKind,
 }
 
-/// How a line is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemcachedLineKind {
     /// Ignored: it is blank, a comment, or just `0`.
     Blank,
     /// Ignored as a whole: it starts with `-d` or `-h`.
     Dropped,
-    /// Ignored: it starts with a word and a blank, such as `logfile /var/log/memcached.log`.
+    /// Ignored: it starts with a word and whitespace, such as `logfile /var/log/memcached.log`.
     Directive,
     /// Its text becomes arguments. So does a single word without `-`.
     Arguments,
@@ -47,28 +44,27 @@ impl MemcachedConf {
     pub fn parse(text: impl Into<Vec<u8>>) -> Self {
         let text = text.into();
         let mut errors = Vec::new();
-        let mut joined = Mapped::default();
-        let mut read = Vec::new();
+        let mut joined = MappedBytes::default();
+        let mut parsed_lines = Vec::new();
         for span in lines(&text) {
             if let Some(nul) = span.of(&text).iter().position(|&byte| byte == 0) {
-                let place = Span::new(nul, nul + 1).shifted(span.start);
-                errors.push(SyntaxError::new(place, Problem::Nul));
+                let source = Span::new(nul, nul + 1).shifted(span.start);
+                errors.push(SyntaxError::new(source, Problem::Nul));
             }
-            let kept = strip(&text, span);
-            let kind = kind_of(kept.bytes());
+            let kept = strip_comments(&text, span);
+            let kind = classify_line(kept.bytes());
             if kind == MemcachedLineKind::Arguments {
                 if !joined.bytes().is_empty() {
                     joined.push(b' ', Span { start: span.start, end: span.start });
                 }
-                kept.iter().for_each(|(byte, place)| joined.push(byte, place));
+                kept.iter().for_each(|(byte, source)| joined.push(byte, source));
             }
-            read.push(MemcachedLine { span, kind });
+            parsed_lines.push(MemcachedLine { span, kind });
         }
         let words = split(&joined, &mut errors);
-        Self { text, lines: read, words, errors }
+        Self { text, lines: parsed_lines, words, errors }
     }
 
-    /// All lines, in order.
     pub fn lines(&self) -> &[MemcachedLine] {
         &self.lines
     }
@@ -90,11 +86,11 @@ impl MemcachedConf {
     }
 }
 
-/// The line without comments and surrounding blanks. A comment begins at a `#` without a backslash before it and ends
-/// before the next `#`, which is then checked in the same way.
-fn strip(text: &[u8], span: Span) -> Mapped {
+/// The line without comments and surrounding whitespace. A comment begins at a `#` without a backslash before it and
+/// ends before the next `#`, which is then checked in the same way.
+fn strip_comments(text: &[u8], span: Span) -> MappedBytes {
     let line = span.of(text);
-    let mut kept = Mapped::default();
+    let mut kept = MappedBytes::default();
     let mut comment = false;
     for (index, &byte) in line.iter().enumerate() {
         if byte == b'#' {
@@ -109,7 +105,7 @@ fn strip(text: &[u8], span: Span) -> Mapped {
     kept
 }
 
-fn kind_of(line: &[u8]) -> MemcachedLineKind {
+fn classify_line(line: &[u8]) -> MemcachedLineKind {
     match line {
         b"" | b"0" => MemcachedLineKind::Blank,
         [b'-', b'd' | b'h', ..] => MemcachedLineKind::Dropped,
@@ -124,22 +120,22 @@ fn kind_of(line: &[u8]) -> MemcachedLineKind {
 /// The characters that make Perl's `exec` start a shell (`do_exec3` in doio.c).
 const SHELL_BYTES: &[u8] = b"$&*(){}[]'\";\\|?<>~`\n";
 
-fn split(joined: &Mapped, errors: &mut Vec<SyntaxError>) -> Vec<Word> {
+fn split(joined: &MappedBytes, errors: &mut Vec<SyntaxError>) -> Vec<Word> {
     if joined.bytes().iter().any(|byte| SHELL_BYTES.contains(byte)) {
-        return ShellWords { text: joined, at: 0, errors }.split();
+        return ShellWords { text: joined, pos: 0, errors }.split();
     }
     let mut words: Vec<Word> = Vec::new();
-    let mut inside = false;
-    for (byte, place) in joined.iter() {
-        match (is_space(byte), words.last_mut().filter(|_| inside)) {
-            (true, _) => inside = false,
+    let mut in_word = false;
+    for (byte, source) in joined.iter() {
+        match (is_space(byte), words.last_mut().filter(|_| in_word)) {
+            (true, _) => in_word = false,
             (false, Some(word)) => {
                 word.value.push(byte);
-                word.span = word.span.to(place);
+                word.span = word.span.to(source);
             }
             (false, None) => {
-                words.push(Word { value: vec![byte], span: place });
-                inside = true;
+                words.push(Word { value: vec![byte], span: source });
+                in_word = true;
             }
         }
     }
@@ -149,8 +145,8 @@ fn split(joined: &Mapped, errors: &mut Vec<SyntaxError>) -> Vec<Word> {
 /// The words of a command of sh: quotes and backslashes are removed. Nothing is expanded; file patterns stay as they
 /// are, like in sh if no file matches.
 struct ShellWords<'a> {
-    text: &'a Mapped,
-    at: usize,
+    text: &'a MappedBytes,
+    pos: usize,
     errors: &'a mut Vec<SyntaxError>,
 }
 
@@ -159,7 +155,7 @@ impl ShellWords<'_> {
         let mut words = Vec::new();
         while let Some(byte) = self.peek(0) {
             match byte {
-                b' ' | b'\t' => self.at += 1,
+                b' ' | b'\t' => self.pos += 1,
                 b'#' => break,
                 _ => words.push(self.word()),
             }
@@ -168,11 +164,11 @@ impl ShellWords<'_> {
     }
 
     fn peek(&self, ahead: usize) -> Option<u8> {
-        self.text.bytes().get(self.at + ahead).copied()
+        self.text.bytes().get(self.pos + ahead).copied()
     }
 
     fn word(&mut self) -> Word {
-        let start = self.at;
+        let start = self.pos;
         let mut value = Vec::new();
         if self.peek(0) == Some(b'~') {
             self.report(start, start + 1, Problem::ShellExpansion);
@@ -183,27 +179,27 @@ impl ShellWords<'_> {
                 b'\'' | b'"' => self.quoted(byte, &mut value),
                 b'\\' => {
                     value.push(self.peek(1).unwrap_or(b'\\'));
-                    self.at += 2;
+                    self.pos += 2;
                 }
                 _ => self.push(byte, b"$`;&|<>()", &mut value),
             }
         }
-        let end = self.at.min(self.text.bytes().len());
+        let end = self.pos.min(self.text.bytes().len());
         Word { value, span: self.text.source(Span::new(start, end)) }
     }
 
     fn quoted(&mut self, quote: u8, value: &mut Vec<u8>) {
-        let open = self.at;
-        self.at += 1;
+        let open = self.pos;
+        self.pos += 1;
         while let Some(byte) = self.peek(0) {
             match (byte, self.peek(1)) {
                 (byte, _) if byte == quote => {
-                    self.at += 1;
+                    self.pos += 1;
                     return;
                 }
                 (b'\\', Some(next)) if quote == b'"' && b"$`\"\\".contains(&next) => {
                     value.push(next);
-                    self.at += 2;
+                    self.pos += 2;
                 }
                 _ => self.push(byte, if quote == b'"' { b"$`" } else { b"" }, value),
             }
@@ -213,10 +209,10 @@ impl ShellWords<'_> {
 
     fn push(&mut self, byte: u8, special: &[u8], value: &mut Vec<u8>) {
         if special.contains(&byte) {
-            self.report(self.at, self.at + 1, Problem::ShellExpansion);
+            self.report(self.pos, self.pos + 1, Problem::ShellExpansion);
         }
         value.push(byte);
-        self.at += 1;
+        self.pos += 1;
     }
 
     fn report(&mut self, start: usize, end: usize, problem: Problem) {
@@ -230,22 +226,22 @@ impl ShellWords<'_> {
 /// A first argument that does not start with `-`, or with `-d` or `-h`, because the script drops such lines; a line
 /// break or a NUL byte.
 pub fn write_line<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable> {
-    let refuse = |what, reason| Unrepresentable::new(Format::MemcachedConf, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(Format::MemcachedConf, what, reason);
     match args.first().map(AsRef::as_ref) {
         Some(first) if first.starts_with("-d") || first.starts_with("-h") => {
-            return Err(refuse(
+            return Err(unrepresentable(
                 "an option",
                 "starts with `-d` or `-h`, and the start script drops such lines",
             ));
         }
         Some(first) if first.starts_with('-') => {}
-        _ => return Err(refuse("an option", "does not start with `-`")),
+        _ => return Err(unrepresentable("an option", "does not start with `-`")),
     }
     let mut words = Vec::new();
     for arg in args {
         let arg = arg.as_ref();
-        if let Some(at) = arg.find(['\0', '\n']) {
-            return Err(refuse("an argument", "contains a line break or a NUL byte").at(at));
+        if let Some(pos) = arg.find(['\0', '\n']) {
+            return Err(unrepresentable("an argument", "contains a line break or a NUL byte").at(pos));
         }
         words.push(quote(arg));
     }
@@ -347,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn writing() {
+    fn writes_valid_values_and_rejects_others() {
         assert_eq!(write_line(&["-m", "64"]).unwrap(), "-m 64");
         assert_eq!(write_line(&["-s", "/run/a b#c'd"]).unwrap(), r"-s /run/a' 'b\#c\'d");
         assert_eq!(write_line(&["--user=", ""]).unwrap(), "--user= ''");
@@ -358,13 +354,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_survive(text in proptest::collection::vec(any::<u8>(), 0..120)) {
+        fn arbitrary_bytes_round_trip(text in proptest::collection::vec(any::<u8>(), 0..120)) {
             let conf = MemcachedConf::parse(text.clone());
             prop_assert_eq!(conf.to_bytes(), &text[..]);
         }
 
         #[test]
-        fn any_syntax_is_read(text in "[-dh0ax#'\"\\\\$~ \n]{0,24}") {
+        fn spans_stay_in_bounds(text in "[-dh0ax#'\"\\\\$~ \n]{0,24}") {
             let conf = MemcachedConf::parse(text.as_str());
             for word in conf.words() {
                 prop_assert!(word.span.end as usize <= text.len() && !word.span.is_empty());

@@ -1,8 +1,8 @@
-//! sentinel.conf: the line syntax of redis.conf ([`conf`](super::conf)), with one additional trap.
+//! sentinel.conf has the line syntax of redis.conf ([`conf`](super::conf)), but loses quotes when it is rewritten.
 //!
 //! Sentinel rewrites its file at its first start and at every failover, and prints master names, passwords and
 //! scripts with a plain `%s` (`rewriteConfigSentinelOption` in sentinel.c, all versions; only announce-ip is quoted).
-//! At the next start, a value that needed quotes is read differently or refused.
+//! At the next start, a value that needed quotes is read differently or rejected.
 
 use super::conf::split_args;
 use super::{Format, Unrepresentable};
@@ -10,29 +10,26 @@ use super::{Format, Unrepresentable};
 /// Checks whether an argument stays the same when it is written without quotes and read again.
 ///
 /// # Errors
-/// An argument that is empty, or that `sdssplitargs` would split or change because of blanks, quotes or NUL bytes.
+/// An argument that is empty, or that `sdssplitargs` would split or change because of whitespace, quotes or NUL bytes.
 pub fn survives_rewrite(arg: &[u8]) -> Result<(), Unrepresentable> {
-    let lost = |reason| Unrepresentable::new(Format::SentinelRewrite, "a value", reason);
+    let unrepresentable = |reason| Unrepresentable::new(Format::SentinelRewrite, "a value", reason);
     if arg.is_empty() {
-        return Err(lost("is empty and would disappear"));
+        return Err(unrepresentable("is empty and would disappear"));
     }
-    let culprit = |test: fn(u8) -> bool| arg.iter().position(|&byte| test(byte));
-    let blame = [
-        (culprit(|byte| byte == 0), "contains a NUL byte"),
-        (culprit(|byte| matches!(byte, b'\n' | b'\r')), "contains a line break"),
-        (culprit(|byte| matches!(byte, b' ' | b'\t')), "holds a blank, which would split it"),
-        (
-            culprit(|byte| matches!(byte, b'"' | b'\'')),
-            "contains a quote, which would have a special meaning",
-        ),
+    let find = |test: fn(u8) -> bool| arg.iter().position(|&byte| test(byte));
+    let checks = [
+        (find(|byte| byte == 0), "contains a NUL byte"),
+        (find(|byte| matches!(byte, b'\n' | b'\r')), "contains a line break"),
+        (find(|byte| matches!(byte, b' ' | b'\t')), "holds a blank, which would split it"),
+        (find(|byte| matches!(byte, b'"' | b'\'')), "contains a quote, which would have a special meaning"),
     ];
-    if let Some((Some(at), reason)) = blame.into_iter().find(|(at, _)| at.is_some()) {
-        return Err(lost(reason).at(at));
+    if let Some((Some(offset), reason)) = checks.into_iter().find(|(offset, _)| offset.is_some()) {
+        return Err(unrepresentable(reason).at(offset));
     }
-    // Ask the reader in the end: a vertical tab is a blank before an argument, but not inside it.
+    // Let the parser decide the rest: a vertical tab is skipped before an argument, but kept inside it.
     match split_args(arg, 0).as_deref() {
         Ok([only]) if only.value == arg => Ok(()),
-        _ => Err(lost("begins with a blank, which would be dropped").at(0)),
+        _ => Err(unrepresentable("begins with a blank, which would be dropped").at(0)),
     }
 }
 

@@ -20,7 +20,7 @@ pub fn quote(word: &str) -> Result<Cow<'_, str>, Unrepresentable> {
 }
 
 /// Whether a byte never has a special meaning. `=` does (it makes the first word an assignment), and so does `~`
-/// (home folders).
+/// (home directories).
 fn is_bare(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"_-./:,@%+".contains(&byte)
 }

@@ -3,24 +3,20 @@ use std::fmt;
 
 /// A half-open range of bytes in the text that was given to a reader.
 ///
-/// Offsets have 32 bits and saturate. In a text of more than 4 GiB, a span may point at the wrong place, but slicing
-/// never panics.
+/// Offsets have 32 bits and saturate: beyond 4 GiB, a range may be wrong, but slicing never panics.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Span {
-    /// Offset of the first byte.
     pub start: u32,
-    /// Offset after the last byte.
     pub end: u32,
 }
 
 impl Span {
-    /// The span of `start..end`.
     pub fn new(start: usize, end: usize) -> Self {
         let narrow = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
         Self { start: narrow(start), end: narrow(end) }
     }
 
-    /// The same span in a text that contains this one at `offset`.
+    /// The same span in a string that contains this one at `offset`.
     #[must_use]
     pub fn shifted(self, offset: u32) -> Self {
         Self { start: self.start.saturating_add(offset), end: self.end.saturating_add(offset) }
@@ -32,12 +28,10 @@ impl Span {
         Self { start: self.start.min(other.start), end: self.end.max(other.end) }
     }
 
-    /// Whether it contains no bytes.
     pub fn is_empty(self) -> bool {
         self.end <= self.start
     }
 
-    /// The range for slicing.
     pub fn range(self) -> std::ops::Range<usize> {
         self.start as usize..self.end as usize
     }
@@ -54,7 +48,7 @@ impl fmt::Debug for Span {
     }
 }
 
-/// One word of a text: its bytes after unquoting, and its place.
+/// One word of a string: its bytes after unquoting, and its span.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Word {
     /// The bytes that the program reads.

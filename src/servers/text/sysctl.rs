@@ -8,20 +8,22 @@ use super::{Format, Unrepresentable};
 /// An invalid name of a kernel setting, or a value that is empty, has control characters, or begins or ends with a
 /// blank.
 pub fn write_setting(name: &str, value: &str) -> Result<String, Unrepresentable> {
-    let refuse = |what, reason| Unrepresentable::new(Format::Sysctl, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(Format::Sysctl, what, reason);
     // A leading `-` would ignore errors, and `*` would match several settings.
-    let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:".contains(&byte);
-    if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !name.bytes().all(fits) {
-        return Err(refuse("a name", "has characters other than letters, digits and `_-./:`"));
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:".contains(&byte);
+    if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !name.bytes().all(is_allowed) {
+        return Err(unrepresentable("a name", "has characters other than letters, digits and `_-./:`"));
     }
     if name.split(['.', '/']).any(str::is_empty) {
-        return Err(refuse("a name", "has an empty part"));
+        return Err(unrepresentable("a name", "has an empty part"));
     }
     if value.trim() != value || value.is_empty() {
-        return Err(refuse("a value", "is empty, or begins or ends with a blank"));
+        return Err(unrepresentable("a value", "is empty, or begins or ends with a blank"));
     }
-    if let Some(at) = value.find(|c: char| c.is_control() && c != '\t') {
-        return Err(refuse("a value", "contains a line break or another control character").at(at));
+    if let Some(offset) = value.find(|c: char| c.is_control() && c != '\t') {
+        return Err(
+            unrepresentable("a value", "contains a line break or another control character").at(offset)
+        );
     }
     Ok(format!("{name} = {value}"))
 }
@@ -29,7 +31,7 @@ pub fn write_setting(name: &str, value: &str) -> Result<String, Unrepresentable>
 /// The name with dots between its parts: `net/core/somaxconn` is `net.core.somaxconn`. The first separator decides
 /// what the others mean.
 pub fn dotted(name: &str) -> String {
-    let slashed = name.find(['.', '/']).is_some_and(|at| name[at..].starts_with('/'));
+    let slashed = name.find(['.', '/']).is_some_and(|offset| name[offset..].starts_with('/'));
     let swap = |c| match c {
         '/' => '.',
         '.' => '/',
@@ -61,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn one_name_for_one_setting() {
+    fn slashes_are_normalized_to_dots() {
         assert_eq!(dotted("net/core/somaxconn"), "net.core.somaxconn");
         assert_eq!(dotted("net/ipv4/conf/eth0.1/forwarding"), "net.ipv4.conf.eth0/1.forwarding");
         assert_eq!(dotted("net.ipv4.conf.eth0/1.forwarding"), "net.ipv4.conf.eth0/1.forwarding");

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use super::mapped::Mapped;
+use super::mapped::MappedBytes;
 use super::{Format, Unrepresentable, Word};
 
 /// One argument of `ExecStart=` and similar settings. Specifiers (`%`) and variables (`$`) are escaped by doubling.
@@ -43,15 +43,15 @@ pub fn quote_exec(word: &str) -> Result<String, Unrepresentable> {
 /// special meaning there.
 ///
 /// # Errors
-/// A NUL byte, a line break, surrounding blanks (systemd trims them), or a backslash at the end, which would continue
-/// the line.
+/// A NUL byte, a line break, surrounding whitespace (systemd trims it), or a backslash at the end, which would
+/// continue the line.
 pub fn escape_value(value: &str) -> Result<String, Unrepresentable> {
-    let refuse = |reason| Unrepresentable::new(Format::SystemdValue, "a value", reason);
-    if let Some(at) = value.find(['\0', '\n', '\r']) {
-        return Err(refuse("contains a NUL byte or a line break").at(at));
+    let unrepresentable = |reason| Unrepresentable::new(Format::SystemdValue, "a value", reason);
+    if let Some(offset) = value.find(['\0', '\n', '\r']) {
+        return Err(unrepresentable("contains a NUL byte or a line break").at(offset));
     }
     if value.trim_matches([' ', '\t']) != value || value.ends_with('\\') {
-        return Err(refuse("begins or ends with a blank, or ends with a backslash"));
+        return Err(unrepresentable("begins or ends with a blank, or ends with a backslash"));
     }
     Ok(value.replace('%', "%%"))
 }
@@ -65,9 +65,9 @@ pub fn write_path_list<P: AsRef<str>>(paths: &[P]) -> Result<String, Unrepresent
     let mut list = String::new();
     for path in paths {
         let path = path.as_ref();
-        if let Some(at) = path.find(|c: char| c.is_control() || matches!(c, '"' | '\'' | '\\')) {
+        if let Some(offset) = path.find(|c: char| c.is_control() || matches!(c, '"' | '\'' | '\\')) {
             let reason = "contains a quote, a backslash or a control character";
-            return Err(Unrepresentable::new(Format::SystemdValue, "a path", reason).at(at));
+            return Err(Unrepresentable::new(Format::SystemdValue, "a path", reason).at(offset));
         }
         let path = path.replace('%', "%%");
         if !list.is_empty() {
@@ -84,20 +84,20 @@ pub fn write_path_list<P: AsRef<str>>(paths: &[P]) -> Result<String, Unrepresent
     Ok(list)
 }
 
-/// Splits the value of a variable like systemd does for a separate, unbraced `$NAME` in `ExecStart=`: at blanks, with
-/// both kinds of quotes. A backslash escapes the next character, and an unclosed quote ends with the value.
-pub(super) fn split_mapped(value: &Mapped) -> Vec<Word> {
+/// Splits the value of a variable like systemd does for a separate, unbraced `$NAME` in `ExecStart=`: at whitespace,
+/// with both kinds of quotes. A backslash escapes the next character, and an unclosed quote ends with the value.
+pub(super) fn split_mapped(value: &MappedBytes) -> Vec<Word> {
     let mut words = Vec::new();
     let mut current: Option<Word> = None;
     let mut quote = None;
     let mut escaped = false;
-    for (byte, place) in value.iter() {
+    for (byte, source) in value.iter() {
         if quote.is_none() && !escaped && matches!(byte, b' ' | b'\t' | b'\n' | b'\r') {
             words.extend(current.take());
             continue;
         }
-        let word = current.get_or_insert_with(|| Word { value: Vec::new(), span: place });
-        word.span = word.span.to(place);
+        let word = current.get_or_insert_with(|| Word { value: Vec::new(), span: source });
+        word.span = word.span.to(source);
         match (byte, quote) {
             _ if escaped => {
                 word.value.push(byte);
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn variables_are_split_with_their_quotes() {
-        let split_variable = |value: &[u8]| split_mapped(&Mapped::verbatim(value, 0));
+        let split_variable = |value: &[u8]| split_mapped(&MappedBytes::verbatim(value, 0));
         let words = split_variable(br#" -l "a b"c 'd"' \e "#);
         let values: Vec<_> = words.iter().map(|word| word.lossy()).collect();
         assert_eq!(values, ["-l", "a bc", "d\"", "e"]);

@@ -5,38 +5,38 @@ use crate::servers::catalog::Numeric;
 use super::cnum::{is_space, strtoll, until_nul};
 use super::reason::{IntegerFault, Misread, Reason};
 
-/// A number, and how it differs from its text.
-pub(super) type Read<T> = Result<(T, Option<Misread>), Reason>;
+/// The parsed number, and how it was misread, if at all.
+pub(super) type NumberResult<T> = Result<(T, Option<Misread>), Reason>;
 
 /// `atoi`: reads leading digits and keeps the low 32 bits. The bounds apply to the result.
-pub(super) fn read_atoi(numeric: Numeric, text: &[u8]) -> Read<i32> {
+pub(super) fn read_atoi(numeric: Numeric, text: &[u8]) -> NumberResult<i32> {
     let number = strtoll(text, 10);
-    let read = number.as_int();
-    within(numeric, i128::from(read))?;
+    let value = number.as_int();
+    check_bounds(numeric, i128::from(value))?;
     let garbage = !number.digits || !number.rest.is_empty() || text.contains(&0);
-    let note = if garbage {
+    let misread = if garbage {
         Some(Misread::GarbageRead)
     } else {
-        (number.overflow || i64::from(read) != number.value).then_some(Misread::CutTo32Bits)
+        (number.overflow || i64::from(value) != number.value).then_some(Misread::CutTo32Bits)
     };
-    Ok((read, note))
+    Ok((value, misread))
 }
 
-/// memcached's `safe_strtol`: reads a number up to the end or a blank, and keeps the low 32 bits.
-pub(super) fn read_strtol(numeric: Numeric, text: &[u8]) -> Read<i32> {
+/// memcached's `safe_strtol`: reads a number up to the end or whitespace, and keeps the low 32 bits.
+pub(super) fn read_strtol(numeric: Numeric, text: &[u8]) -> NumberResult<i32> {
     let number = strtoll(text, 10);
-    if !number.digits || number.overflow || !ends(number.rest) {
+    if !number.digits || number.overflow || !is_number_end(number.rest) {
         return Err(Reason::NotAnInteger(IntegerFault::Other));
     }
-    let read = number.as_int();
-    within(numeric, i128::from(read))?;
-    let cut = (i64::from(read) != number.value).then_some(Misread::CutTo32Bits);
-    Ok((read, garbage(number.rest).or(cut)))
+    let value = number.as_int();
+    check_bounds(numeric, i128::from(value))?;
+    let truncated = (i64::from(value) != number.value).then_some(Misread::CutTo32Bits);
+    Ok((value, garbage(number.rest).or(truncated)))
 }
 
 /// memcached's `safe_strtoul`: like [`read_strtol`], but unsigned.
-pub(super) fn read_strtoul(numeric: Numeric, text: &[u8]) -> Read<u32> {
-    let refused = Reason::NotAnInteger(IntegerFault::Other);
+pub(super) fn read_strtoul(numeric: Numeric, text: &[u8]) -> NumberResult<u32> {
+    let invalid = Reason::NotAnInteger(IntegerFault::Other);
     let text = until_nul(text);
     let start = text.iter().position(|&byte| !is_space(byte)).unwrap_or(text.len());
     let (negative, digits) = match text.get(start) {
@@ -47,20 +47,20 @@ pub(super) fn read_strtoul(numeric: Numeric, text: &[u8]) -> Read<u32> {
     let end = digits + text[digits..].iter().take_while(|byte| byte.is_ascii_digit()).count();
     let magnitude: Option<u64> =
         std::str::from_utf8(&text[digits..end]).ok().and_then(|text| text.parse().ok());
-    let (Some(magnitude), true) = (magnitude, ends(&text[end..])) else { return Err(refused) };
-    let whole = if negative { magnitude.wrapping_neg() } else { magnitude };
-    // It only looks for a sign if the number is negative when signed.
-    if whole > i64::MAX.unsigned_abs() && text.contains(&b'-') {
-        return Err(refused);
+    let (Some(magnitude), true) = (magnitude, is_number_end(&text[end..])) else { return Err(invalid) };
+    let number = if negative { magnitude.wrapping_neg() } else { magnitude };
+    // memcached only checks for a minus sign if the value is negative as an i64.
+    if number > i64::MAX.unsigned_abs() && text.contains(&b'-') {
+        return Err(invalid);
     }
-    let [a, b, c, d, ..] = whole.to_le_bytes();
-    let read = u32::from_le_bytes([a, b, c, d]);
-    within(numeric, i128::from(read))?;
-    let cut = (u64::from(read) != whole).then_some(Misread::CutTo32Bits);
-    Ok((read, garbage(&text[end..]).or(cut)))
+    let [a, b, c, d, ..] = number.to_le_bytes();
+    let value = u32::from_le_bytes([a, b, c, d]);
+    check_bounds(numeric, i128::from(value))?;
+    let truncated = (u64::from(value) != number).then_some(Misread::CutTo32Bits);
+    Ok((value, garbage(&text[end..]).or(truncated)))
 }
 
-/// `strtod`: the number at the start of a text, and the rest; `None` if there is none.
+/// `strtod`: the number at the start of a string, and the rest; `None` if there is none.
 pub(super) fn strtod(text: &[u8]) -> Option<(f64, &[u8])> {
     let text = until_nul(text);
     let start = text.iter().position(|&byte| !is_space(byte)).unwrap_or(text.len());
@@ -88,11 +88,11 @@ fn magnitude(text: &[u8]) -> Option<(f64, usize)> {
         return Some(hex.map_or((0.0, 1), |number| (f64::from(number), 2 + digits)));
     }
     let digits = |from: usize| text[from..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let whole = digits(0);
-    let mut end = whole;
+    let integer_digits = digits(0);
+    let mut end = integer_digits;
     if text.get(end) == Some(&b'.') {
         let fraction = digits(end + 1);
-        if whole + fraction > 0 {
+        if integer_digits + fraction > 0 {
             end += 1 + fraction;
         }
     }
@@ -110,7 +110,7 @@ fn magnitude(text: &[u8]) -> Option<(f64, usize)> {
 }
 
 /// Whether a number followed by this text is accepted.
-pub(super) fn ends(rest: &[u8]) -> bool {
+pub(super) fn is_number_end(rest: &[u8]) -> bool {
     rest.first().is_none_or(|&byte| is_space(byte))
 }
 
@@ -118,8 +118,8 @@ fn garbage(rest: &[u8]) -> Option<Misread> {
     rest.iter().any(|&byte| !is_space(byte)).then_some(Misread::GarbageRead)
 }
 
-fn within(numeric: Numeric, read: i128) -> Result<(), Reason> {
-    if numeric.min <= read && read <= numeric.max {
+fn check_bounds(numeric: Numeric, value: i128) -> Result<(), Reason> {
+    if numeric.min <= value && value <= numeric.max {
         Ok(())
     } else {
         Err(Reason::OutOfRange { min: numeric.min, max: numeric.max, octal: false })
@@ -134,9 +134,9 @@ mod tests {
     const ANY: Numeric = Numeric { min: i32::MIN as i128, max: u32::MAX as i128, unit: Unit::None };
 
     #[test]
-    fn strict_readers_refuse_trailing_text() {
-        for (text, read) in [("5", Some(5)), (" +5 x", Some(5)), ("4294967297", Some(1)), ("-0", Some(0))] {
-            assert_eq!(read_strtoul(ANY, text.as_bytes()).ok().map(|(n, _)| n), read, "{text}");
+    fn strict_readers_reject_trailing_text() {
+        for (text, value) in [("5", Some(5)), (" +5 x", Some(5)), ("4294967297", Some(1)), ("-0", Some(0))] {
+            assert_eq!(read_strtoul(ANY, text.as_bytes()).ok().map(|(n, _)| n), value, "{text}");
         }
         for text in ["", "5x", "-1", "x", "18446744073709551616", "1.5", "1k"] {
             assert!(read_strtoul(ANY, text.as_bytes()).is_err(), "{text}");

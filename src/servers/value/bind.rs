@@ -1,57 +1,59 @@
 //! `bind` and `rdma-bind`: addresses to listen on.
 
-use super::case::{Case, Reading};
 use super::cnum::{is_space, until_nul};
+use super::context::{ParseContext, ParsedValue};
 use super::reason::Reason;
 use super::resplit::arguments;
 use super::value::Value;
 
-/// The bounds of a list of addresses.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Bounds {
+pub(super) struct BindRules {
     /// The minimum number of arguments in a file; 1 if the server matches lines by name and number of arguments.
     pub(super) min: u8,
-    /// The maximum number of addresses.
     pub(super) max: u8,
     /// Whether `-ADDRESS` (an optional address) and `::*` are supported.
     pub(super) optional_prefix: bool,
 }
 
 /// A list of addresses; a single empty argument is the empty list, if that is allowed.
-pub(super) fn read_addresses(case: Case<'_>, bounds: Bounds, args: &[&[u8]]) -> Result<Reading, Reason> {
+pub(super) fn read_addresses(
+    context: ParseContext<'_>,
+    bounds: BindRules,
+    args: &[&[u8]],
+) -> Result<ParsedValue, Reason> {
     if args.len() < usize::from(bounds.min) {
-        return case.unmatched_arity("one address or more", args);
+        return context.unmatched_arity("one address or more", args);
     }
-    let mut addresses = arguments(case.server, args);
+    let mut addresses = arguments(context.server, args);
     if addresses.len() > usize::from(bounds.max) {
         return Err(Reason::TooManyAddresses { max: bounds.max.into() });
     }
-    if bounds.min == 0 && matches!(addresses.as_slice(), [one] if one.is_empty()) {
+    if bounds.min == 0 && matches!(addresses.as_slice(), [only] if only.is_empty()) {
         addresses.clear();
     }
     for address in &mut addresses {
         address.truncate(until_nul(address).len());
     }
     for address in &addresses {
-        if !bounds.optional_prefix && is_new(address) {
+        if !bounds.optional_prefix && uses_6_2_syntax(address) {
             return Err(Reason::NewAddress(address.clone()));
         }
         if !is_usable(address) {
             return Err(Reason::UnusableAddress);
         }
     }
-    Ok(Reading::plain(Value::Addresses(addresses)))
+    Ok(ParsedValue::exact(Value::Addresses(addresses)))
 }
 
-/// Whether a server could listen there on some machine: a name or address without blanks. The C library itself
+/// Whether a server could listen there on some machine: a name or address without whitespace. The C library itself
 /// accepts `*` for all IPv4 addresses.
 fn is_usable(address: &[u8]) -> bool {
     let host = address.strip_prefix(b"-").unwrap_or(address);
     !host.is_empty() && !host.iter().any(|&b| is_space(b))
 }
 
-/// Whether only newer servers support it.
-fn is_new(address: &[u8]) -> bool {
+/// Whether the address uses syntax that was added in 6.2.
+fn uses_6_2_syntax(address: &[u8]) -> bool {
     address == b"::*" || address.starts_with(b"-")
 }
 

@@ -27,7 +27,7 @@ impl CNumber<'_> {
     }
 }
 
-/// The part of a text that a C string holds.
+/// Truncates at the first NUL byte, like a C string.
 pub(super) fn until_nul(text: &[u8]) -> &[u8] {
     text.split(|&b| b == 0).next().unwrap_or_default()
 }
@@ -37,7 +37,7 @@ pub(super) fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t'..=b'\r')
 }
 
-/// `strtoll(text, &rest, base)` for base 8 and 10: leading blanks, one sign, digits.
+/// `strtoll(text, &rest, base)` for base 8 and 10: leading whitespace, one sign, digits.
 pub(super) fn strtoll(text: &[u8], base: u8) -> CNumber<'_> {
     let text = until_nul(text);
     let start = text.iter().position(|&b| !is_space(b)).unwrap_or(text.len());
@@ -61,11 +61,11 @@ pub(super) fn strtoll(text: &[u8], base: u8) -> CNumber<'_> {
     CNumber { value: value.unwrap_or(limit), rest: &text[end..], digits: true, overflow: value.is_none() }
 }
 
-/// `string2ll` of util.c: no blanks, no `+`, no leading zero, no `-0`, nothing after the number.
+/// `string2ll` of util.c: no whitespace, no `+`, no leading zero, no `-0`, nothing after the number.
 pub(super) fn string2ll(text: &[u8]) -> Option<i64> {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
-    let plain = matches!(digits, [b'1'..=b'9', ..]) || text == b"0";
-    if !plain || !digits.iter().all(u8::is_ascii_digit) {
+    let is_canonical = matches!(digits, [b'1'..=b'9', ..]) || text == b"0";
+    if !is_canonical || !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }
     std::str::from_utf8(text).ok()?.parse().ok()

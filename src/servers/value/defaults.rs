@@ -7,7 +7,7 @@ use super::observed::observed;
 use super::value::Value;
 use crate::servers::catalog::{Catalog, Directive, VersionRange, directives};
 
-/// The defaults of the possible versions of a deployment, each read when it is first needed.
+/// The defaults of the possible versions of a deployment, each read on first use.
 #[derive(Debug)]
 pub struct Defaults {
     catalog: Catalog,
@@ -19,12 +19,12 @@ impl Defaults {
     /// The defaults of some versions. They are cached while the program runs, because many deployments have the same
     /// versions.
     pub fn of(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
-        static MADE: LazyLock<Mutex<HashMap<(Catalog, VersionRange), &'static Defaults>>> =
+        static CACHE: LazyLock<Mutex<HashMap<(Catalog, VersionRange), &'static Defaults>>> =
             LazyLock::new(Mutex::default);
         let catalog = catalog.into();
         // The map is valid even if another thread panicked.
-        let mut made = MADE.lock().unwrap_or_else(PoisonError::into_inner);
-        made.entry((catalog, versions)).or_insert_with(|| {
+        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.entry((catalog, versions)).or_insert_with(|| {
             let values = directives(catalog).iter().map(|_| OnceLock::new()).collect();
             Box::leak(Box::new(Defaults { catalog, versions, values }))
         })

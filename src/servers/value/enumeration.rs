@@ -1,16 +1,15 @@
-//! Switches, enumerations and bit flags (config.c: yesnotoi, configEnumGetValue, configEnumGetName).
+//! Booleans, enums and bit flags (config.c: yesnotoi, configEnumGetValue, configEnumGetName).
 
 use crate::servers::catalog::{EnumWord, WithoutFeature};
 
-use super::case::{Case, Reading};
 use super::cnum::until_nul;
+use super::context::{ParseContext, ParsedValue};
 use super::reason::{Misread, Reason, Stage};
 use super::resplit::arguments;
 use super::value::Value;
 
-/// A directive whose value is `yes` or `no`.
-pub(super) fn read_bool(case: Case<'_>, arg: &[u8]) -> Result<Reading, Reason> {
-    let (word, misread) = c_word(arg);
+pub(super) fn read_bool(context: ParseContext<'_>, arg: &[u8]) -> Result<ParsedValue, Reason> {
+    let (word, misread) = c_string(arg);
     let yes = if word.eq_ignore_ascii_case(b"yes") {
         true
     } else if word.eq_ignore_ascii_case(b"no") {
@@ -18,28 +17,32 @@ pub(super) fn read_bool(case: Case<'_>, arg: &[u8]) -> Result<Reading, Reason> {
     } else {
         return Err(Reason::NotABool);
     };
-    let lacking = case.lacking().filter(|_| yes && case.facts.without_feature == WithoutFeature::OffOnly);
-    match lacking {
+    let missing_feature =
+        context.missing_feature().filter(|_| yes && context.facts.without_feature == WithoutFeature::OffOnly);
+    match missing_feature {
         Some(feature) => Err(Reason::NeedsFeature { feature, stage: Stage::Parse }),
-        None => Ok(Reading::noted(Value::Bool(yes), misread)),
+        None => Ok(ParsedValue::new(Value::Bool(yes), misread)),
     }
 }
 
-/// A directive whose value is one of a list of words.
-pub(super) fn read_word(case: Case<'_>, words: &'static [EnumWord], arg: &[u8]) -> Result<Reading, Reason> {
-    let (text, cut) = c_word(arg);
+pub(super) fn read_word(
+    context: ParseContext<'_>,
+    words: &'static [EnumWord],
+    arg: &[u8],
+) -> Result<ParsedValue, Reason> {
+    let (text, truncated) = c_string(arg);
     let word = find(words, text)?;
-    let lacking = word.needs.filter(|feature| !case.build.has(*feature));
-    Ok(Reading::noted(Value::Word(word.prints), cut.or(lacking.map(Misread::NoEffect))))
+    let missing_feature = word.needs.filter(|feature| !context.build.has(*feature));
+    Ok(ParsedValue::new(Value::Word(word.prints), truncated.or(missing_feature.map(Misread::NoEffect))))
 }
 
-/// A directive whose value is a set of words. The default word stands for the empty set.
+/// Parses a set of flags. The default value represents the empty set.
 pub(super) fn read_flags(
-    case: Case<'_>,
+    context: ParseContext<'_>,
     words: &'static [EnumWord],
     args: &[&[u8]],
-) -> Result<Reading, Reason> {
-    let args = arguments(case.server, args);
+) -> Result<ParsedValue, Reason> {
+    let args = arguments(context.server, args);
     if args.is_empty() {
         return Err(Reason::NotInEnum { words: names(words) });
     }
@@ -51,16 +54,16 @@ pub(super) fn read_flags(
         return Err(Reason::ExclusiveWords("save", "nosave"));
     }
     // The word for the empty set has no effect next to others.
-    let none = words.iter().map(|word| word.word).find(|word| case.facts.default == Some(word));
+    let empty_flag = words.iter().map(|word| word.word).find(|word| context.facts.default == Some(word));
     let mut flags: Vec<_> =
-        words.iter().map(|w| w.word).filter(|w| set.contains(w) && none != Some(*w)).collect();
+        words.iter().map(|w| w.word).filter(|w| set.contains(w) && empty_flag != Some(*w)).collect();
     if flags.is_empty() {
-        flags.extend(none);
+        flags.extend(empty_flag);
     }
-    Ok(Reading::plain(Value::Flags(flags)))
+    Ok(ParsedValue::exact(Value::Flags(flags)))
 }
 
-/// The word for a text, ignoring case.
+/// The word for a string, ignoring case.
 fn find(words: &'static [EnumWord], text: &[u8]) -> Result<&'static EnumWord, Reason> {
     words
         .iter()
@@ -68,13 +71,12 @@ fn find(words: &'static [EnumWord], text: &[u8]) -> Result<&'static EnumWord, Re
         .ok_or_else(|| Reason::NotInEnum { words: names(words) })
 }
 
-/// The words of an enumeration.
 fn names(words: &'static [EnumWord]) -> Vec<&'static str> {
     words.iter().map(|word| word.word).collect()
 }
 
 /// The text up to its first NUL byte, and whether something was cut off.
-pub(super) fn c_word(arg: &[u8]) -> (&[u8], Option<Misread>) {
+pub(super) fn c_string(arg: &[u8]) -> (&[u8], Option<Misread>) {
     let word = until_nul(arg);
     (word, (word.len() < arg.len()).then_some(Misread::CutAtNul))
 }

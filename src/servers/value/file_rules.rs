@@ -1,5 +1,4 @@
-//! Rules about whole files: combinations of directives with which servers do not start, and values that another
-//! directive changes.
+//! Checks across directives: combinations that prevent startup, and values that another directive overrides.
 
 use std::collections::BTreeMap;
 
@@ -27,16 +26,12 @@ pub enum FileProblem {
     TlsNotBuilt,
     /// TLS is used without a certificate and its key.
     TlsWithoutCertificate,
-    /// TLS is used with client certificates, but there is no authority to check them.
+    /// Peer certificates are required, but no CA is configured.
     TlsWithoutAuthority,
     /// Two of `port`, `tls-port` and the port of the cluster's bus are the same.
-    SamePortTwice {
-        /// The port.
-        port: u16,
-    },
+    SamePortTwice { port: u16 },
     /// The port of the cluster bus, 10000 higher, would exceed 65535.
     ClusterBusPort {
-        /// The port for clients.
         port: u16,
         /// The highest possible port for clients.
         max: u16,
@@ -48,7 +43,7 @@ pub enum FileProblem {
 }
 
 /// The directives that these rules use.
-const USED: [&str; 15] = [
+const CHECKED_DIRECTIVES: [&str; 15] = [
     "aclfile",
     "bind",
     "cluster-enabled",
@@ -68,7 +63,7 @@ const USED: [&str; 15] = [
 
 /// Whether [`file_rules`] use a directive. Others can be left out of [`FileSettings`].
 pub fn used_by_file_rules(name: &str) -> bool {
-    USED.contains(&name)
+    CHECKED_DIRECTIVES.contains(&name)
 }
 
 /// Access to the values of a server's file for [`file_rules`].
@@ -79,17 +74,15 @@ pub trait FileValues {
     /// Whether the file has at least one `user` line.
     fn has_user_lines(&self) -> bool;
 
-    /// Whether a switch is on. All switches used here are off by default.
+    /// Every boolean that these rules read defaults to `no`.
     fn is_on(&self, name: &'static str) -> bool {
         self.value(name) == Some(&Value::Bool(true))
     }
 
-    /// Whether a text is set.
     fn is_set(&self, name: &'static str) -> bool {
         matches!(self.value(name), Some(Value::Text(text)) if !text.is_empty())
     }
 
-    /// A port number.
     fn port(&self, name: &'static str, default: u16) -> u16 {
         match self.value(name) {
             Some(Value::Integer(port)) => u16::try_from(*port).unwrap_or(default),
@@ -114,7 +107,7 @@ const BUS_OFFSET: u16 = 10_000;
 
 /// Finds combinations of values with which a server of the target does not start, in the order of [`FileProblem`].
 ///
-/// It does not check the machine: certificates, free ports and folders. Sources: the ends of
+/// It does not check the machine: certificates, free ports and directories. Sources: the ends of
 /// loadServerConfigFromString (config.c) and `ACLLoadUsersAtStartup` (acl.c), initServer (server.c), tlsConfigure
 /// (tls.c) and clusterInit (cluster.c), from 6.0.16 to 7.4.1 and Valkey 8.0.1.
 pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<FileProblem> {
@@ -146,37 +139,39 @@ pub fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<FilePr
         return None;
     }
     let checks_clients = settings.value("tls-auth-clients") != Some(&Value::Word("no"));
-    let authority = settings.is_set("tls-ca-cert-file") || settings.is_set("tls-ca-cert-dir");
+    let has_ca = settings.is_set("tls-ca-cert-file") || settings.is_set("tls-ca-cert-dir");
     if !target.build.tls {
         Some(FileProblem::TlsNotBuilt)
     } else if !settings.is_set("tls-cert-file") || !settings.is_set("tls-key-file") {
         Some(FileProblem::TlsWithoutCertificate)
     } else {
-        ((checks_clients || peers) && !authority).then_some(FileProblem::TlsWithoutAuthority)
+        ((checks_clients || peers) && !has_ca).then_some(FileProblem::TlsWithoutAuthority)
     }
 }
 
-/// Ports that do not exist or are used twice.
+/// Finds an out-of-range bus port and duplicate ports.
 fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> Vec<FileProblem> {
     let (port, tls_port) = (settings.port("port", 6379), settings.port("tls-port", 0));
     let mut bus = 0;
     let mut problems = Vec::new();
     if cluster {
-        let clients = if settings.is_on("tls-cluster") { tls_port } else { port };
+        let client_port = if settings.is_on("tls-cluster") { tls_port } else { port };
         // Redis 6 does not have `cluster-port`; later versions can set the port of the bus.
-        let named = settings.port("cluster-port", 0);
-        match clients.checked_add(BUS_OFFSET) {
-            _ if named != 0 && target.versions.first >= Version::new(7, 0, 0) => bus = named,
-            Some(above) => bus = above,
+        let explicit_bus_port = settings.port("cluster-port", 0);
+        match client_port.checked_add(BUS_OFFSET) {
+            _ if explicit_bus_port != 0 && target.versions.first >= Version::new(7, 0, 0) => {
+                bus = explicit_bus_port
+            }
+            Some(default_bus_port) => bus = default_bus_port,
             None => {
-                problems.push(FileProblem::ClusterBusPort { port: clients, max: u16::MAX - BUS_OFFSET });
+                problems.push(FileProblem::ClusterBusPort { port: client_port, max: u16::MAX - BUS_OFFSET });
             }
         }
     }
     let mut ports = [port, tls_port, bus];
     ports.sort_unstable();
-    let twice = ports.windows(2).find(|pair| pair[0] == pair[1] && pair[0] != 0).map(|pair| pair[0]);
-    problems.extend(twice.map(|port| FileProblem::SamePortTwice { port }));
+    let duplicate = ports.windows(2).find(|pair| pair[0] == pair[1] && pair[0] != 0).map(|pair| pair[0]);
+    problems.extend(duplicate.map(|port| FileProblem::SamePortTwice { port }));
     problems.sort_unstable();
     problems
 }

@@ -2,15 +2,15 @@
 
 /// The syntax of numbers that a server accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Syntax {
+pub(super) enum FloatSyntax {
     /// As in C's `strtod`, including hexadecimal numbers.
     C,
     /// Only decimal numbers.
     Decimal,
 }
 
-/// A number that is the whole text; `None` for NaN, overflow, underflow and blanks.
-pub(super) fn string2d(text: &[u8], syntax: Syntax) -> Option<f64> {
+/// A number that is the whole text; `None` for NaN, overflow, underflow and whitespace.
+pub(super) fn string2d(text: &[u8], syntax: FloatSyntax) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     let (negative, digits) = match text.as_bytes().first()? {
         b'-' => (true, &text[1..]),
@@ -18,7 +18,7 @@ pub(super) fn string2d(text: &[u8], syntax: Syntax) -> Option<f64> {
         _ => (false, text),
     };
     let magnitude = match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
-        Some(hex) if syntax == Syntax::C => hexadecimal(hex)?,
+        Some(hex) if syntax == FloatSyntax::C => hexadecimal(hex)?,
         _ => decimal(digits)?,
     };
     Some(if negative { -magnitude } else { magnitude })
@@ -35,8 +35,8 @@ fn decimal(text: &str) -> Option<f64> {
     let number: f64 = text.parse().ok()?;
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
     let is_zero = !mantissa.bytes().any(|b| matches!(b, b'1'..=b'9'));
-    let lost = number.is_infinite() || (number == 0.0 && !is_zero);
-    (!lost).then_some(number)
+    let out_of_range = number.is_infinite() || (number == 0.0 && !is_zero);
+    (!out_of_range).then_some(number)
 }
 
 /// A hexadecimal number after its `0x`: digits with an optional point, and an optional binary exponent.
@@ -45,18 +45,18 @@ fn hexadecimal(text: &str) -> Option<f64> {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i32>().ok()?),
         None => (text, 0),
     };
-    let (whole, part) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    if whole.is_empty() && part.is_empty() {
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    if whole.is_empty() && fraction.is_empty() {
         return None;
     }
     let mut number = 0.0_f64;
-    for digit in whole.chars().chain(part.chars()) {
+    for digit in whole.chars().chain(fraction.chars()) {
         number = number.mul_add(16.0, f64::from(digit.to_digit(16)?));
     }
-    let shift = exponent.checked_sub(i32::try_from(part.len()).ok()?.checked_mul(4)?)?;
+    let shift = exponent.checked_sub(i32::try_from(fraction.len()).ok()?.checked_mul(4)?)?;
     let scaled = number * 2.0_f64.powi(shift);
-    let lost = scaled.is_infinite() || (scaled == 0.0 && number != 0.0);
-    (!lost).then_some(scaled)
+    let out_of_range = scaled.is_infinite() || (scaled == 0.0 && number != 0.0);
+    (!out_of_range).then_some(scaled)
 }
 
 #[cfg(test)]
@@ -75,13 +75,13 @@ mod tests {
             ("0x.8", 0.5),
             ("-1", -1.0),
         ] {
-            assert_eq!(string2d(text.as_bytes(), Syntax::C), Some(number), "{text}");
+            assert_eq!(string2d(text.as_bytes(), FloatSyntax::C), Some(number), "{text}");
         }
         for text in ["", " 5", "5 ", "5e", "0x", "nan", "1e400", "1e-400", "5,0", ".", "--5", "+-5", "5\0"] {
-            assert_eq!(string2d(text.as_bytes(), Syntax::C), None, "{text:?}");
+            assert_eq!(string2d(text.as_bytes(), FloatSyntax::C), None, "{text:?}");
         }
-        assert_eq!(string2d(b"0x1p3", Syntax::Decimal), None);
-        assert_eq!(string2d(b"inf", Syntax::C), Some(f64::INFINITY));
-        assert!(string2d(b"1e-320", Syntax::C).is_some_and(|number| number > 0.0));
+        assert_eq!(string2d(b"0x1p3", FloatSyntax::Decimal), None);
+        assert_eq!(string2d(b"inf", FloatSyntax::C), Some(f64::INFINITY));
+        assert!(string2d(b"1e-320", FloatSyntax::C).is_some_and(|number| number > 0.0));
     }
 }

@@ -1,60 +1,67 @@
-//! Several lines of one directive in one file: the last counts, they add up, or they merge per class.
+//! Combines repeated lines of a directive: the last one wins, or they accumulate, or they merge per client class.
 
 use crate::servers::catalog::{Directive, Kind, Repeat, Special, Target};
 
-use super::case::Case;
-use super::judge::{Judgement, judge, newest_case};
+use super::context::ParseContext;
 use super::output_limits::{OutputLimits, limits_line};
 use super::save::{SaveLine, save_line};
+use super::validate::{Judgement, judge, newest_context};
 use super::value::Value;
 
 /// The combined effect of all lines of one directive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Folded {
-    /// The judgement of each line on its own.
+    /// One result per line.
     pub judgements: Vec<Judgement>,
     /// The effective values after the last line: one, or several for directives whose lines form a list (`user`,
-    /// `loadmodule`, `rename-command`, `include`). Empty if a line is refused or there are no lines.
+    /// `loadmodule`, `rename-command`, `include`). Empty if a line is rejected or there are no lines.
     pub values: Vec<Value>,
 }
 
 impl Folded {
-    /// The effective value, if there is exactly one.
+    /// The last effective value.
     pub fn value(&self) -> Option<&Value> {
         self.values.last()
     }
 }
 
-/// Judges the lines of one directive (under any of its names) in the order of the file.
+/// Validates the lines of one directive (under any of its names) in the order of the file.
 pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], target: &Target) -> Folded {
     let judgements: Vec<Judgement> = lines.iter().map(|args| judge(directive, args, target)).collect();
-    let values: Option<Vec<Value>> = judgements.iter().map(|judgement| judgement.value().cloned()).collect();
-    let case = newest_case(directive, target);
-    let values = match (values, case) {
-        (Some(values), Some(case)) => folded(case, lines, values),
+    let values: Option<Vec<Value>> =
+        judgements.iter().map(|validation| validation.value().cloned()).collect();
+    let context = newest_context(directive, target);
+    let values = match (values, context) {
+        (Some(values), Some(context)) => effective_values(context, lines, values),
         _ => Vec::new(),
     };
     Folded { judgements, values }
 }
 
 /// The effective values, if all lines are accepted.
-fn folded<A: AsRef<[u8]>>(case: Case<'_>, lines: &[Vec<A>], mut values: Vec<Value>) -> Vec<Value> {
+fn effective_values<A: AsRef<[u8]>>(
+    context: ParseContext<'_>,
+    lines: &[Vec<A>],
+    mut values: Vec<Value>,
+) -> Vec<Value> {
     if values.is_empty() {
         return values;
     }
-    match (case.facts.repeat, case.facts.kind) {
-        (_, Kind::Special(Special::Save { strict })) => vec![saved(case, strict, lines)],
-        (_, Kind::Special(Special::ClientOutputBufferLimit { strict })) => vec![merged(case, strict, lines)],
+    match (context.facts.repeat, context.facts.kind) {
+        (_, Kind::Special(Special::Save { strict })) => vec![fold_save_points(context, strict, lines)],
+        (_, Kind::Special(Special::ClientOutputBufferLimit { strict })) => {
+            vec![fold_output_limits(context, strict, lines)]
+        }
         (Repeat::Accumulate, _) => values,
         _ => values.split_off(values.len() - 1),
     }
 }
 
 /// The save points after all `save` lines.
-fn saved<A: AsRef<[u8]>>(case: Case<'_>, strict: bool, lines: &[Vec<A>]) -> Value {
+fn fold_save_points<A: AsRef<[u8]>>(context: ParseContext<'_>, strict: bool, lines: &[Vec<A>]) -> Value {
     let mut points = Vec::new();
     for args in lines {
-        match save_line(case, strict, &as_slices(args)) {
+        match save_line(context, strict, &as_slices(args)) {
             Ok((SaveLine::Clear, _)) => points.clear(),
             Ok((SaveLine::Add(more), _)) => points.extend(more),
             Err(_) => {}
@@ -64,15 +71,14 @@ fn saved<A: AsRef<[u8]>>(case: Case<'_>, strict: bool, lines: &[Vec<A>]) -> Valu
 }
 
 /// The limits of every class after all lines.
-fn merged<A: AsRef<[u8]>>(case: Case<'_>, strict: bool, lines: &[Vec<A>]) -> Value {
+fn fold_output_limits<A: AsRef<[u8]>>(context: ParseContext<'_>, strict: bool, lines: &[Vec<A>]) -> Value {
     let limits = lines
         .iter()
-        .filter_map(|args| limits_line(case, strict, &as_slices(args)).ok())
+        .filter_map(|args| limits_line(context, strict, &as_slices(args)).ok())
         .fold(OutputLimits::default(), |limits, (line, _)| line.or(limits));
-    Value::OutputLimits(Box::new(limits.completed(case.facts.default.unwrap_or_default().as_bytes())))
+    Value::OutputLimits(Box::new(limits.with_defaults(context.facts.default.unwrap_or_default().as_bytes())))
 }
 
-/// Borrowed arguments.
 fn as_slices<A: AsRef<[u8]>>(args: &[A]) -> Vec<&[u8]> {
     args.iter().map(AsRef::as_ref).collect()
 }

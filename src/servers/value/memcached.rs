@@ -4,29 +4,34 @@
 use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionValue, Spelling};
 use crate::servers::catalog::{Target, Version};
 
-use super::atoi::{ends, read_atoi, read_strtol, read_strtoul, strtod};
-use super::case::Reading;
+use super::atoi::{is_number_end, read_atoi, read_strtol, read_strtoul, strtod};
 use super::cnum::{strtoll, until_nul};
-use super::judge::{Judgement, judge_each};
+use super::context::ParsedValue;
 use super::reason::{Misread, Reason, Stage};
+use super::validate::{Judgement, validate_per_version};
 use super::value::Value;
 
-/// The first version that skips blanks before the value of a flag (`main` of memcached.c).
-const SKIPS_BLANKS: Version = Version::new(1, 6, 32);
+/// The first version that skips whitespace before the value of a flag (`main` of memcached.c).
+const TRIMS_VALUES_SINCE: Version = Version::new(1, 6, 32);
 
 /// The first version that checks the sizes of storage files (storage.c).
-pub(super) const CHECKS_STORAGE: Version = Version::new(1, 6, 21);
+pub(super) const CHECKS_STORAGE_SINCE: Version = Version::new(1, 6, 21);
 
 /// The first version with buckets other than `default` (storage.c).
-const HAS_BUCKETS: Version = Version::new(1, 6, 25);
+const BUCKETS_SINCE: Version = Version::new(1, 6, 25);
 
-/// Judges an option, given with or without a value, for every version of the target. The canonical value is a text
+/// Validates an option, given with or without a value, for every version of the target. The canonical value is a string
 /// that would be read the same way again: sizes in bytes, words and paths as written, empty for switches.
 pub fn judge_option(option: &MemcachedOption, value: Option<&str>, target: &Target) -> Judgement {
-    judge_each(option, target, &[SKIPS_BLANKS, CHECKS_STORAGE, HAS_BUCKETS], |facts, version| {
-        let facts = facts.ok_or(Reason::NotInThisVersion { stage: Stage::Parse })?;
-        read(option, facts, value, target, version)
-    })
+    validate_per_version(
+        option,
+        target,
+        &[TRIMS_VALUES_SINCE, CHECKS_STORAGE_SINCE, BUCKETS_SINCE],
+        |facts, version| {
+            let facts = facts.ok_or(Reason::NotInThisVersion { stage: Stage::Parse })?;
+            read(option, facts, value, target, version)
+        },
+    )
 }
 
 fn read(
@@ -35,7 +40,7 @@ fn read(
     value: Option<&str>,
     target: &Target,
     version: Version,
-) -> Result<Reading, Reason> {
+) -> Result<ParsedValue, Reason> {
     if let Some(feature) = facts.build.filter(|feature| !feature.is_in(target.build)) {
         return Err(Reason::NeedsBuild(feature));
     }
@@ -47,17 +52,17 @@ fn read(
             Some(text) => text,
             None => return Err(arity("one value", 0)),
         },
-        // The option counts, but its value is ignored.
+        // A counter such as `verbose` is given as its number of repetitions.
         (Some(text), false) if facts.value == OptionValue::Counter => text,
         (Some(_), false) => return Err(arity("no value", 1)),
     };
     let flag = matches!(option.spelling, Spelling::Flag { .. });
-    let text = if flag && version >= SKIPS_BLANKS { text.trim_start() } else { text };
+    let text = if flag && version >= TRIMS_VALUES_SINCE { text.trim_start() } else { text };
     let (canonical, misread) = match facts.value {
         OptionValue::PathAndSize => read_storage(text, version)?,
         kind => read_kind(kind, text)?,
     };
-    Ok(Reading::noted(Value::Text(canonical.into_bytes()), misread))
+    Ok(ParsedValue::new(Value::Text(canonical.into_bytes()), misread))
 }
 
 fn arity(wanted: &'static str, got: usize) -> Reason {
@@ -67,16 +72,18 @@ fn arity(wanted: &'static str, got: usize) -> Reason {
 /// The canonical text, and how it differs from the written one.
 fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>), Reason> {
     let bytes = text.as_bytes();
-    let written = |(number, note): (i64, Option<Misread>)| (number.to_string(), note);
+    let to_text = |(number, misread): (i64, Option<Misread>)| (number.to_string(), misread);
     match kind {
         OptionValue::Switch | OptionValue::Action { .. } => Ok((String::new(), None)),
         OptionValue::Ignored { .. } => Ok((text.to_owned(), Some(Misread::Ignored))),
-        OptionValue::Atoi(numeric) => read_atoi(numeric, bytes).map(|(n, note)| written((n.into(), note))),
+        OptionValue::Atoi(numeric) => {
+            read_atoi(numeric, bytes).map(|(n, misread)| to_text((n.into(), misread)))
+        }
         OptionValue::Strtol(numeric) => {
-            read_strtol(numeric, bytes).map(|(n, note)| written((n.into(), note)))
+            read_strtol(numeric, bytes).map(|(n, misread)| to_text((n.into(), misread)))
         }
         OptionValue::Strtoul(numeric) => {
-            read_strtoul(numeric, bytes).map(|(n, note)| written((n.into(), note)))
+            read_strtoul(numeric, bytes).map(|(n, misread)| to_text((n.into(), misread)))
         }
         OptionValue::Counter => {
             let number = strtoll(bytes, 10);
@@ -86,19 +93,20 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
                 Err(Reason::OutOfRange { min: 0, max: 100, octal: false })
             }
         }
-        OptionValue::Atof { above, most } => {
+        OptionValue::Atof { above, max } => {
             let (number, rest) = strtod(bytes).unwrap_or((0.0, bytes));
-            in_bounds(number, above, most)?;
-            let used = text[..text.len() - rest.len()].trim().to_owned();
-            let used = if used.is_empty() { "0".to_owned() } else { used };
-            Ok((used, (!rest.is_empty()).then_some(Misread::GarbageRead)))
+            check_bounds(number, above, max)?;
+            let consumed = text[..text.len() - rest.len()].trim().to_owned();
+            let consumed = if consumed.is_empty() { "0".to_owned() } else { consumed };
+            Ok((consumed, (!rest.is_empty()).then_some(Misread::GarbageRead)))
         }
-        OptionValue::Strtod { above, most } => {
-            let (number, rest) = strtod(bytes).filter(|(_, rest)| ends(rest)).ok_or(Reason::NotAFloat)?;
-            in_bounds(number, above, most)?;
+        OptionValue::Strtod { above, max } => {
+            let (number, rest) =
+                strtod(bytes).filter(|(_, rest)| is_number_end(rest)).ok_or(Reason::NotAFloat)?;
+            check_bounds(number, above, max)?;
             let garbage = rest.iter().any(|byte| !byte.is_ascii_whitespace());
-            let used = text[..text.len() - rest.len()].trim().to_owned();
-            Ok((used, garbage.then_some(Misread::GarbageRead)))
+            let consumed = text[..text.len() - rest.len()].trim().to_owned();
+            Ok((consumed, garbage.then_some(Misread::GarbageRead)))
         }
         OptionValue::Octal => {
             let number = strtoll(bytes, 8);
@@ -109,8 +117,8 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
         OptionValue::Char => match text.chars().next() {
             None => Err(Reason::Empty),
             Some(first) => {
-                let more = text.chars().count() > 1;
-                Ok((first.to_string(), more.then_some(Misread::GarbageRead)))
+                let has_more = text.chars().count() > 1;
+                Ok((first.to_string(), has_more.then_some(Misread::GarbageRead)))
             }
         },
         OptionValue::Word(words) if words.contains(&text) => Ok((text.to_owned(), None)),
@@ -121,17 +129,17 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
     }
 }
 
-fn in_bounds(number: f64, above: Option<f64>, most: Option<f64>) -> Result<(), Reason> {
+fn check_bounds(number: f64, above: Option<f64>, max: Option<f64>) -> Result<(), Reason> {
     // With NaN as the growth factor, the server crashes (SIGFPE, measured on 1.6.18).
     let low = above.is_some_and(|above| number <= above || (above >= 1.0 && number.is_nan()));
-    let high = most.is_some_and(|most| number > most);
+    let high = max.is_some_and(|max| number > max);
     if !low && !high {
         return Ok(());
     }
-    Err(Reason::FloatOutOfRange(match (above, most) {
-        (Some(above), Some(most)) => format!("above {above} and at most {most}"),
+    Err(Reason::FloatOutOfRange(match (above, max) {
+        (Some(above), Some(max)) => format!("above {above} and at most {max}"),
         (Some(above), None) => format!("above {above}"),
-        (None, most) => format!("at most {}", most.unwrap_or(f64::INFINITY)),
+        (None, max) => format!("at most {}", max.unwrap_or(f64::INFINITY)),
     }))
 }
 
@@ -145,20 +153,20 @@ fn read_size(
         [digits @ .., b'm' | b'M'] => (digits, 1024 * 1024),
         whole => (whole, 1),
     };
-    let any =
+    let unbounded =
         crate::servers::catalog::Numeric { min: i32::MIN.into(), max: i32::MAX.into(), unit: numeric.unit };
-    let (number, note) = read_atoi(any, digits)?;
+    let (number, misread) = read_atoi(unbounded, digits)?;
     let bytes = number.wrapping_mul(factor);
-    let note = note.or(number.checked_mul(factor).is_none().then_some(Misread::CutTo32Bits));
+    let misread = misread.or(number.checked_mul(factor).is_none().then_some(Misread::CutTo32Bits));
     if i128::from(bytes) < numeric.min || i128::from(bytes) > numeric.max {
         return Err(Reason::OutOfRange { min: numeric.min, max: numeric.max, octal: false });
     }
-    Ok((bytes.to_string(), note))
+    Ok((bytes.to_string(), misread))
 }
 
 /// A file, a size and an optional bucket (`storage_conf_parse`).
 fn read_storage(text: &str, version: Version) -> Result<(String, Option<Misread>), Reason> {
-    let buckets: &[&str] = if version < HAS_BUCKETS {
+    let buckets: &[&str] = if version < BUCKETS_SINCE {
         &["default"]
     } else {
         &["compact", "lowttl", "chunked", "default", "coldcompact", "old"]
@@ -173,8 +181,8 @@ fn read_storage(text: &str, version: Version) -> Result<(String, Option<Misread>
     let known = matches!(unit.to_ascii_lowercase().as_str(), "m" | "g" | "t" | "p");
     if !known || number.as_int() <= 0 {
         // Older versions accept a file with size 0.
-        let taken = Ok((text.to_owned(), Some(Misread::GarbageRead)));
-        return if version < CHECKS_STORAGE { taken } else { Err(Reason::BadStorage) };
+        let accepted = Ok((text.to_owned(), Some(Misread::GarbageRead)));
+        return if version < CHECKS_STORAGE_SINCE { accepted } else { Err(Reason::BadStorage) };
     }
     let garbage = !number.rest.is_empty() || parts.next().is_some();
     Ok((text.to_owned(), garbage.then_some(Misread::GarbageRead)))
@@ -200,14 +208,14 @@ mod tests {
     use crate::servers::catalog::{Build, Engine, Modules};
     use crate::servers::value::Verdict;
 
-    fn judged(name: &str, value: Option<&str>, versions: &str) -> Judgement {
+    fn validated(name: &str, value: Option<&str>, versions: &str) -> Judgement {
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Memcached, versions.parse().unwrap(), build);
         judge_option(option(name).unwrap(), value, &target)
     }
 
     fn canonical(name: &str, value: &str) -> Option<String> {
-        judged(name, Some(value), "1.6.18").value().map(ToString::to_string)
+        validated(name, Some(value), "1.6.18").value().map(ToString::to_string)
     }
 
     #[test]
@@ -219,7 +227,7 @@ mod tests {
         for text in ["1g", "", "m", "1023", "2g", "-1m", "2048m"] {
             assert_eq!(canonical("max-item-size", text), None, "{text}");
         }
-        let half = judged("max-item-size", Some("1.5m"), "1.6.18");
+        let half = validated("max-item-size", Some("1.5m"), "1.6.18");
         assert_eq!(
             (half.verdict, half.value().unwrap().to_string().as_str()),
             (Verdict::Reinterpreted, "1048576")
@@ -228,35 +236,35 @@ mod tests {
 
     #[test]
     fn numbers_words_switches() {
-        assert_eq!(judged("memory-limit", Some("1g"), "1.6").verdict, Verdict::Reinterpreted);
-        assert_eq!(judged("conn-limit", Some("0"), "1.6").verdict, Verdict::Refused);
-        assert_eq!(judged("protocol", Some("ASCII"), "1.6").verdict, Verdict::Refused);
-        assert_eq!(judged("disable-cas", None, "1.6").verdict, Verdict::Accepted);
-        assert_eq!(judged("disable-cas", Some("yes"), "1.6").verdict, Verdict::Refused);
-        assert_eq!(judged("hashpower", None, "1.6").verdict, Verdict::Refused);
-        assert_eq!(judged("slab_automove", None, "1.6").value().unwrap().to_string(), "1");
-        assert_eq!(judged("slab-growth-factor", Some("1.0"), "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("memory-limit", Some("1g"), "1.6").verdict, Verdict::Reinterpreted);
+        assert_eq!(validated("conn-limit", Some("0"), "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("protocol", Some("ASCII"), "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("disable-cas", None, "1.6").verdict, Verdict::Accepted);
+        assert_eq!(validated("disable-cas", Some("yes"), "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("hashpower", None, "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("slab_automove", None, "1.6").value().unwrap().to_string(), "1");
+        assert_eq!(validated("slab-growth-factor", Some("1.0"), "1.6").verdict, Verdict::Refused);
         assert_eq!(canonical("slab-growth-factor", "1.5x").as_deref(), Some("1.5"));
         assert_eq!(canonical("unix-mask", "0750").as_deref(), Some("750"));
         assert_eq!(
-            judged("proxy_config", Some("x"), "1.6.38").refusal().unwrap().1.to_string(),
+            validated("proxy_config", Some("x"), "1.6.38").refusal().unwrap().1.to_string(),
             "the build lacks the proxy"
         );
     }
 
     #[test]
     fn patches_of_a_range_may_differ() {
-        assert_eq!(judged("meta_response_old", None, "1.6.17").verdict, Verdict::Accepted);
-        assert_eq!(judged("meta_response_old", None, "1.6.18").verdict, Verdict::Refused);
-        let minor = judged("napi-ids", Some("2"), "1.6");
+        assert_eq!(validated("meta_response_old", None, "1.6.17").verdict, Verdict::Accepted);
+        assert_eq!(validated("meta_response_old", None, "1.6.18").verdict, Verdict::Refused);
+        let minor = validated("napi-ids", Some("2"), "1.6");
         assert_eq!(minor.refusal().unwrap().0.last, Version::new(1, 6, 8));
-        assert_eq!(judged("slab_chunk_max", Some("16384"), "1.6.18").verdict, Verdict::Accepted);
-        assert_eq!(judged("slab_chunk_max", Some("16384"), "1.6.38").verdict, Verdict::Refused);
+        assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.18").verdict, Verdict::Accepted);
+        assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.38").verdict, Verdict::Refused);
     }
 
     #[test]
     fn storage_is_a_file_and_a_size() {
-        for (text, good) in [
+        for (text, is_valid) in [
             ("/d/e:64m", true),
             ("/d/e:1G:default", true),
             ("/d/e", false),
@@ -266,7 +274,7 @@ mod tests {
             ("/d/e:1g:other", false),
             ("", false),
         ] {
-            assert_eq!((judged("ext_path", Some(text), "1.6.21").value().is_some()), good, "{text}");
+            assert_eq!((validated("ext_path", Some(text), "1.6.21").value().is_some()), is_valid, "{text}");
         }
         assert_eq!(storage_bytes("/d/e:2G:old"), 2 << 30);
     }

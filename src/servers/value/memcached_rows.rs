@@ -9,7 +9,7 @@ pub fn printed_option(facts: &OptionFacts, value: Option<&str>) -> Option<String
         None => facts.default?,
     };
     match facts.stat?.format {
-        StatFormat::Decimal if matches!(facts.value, OptionValue::Size(_)) => bytes(text),
+        StatFormat::Decimal if matches!(facts.value, OptionValue::Size(_)) => size_in_bytes(text),
         StatFormat::Decimal | StatFormat::AsGiven | StatFormat::Joined | StatFormat::Octal => {
             Some(text.to_owned())
         }
@@ -29,7 +29,7 @@ pub fn printed_option(facts: &OptionFacts, value: Option<&str>) -> Option<String
 
 /// Turns the value of a row back into the value of the option, if possible.
 pub fn option_of_row(facts: &OptionFacts, row: &str) -> String {
-    let own = facts.stat.and_then(|stat| match stat.format {
+    let converted = facts.stat.and_then(|stat| match stat.format {
         StatFormat::Multiplied(factor) => {
             let number = row.parse::<u64>().ok().filter(|number| number % factor == 0)?;
             Some((number / factor).to_string())
@@ -41,7 +41,7 @@ pub fn option_of_row(facts: &OptionFacts, row: &str) -> String {
         StatFormat::Fixed(given) if opposite(given) == Some(row) => Some("off".to_owned()),
         _ => None,
     });
-    own.unwrap_or_else(|| row.to_owned())
+    converted.unwrap_or_else(|| row.to_owned())
 }
 
 fn opposite(word: &str) -> Option<&'static str> {
@@ -55,7 +55,7 @@ fn opposite(word: &str) -> Option<&'static str> {
 }
 
 /// A size with a suffix, in bytes.
-fn bytes(text: &str) -> Option<String> {
+fn size_in_bytes(text: &str) -> Option<String> {
     let (number, factor) = match text.as_bytes().last()? {
         b'k' => (&text[..text.len() - 1], 1024),
         b'm' => (&text[..text.len() - 1], 1024 * 1024),
@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn rows_are_written_and_read() {
         let facts = |name: &str| option(name).unwrap().at(Version::new(1, 6, 38)).unwrap();
-        for (name, value, row, back) in [
+        for (name, value, row, round_trip) in [
             ("memory-limit", Some("1024"), "1073741824", "1024"),
             ("memory-limit", None, "67108864", "64"),
             ("max-item-size", None, "1048576", "1048576"),
@@ -84,7 +84,7 @@ mod tests {
             ("slab-growth-factor", Some("1.5"), "1.50", "1.50"),
         ] {
             assert_eq!(printed_option(facts(name), value).as_deref(), Some(row), "{name}");
-            assert_eq!(option_of_row(facts(name), row), back, "{name}");
+            assert_eq!(option_of_row(facts(name), row), round_trip, "{name}");
         }
         assert_eq!(printed_option(facts("napi-ids"), None), None);
     }

@@ -2,8 +2,8 @@
 
 use crate::servers::catalog::Numeric;
 
-use super::case::{Case, Reading};
 use super::cnum::{string2ll, strtoll, until_nul};
+use super::context::{ParseContext, ParsedValue};
 use super::reason::{Misread, Reason};
 use super::value::Value;
 
@@ -24,16 +24,15 @@ const MAX_DIGITS: usize = 127;
 
 /// A size as a server reads it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Size {
+pub(super) struct ParsedSize {
     /// The 64 bits of the result.
     pub(super) bits: u64,
-    /// How it differs from the text.
     pub(super) misread: Option<Misread>,
     /// Whether the digits alone do not fit.
     saturates: bool,
 }
 
-impl Size {
+impl ParsedSize {
     /// The result on Redis 6, which uses signed numbers.
     #[expect(clippy::cast_possible_wrap, reason = "the servers reinterpret the bits, and so do we")]
     pub(super) const fn signed(self) -> i64 {
@@ -42,7 +41,7 @@ impl Size {
 }
 
 /// A size as read by Redis 6 (`signed`) or a later server; `None` if the server reports an error.
-pub(super) fn size(text: &[u8], signed: bool) -> Option<Size> {
+pub(super) fn size(text: &[u8], signed: bool) -> Option<ParsedSize> {
     let text = until_nul(text);
     let sign = usize::from(text.first() == Some(&b'-'));
     if sign == 1 && !signed {
@@ -57,13 +56,13 @@ pub(super) fn size(text: &[u8], signed: bool) -> Option<Size> {
     Some(if signed { signed_size(number, *factor) } else { unsigned_size(number, *factor) })
 }
 
-impl Case<'_> {
-    /// A size as read by this server. Valkey 9.1 refuses numbers that do not fit, but accepts overflowing products.
+impl ParseContext<'_> {
+    /// A size as read by this server. Valkey 9.1 rejects numbers that do not fit, but accepts overflowing products.
     /// Redis 8.10 uses the highest number in both cases.
-    pub(super) fn size(self, text: &[u8]) -> Option<Size> {
-        let size = size(text, self.server.is_six())?;
+    pub(super) fn size(self, text: &[u8]) -> Option<ParsedSize> {
+        let size = size(text, self.server.is_before_7())?;
         if self.server.is_redis_from(8, 10, 0) && size.misread == Some(Misread::Wraps) {
-            return Some(Size { bits: u64::MAX, misread: Some(Misread::Saturates), saturates: true });
+            return Some(ParsedSize { bits: u64::MAX, misread: Some(Misread::Saturates), saturates: true });
         }
         (!(self.server.is_valkey_from(9, 1) && size.saturates)).then_some(size)
     }
@@ -71,24 +70,32 @@ impl Case<'_> {
 
 /// Digits times factor, as `long long`.
 #[expect(clippy::cast_sign_loss, reason = "the servers reinterpret the bits, and so do we")]
-fn signed_size(number: &[u8], factor: u64) -> Size {
+fn signed_size(number: &[u8], factor: u64) -> ParsedSize {
     let read = strtoll(number, 10);
     let (product, wraps) = match i64::try_from(factor) {
         Ok(factor) => read.value.overflowing_mul(factor),
         Err(_) => (0, true),
     };
-    Size { bits: product as u64, misread: loss(number, read.overflow, wraps), saturates: read.overflow }
+    ParsedSize {
+        bits: product as u64,
+        misread: detect_misread(number, read.overflow, wraps),
+        saturates: read.overflow,
+    }
 }
 
 /// Digits times factor, as `unsigned long long`.
-fn unsigned_size(number: &[u8], factor: u64) -> Size {
+fn unsigned_size(number: &[u8], factor: u64) -> ParsedSize {
     let read = number.iter().try_fold(0_u64, |sum, &b| sum.checked_mul(10)?.checked_add(u64::from(b - b'0')));
     let (product, wraps) = read.unwrap_or(u64::MAX).overflowing_mul(factor);
-    Size { bits: product, misread: loss(number, read.is_none(), wraps), saturates: read.is_none() }
+    ParsedSize {
+        bits: product,
+        misread: detect_misread(number, read.is_none(), wraps),
+        saturates: read.is_none(),
+    }
 }
 
 /// How a server silently changes a number that is missing or too large.
-fn loss(number: &[u8], saturates: bool, wraps: bool) -> Option<Misread> {
+fn detect_misread(number: &[u8], saturates: bool, wraps: bool) -> Option<Misread> {
     if number.is_empty() {
         Some(Misread::EmptyIsZero)
     } else if wraps {
@@ -98,17 +105,20 @@ fn loss(number: &[u8], saturates: bool, wraps: bool) -> Option<Misread> {
     }
 }
 
-/// A directive whose value is a number of bytes.
-pub(super) fn read_memory(case: Case<'_>, numeric: Numeric, arg: &[u8]) -> Result<Reading, Reason> {
-    if let Some(size) = case.size(arg) {
-        if case.server.is_six() && size.signed() < 0 {
+pub(super) fn read_memory(
+    context: ParseContext<'_>,
+    numeric: Numeric,
+    arg: &[u8],
+) -> Result<ParsedValue, Reason> {
+    if let Some(size) = context.size(arg) {
+        if context.server.is_before_7() && size.signed() < 0 {
             return Err(if size.misread.is_some() { Reason::MemoryTooLarge } else { Reason::NotAMemory });
         }
         // A signed field that allows negative numbers reads the upper half of 64 bits as negative.
         if numeric.min < 0 && size.signed() < 0 {
             let number = i128::from(size.signed());
-            in_range(number, numeric)?;
-            return Ok(Reading::noted(Value::Integer(number), Some(Misread::Wraps)));
+            check_range(number, numeric)?;
+            return Ok(ParsedValue::new(Value::Integer(number), Some(Misread::Wraps)));
         }
         return bounded(size, numeric);
     }
@@ -116,9 +126,9 @@ pub(super) fn read_memory(case: Case<'_>, numeric: Numeric, arg: &[u8]) -> Resul
     match string2ll(arg) {
         Some(number) if numeric.min < 0 && number < 0 => {
             let number = i128::from(number);
-            in_range(number, numeric).map(|()| Reading::plain(Value::Integer(number)))
+            check_range(number, numeric).map(|()| ParsedValue::exact(Value::Integer(number)))
         }
-        // Only this server refuses it: see `Case::size`.
+        // An overflow that only this version rejects; see `ParseContext::size`.
         _ if size(arg, false).is_some() => Err(Reason::MemoryTooLarge),
         _ => Err(Reason::NotAMemory),
     }
@@ -126,26 +136,28 @@ pub(super) fn read_memory(case: Case<'_>, numeric: Numeric, arg: &[u8]) -> Resul
 
 /// A size that Redis 6 does not check (`client-query-buffer-limit` before 6.2.1): garbage is read as 0, and negative
 /// numbers stay negative.
-pub(super) fn read_unchecked_memory(case: Case<'_>, args: &[&[u8]]) -> Result<Reading, Reason> {
-    let [arg] = args else { return case.unmatched_arity("one size", args) };
+pub(super) fn read_unchecked_memory(
+    context: ParseContext<'_>,
+    args: &[&[u8]],
+) -> Result<ParsedValue, Reason> {
+    let [arg] = args else { return context.unmatched_arity("one size", args) };
     let Some(size) = size(arg, true) else {
-        return Ok(Reading::noted(Value::Bytes(0), Some(Misread::GarbageRead)));
+        return Ok(ParsedValue::new(Value::Bytes(0), Some(Misread::GarbageRead)));
     };
     if size.signed() < 0 {
         let number = Value::Integer(size.signed().into());
-        return Ok(Reading::noted(number, size.misread.or(Some(Misread::Wraps))));
+        return Ok(ParsedValue::new(number, size.misread.or(Some(Misread::Wraps))));
     }
-    Ok(Reading::noted(Value::Bytes(size.bits), size.misread))
+    Ok(ParsedValue::new(Value::Bytes(size.bits), size.misread))
 }
 
-/// A directive whose value is a number of bytes or a percentage.
 pub(super) fn read_memory_or_percent(
-    case: Case<'_>,
+    context: ParseContext<'_>,
     numeric: Numeric,
     max_percent: u8,
     arg: &[u8],
-) -> Result<Reading, Reason> {
-    if let Some(size) = case.size(arg) {
+) -> Result<ParsedValue, Reason> {
+    if let Some(size) = context.size(arg) {
         // The server stores percentages as negative numbers, so a size of 2^64-5 bytes means 5%.
         return if size.signed() < 0 {
             percent(size.signed().unsigned_abs(), max_percent, Some(Misread::Wraps))
@@ -155,29 +167,27 @@ pub(super) fn read_memory_or_percent(
     }
     let number = arg.strip_suffix(b"%").and_then(string2ll).ok_or(Reason::NotAMemoryOrPercent)?;
     match u64::try_from(number) {
-        Ok(0) => Ok(Reading::plain(Value::Bytes(0))),
+        Ok(0) => Ok(ParsedValue::exact(Value::Bytes(0))),
         Ok(number) => percent(number, max_percent, None),
         Err(_) => Err(Reason::NotAMemoryOrPercent),
     }
 }
 
-/// A percentage within its bound.
-fn percent(number: u64, max: u8, misread: Option<Misread>) -> Result<Reading, Reason> {
+fn percent(number: u64, max: u8, misread: Option<Misread>) -> Result<ParsedValue, Reason> {
     match u8::try_from(number) {
-        Ok(number) if number <= max => Ok(Reading::noted(Value::Percent(number), misread)),
+        Ok(number) if number <= max => Ok(ParsedValue::new(Value::Percent(number), misread)),
         _ => Err(Reason::PercentTooHigh { max }),
     }
 }
 
-/// A size within its bounds. Signed and unsigned fields refuse the same sizes, because no maximum is between their
+/// A size within its bounds. Signed and unsigned fields reject the same sizes, because no maximum is between their
 /// two limits.
-fn bounded(size: Size, numeric: Numeric) -> Result<Reading, Reason> {
-    in_range(i128::from(size.bits), numeric)?;
-    Ok(Reading::noted(Value::Bytes(size.bits), size.misread))
+fn bounded(size: ParsedSize, numeric: Numeric) -> Result<ParsedValue, Reason> {
+    check_range(i128::from(size.bits), numeric)?;
+    Ok(ParsedValue::new(Value::Bytes(size.bits), size.misread))
 }
 
-/// Checks that a number is within its bounds.
-pub(super) fn in_range(number: i128, numeric: Numeric) -> Result<(), Reason> {
+pub(super) fn check_range(number: i128, numeric: Numeric) -> Result<(), Reason> {
     if numeric.min <= number && number <= numeric.max {
         Ok(())
     } else {

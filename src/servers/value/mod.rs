@@ -3,18 +3,17 @@
 //! Everything else compares the [`Value`]s of this module. It reads arguments exactly like the servers' own parsers
 //! (config.c and util.c of every supported version), including their quirks, and knows what a server would print for
 //! them. There is one file per kind of value. Not here: I/O, facts about single directives (they are in the
-//! catalogue), and opinions about valid values (they are rules in `check`).
+//! catalog), and opinions about valid values (they are rules in `check`).
 
 mod atoi;
 mod bind;
-mod case;
 mod cnum;
+mod context;
 mod defaults;
 mod enumeration;
 mod file_rules;
 mod float;
 mod integer;
-mod judge;
 mod lines;
 mod memcached;
 mod memcached_rows;
@@ -32,11 +31,12 @@ mod renames;
 mod resplit;
 mod save;
 mod sentinel;
-mod server_words;
+mod server_errors;
 mod text_rules;
 mod units;
 mod unknown;
-#[expect(clippy::module_inception, reason = "the type that the folder is about")]
+mod validate;
+#[expect(clippy::module_inception, reason = "named after the `Value` type")]
 mod value;
 mod written;
 
@@ -48,7 +48,6 @@ pub use file_rules::{
     FileProblem, FileSettings, FileValues, file_rules, runtime_value, tls_problem, used_by_file_rules,
 };
 pub use integer::in_unit;
-pub use judge::{Judgement, Span, Verdict, judge};
 pub use lines::{Folded, fold_lines};
 pub use memcached::judge_option;
 pub use memcached_rows::{option_of_row, printed_option};
@@ -63,5 +62,6 @@ pub use save::SavePoint;
 pub use sentinel::{HostNames, judge_sentinel, sentinel_rewrite, written_sentinel_lines};
 pub use units::{BadDuration, BadSize, parse_duration, parse_size, rounded, size_meant, size_text};
 pub use unknown::{Unknown, unknown_directive};
+pub use validate::{Judgement, Verdict, judge};
 pub use value::{Primary, Value};
 pub use written::{BadShape, Written, line_text, takes_list, written_lines};

@@ -1,22 +1,22 @@
 //! `notify-keyspace-events`: classes of events as letters (notify.c).
 
-use super::case::{Case, Reading, arity};
-use super::enumeration::c_word;
+use super::context::{ParseContext, ParsedValue, arity};
+use super::enumeration::c_string;
 use super::reason::Reason;
 use super::value::Value;
 
 /// Every letter in the order in which servers print them.
 const LETTERS: &[u8; 21] = b"g$lshzxetdanocKEmSTIV";
 /// Letters that are not printed next to `A`, although their events are active.
-const HIDDEN: &str = "noc";
+const HIDDEN_BY_ALL: &str = "noc";
 
-/// A set of classes of events, `A` spelled out.
+/// A set of keyspace event classes, with `A` expanded.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Events(u32);
 
 impl Events {
     /// The set for some letters. Unknown letters are ignored.
-    fn of(letters: &[u8]) -> Events {
+    fn from_letters(letters: &[u8]) -> Events {
         Events(letters.iter().fold(0, |set, letter| set | bit(*letter)))
     }
 
@@ -29,20 +29,20 @@ impl Events {
     pub fn letters(self) -> String {
         LETTERS
             .iter()
-            .filter(|letter| self.has(Events::of(&[**letter])))
+            .filter(|letter| self.has(Events::from_letters(&[**letter])))
             .map(|letter| char::from(*letter))
             .collect()
     }
 
     /// What `CONFIG GET` prints if `A` stands for `all`.
     pub fn printed(self, all: &str) -> String {
-        if !self.has(Events::of(all.as_bytes())) {
+        if !self.has(Events::from_letters(all.as_bytes())) {
             return self.letters();
         }
         let others: String = self
             .letters()
             .chars()
-            .filter(|letter| !all.contains(*letter) && !HIDDEN.contains(*letter))
+            .filter(|letter| !all.contains(*letter) && !HIDDEN_BY_ALL.contains(*letter))
             .collect();
         format!("A{others}")
     }
@@ -50,35 +50,35 @@ impl Events {
 
 /// The bit of a letter; 0 for unknown letters.
 fn bit(letter: u8) -> u32 {
-    let at = LETTERS.iter().position(|known| *known == letter);
-    at.map_or(0, |at| 1 << at)
+    let index = LETTERS.iter().position(|known| *known == letter);
+    index.map_or(0, |index| 1 << index)
 }
 
-/// The classes in a text: `all` are those that `A` stands for, `others` the remaining ones.
+/// The classes in a string: `all` are those that `A` stands for, `others` the remaining ones.
 pub(super) fn read_events(
-    case: Case<'_>,
+    context: ParseContext<'_>,
     all: &str,
     others: &str,
     args: &[&[u8]],
-) -> Result<Reading, Reason> {
+) -> Result<ParsedValue, Reason> {
     let [arg] = args else {
-        return if case.server.is_six() {
-            case.unmatched_arity("one text", args)
+        return if context.server.is_before_7() {
+            context.unmatched_arity("one text", args)
         } else {
             arity("one text", args)
         };
     };
-    let (letters, misread) = c_word(arg);
+    let (letters, misread) = c_string(arg);
     let mut events = Events::default();
     for &letter in letters {
         let known = all.as_bytes().contains(&letter) || others.as_bytes().contains(&letter);
         match letter {
-            b'A' => events.0 |= Events::of(all.as_bytes()).0,
+            b'A' => events.0 |= Events::from_letters(all.as_bytes()).0,
             _ if known => events.0 |= bit(letter),
             _ => return Err(Reason::UnknownEvent { letter, known: format!("A{all}{others}") }),
         }
     }
-    Ok(Reading::noted(Value::Events(events), misread))
+    Ok(ParsedValue::new(Value::Events(events), misread))
 }
 
 #[cfg(test)]
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn events_are_printed_like_in_notify_c() {
-        let printed = |letters: &[u8], all| Events::of(letters).printed(all);
+        let printed = |letters: &[u8], all| Events::from_letters(letters).printed(all);
         assert_eq!(printed(b"Ex", "g$lshzxetd"), "xE");
         assert_eq!(printed(b"g$lshzxetKE", "g$lshzxet"), "AKE");
         assert_eq!(printed(b"g$lshzxetKE", "g$lshzxetd"), "g$lshzxetKE");

@@ -3,9 +3,9 @@
 
 use std::fmt;
 
-use super::case::{Case, Reading, arity};
 use super::cnum::{strtoll, until_nul};
-use super::memory::{Size, size};
+use super::context::{ParseContext, ParsedValue, arity};
+use super::memory::{ParsedSize, size};
 use super::reason::{Misread, Reason};
 use super::resplit::{arguments, split};
 use super::units::size_text;
@@ -18,18 +18,15 @@ pub struct Limit {
     pub hard: u64,
     /// The soft limit in bytes, which applies after [`Limit::seconds`]; 0 means no limit.
     pub soft: u64,
-    /// Seconds.
     pub seconds: i32,
 }
 
 /// The limits per class. A class without one keeps its default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OutputLimits {
-    /// Normal clients.
     pub normal: Option<Limit>,
-    /// Replicas, printed with their old name.
+    /// `CONFIG GET` prints this class as `slave`.
     pub replica: Option<Limit>,
-    /// Subscribers.
     pub pubsub: Option<Limit>,
 }
 
@@ -37,7 +34,7 @@ pub struct OutputLimits {
 const CLASSES: [(&str, &str); 3] = [("normal", "normal"), ("replica", "slave"), ("pubsub", "pubsub")];
 
 impl OutputLimits {
-    /// These limits, completed with those of `other`.
+    /// Fills in missing classes from `other`.
     #[must_use]
     pub fn or(self, other: OutputLimits) -> OutputLimits {
         OutputLimits {
@@ -47,8 +44,8 @@ impl OutputLimits {
         }
     }
 
-    /// These limits, completed with the default as printed by a server.
-    pub(super) fn completed(self, default: &[u8]) -> OutputLimits {
+    /// Fills in missing classes from a default in `CONFIG GET` format.
+    pub(super) fn with_defaults(self, default: &[u8]) -> OutputLimits {
         let words = split(default).unwrap_or_default();
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
         strict_limits(&words, |text| size(text, false)).map_or(self, |(defaults, _)| self.or(defaults))
@@ -100,53 +97,57 @@ impl fmt::Display for OutputLimits {
 }
 
 /// A single line, completed with the defaults.
-pub(super) fn read_output_limits(case: Case<'_>, strict: bool, args: &[&[u8]]) -> Result<Reading, Reason> {
-    let (limits, misread) = limits_line(case, strict, args)?;
-    let default = case.facts.default.unwrap_or_default().as_bytes();
-    Ok(Reading::noted(Value::OutputLimits(Box::new(limits.completed(default))), misread))
+pub(super) fn read_output_limits(
+    context: ParseContext<'_>,
+    strict: bool,
+    args: &[&[u8]],
+) -> Result<ParsedValue, Reason> {
+    let (limits, misread) = limits_line(context, strict, args)?;
+    let default = context.facts.default.unwrap_or_default().as_bytes();
+    Ok(ParsedValue::new(Value::OutputLimits(Box::new(limits.with_defaults(default))), misread))
 }
 
 /// The limits that one line sets.
 pub(super) fn limits_line(
-    case: Case<'_>,
+    context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
 ) -> Result<(OutputLimits, Option<Misread>), Reason> {
     if !strict {
-        return lenient_limits(case, args);
+        return lenient_limits(context, args);
     }
-    let args = arguments(case.server, args);
+    let args = arguments(context.server, args);
     let args: Vec<&[u8]> = args.iter().map(Vec::as_slice).collect();
     if args.len().is_multiple_of(4) {
-        strict_limits(&args, |text| case.size(text))
+        strict_limits(&args, |text| context.size(text))
     } else {
         arity("a class, two sizes and seconds", &args)
     }
 }
 
 /// The limits that a server printed, for every class.
-pub(super) fn printed_limits(words: &[&[u8]]) -> Option<Value> {
+pub(super) fn parse_printed_limits(words: &[&[u8]]) -> Option<Value> {
     let (limits, _) = strict_limits(words, |text| size(text, false)).ok()?;
     let complete = words.len() == 4 * CLASSES.len();
     complete.then_some(Value::OutputLimits(Box::new(limits)))
 }
 
-/// Any number of classes, each checked.
+/// Redis 7.0 and later: any number of classes, and invalid numbers are errors.
 fn strict_limits(
     args: &[&[u8]],
-    size: impl Fn(&[u8]) -> Option<Size>,
+    size: impl Fn(&[u8]) -> Option<ParsedSize>,
 ) -> Result<(OutputLimits, Option<Misread>), Reason> {
     let mut limits = OutputLimits::default();
     let mut misread = args.is_empty().then_some(Misread::LineIgnored);
     for words in args.chunks_exact(4) {
         let &[class, hard, soft, seconds] = words else { continue };
-        let place = limits.class_mut(class).ok_or(Reason::UnknownClass)?;
+        let slot = limits.class_mut(class).ok_or(Reason::UnknownClass)?;
         let (Some(hard), Some(soft)) = (size(hard), size(soft)) else { return Err(Reason::BadLimit) };
         let number = strtoll(seconds, 10);
         if !number.rest.is_empty() || number.as_int() < 0 {
             return Err(Reason::BadLimit);
         }
-        *place = Some(Limit { hard: hard.bits, soft: soft.bits, seconds: number.as_int() });
+        *slot = Some(Limit { hard: hard.bits, soft: soft.bits, seconds: number.as_int() });
         let wraps = (i64::from(number.as_int()) != number.value).then_some(Misread::Wraps);
         let empty = seconds.is_empty().then_some(Misread::EmptyIsZero);
         misread = misread.or(hard.misread).or(soft.misread).or(wraps).or(empty);
@@ -155,24 +156,27 @@ fn strict_limits(
 }
 
 /// Redis 6: one class, and invalid sizes and numbers are read as 0.
-fn lenient_limits(case: Case<'_>, args: &[&[u8]]) -> Result<(OutputLimits, Option<Misread>), Reason> {
+fn lenient_limits(
+    context: ParseContext<'_>,
+    args: &[&[u8]],
+) -> Result<(OutputLimits, Option<Misread>), Reason> {
     let &[class, hard, soft, seconds] = args else {
-        return case.unmatched_arity("a class, two sizes and seconds", args);
+        return context.unmatched_arity("a class, two sizes and seconds", args);
     };
     let mut limits = OutputLimits::default();
-    let place = limits.class_mut(class).ok_or(Reason::UnknownClass)?;
+    let slot = limits.class_mut(class).ok_or(Reason::UnknownClass)?;
     let (hard, soft, number) = (size(hard, true), size(soft, true), strtoll(seconds, 10));
     if number.as_int() < 0 {
         return Err(Reason::BadLimit);
     }
-    *place = Some(Limit {
+    *slot = Some(Limit {
         hard: hard.map_or(0, |size| size.bits),
         soft: soft.map_or(0, |size| size.bits),
         seconds: number.as_int(),
     });
-    let understood = hard.is_some() && soft.is_some() && number.digits && number.rest.is_empty();
+    let is_well_formed = hard.is_some() && soft.is_some() && number.digits && number.rest.is_empty();
     let negative = [hard, soft].into_iter().flatten().any(|size| size.signed() < 0);
-    let misread = if !understood {
+    let misread = if !is_well_formed {
         Some(Misread::GarbageRead)
     } else if negative || i64::from(number.as_int()) != number.value {
         Some(Misread::Wraps)

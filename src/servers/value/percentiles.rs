@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::case::{Case, Reading};
-use super::float::{Syntax, string2d};
+use super::context::{ParseContext, ParsedValue};
+use super::float::{FloatSyntax, string2d};
 use super::reason::Reason;
 use super::resplit::arguments;
 use super::value::Value;
@@ -32,20 +32,20 @@ impl fmt::Display for Percentile {
     /// As `CONFIG GET` prints it: without trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.negative { "-" } else { "" };
-        let (whole, part) = (self.millionths / 1_000_000, self.millionths % 1_000_000);
-        let digits = format!("{sign}{whole}.{part:06}");
+        let (whole, fraction) = (self.millionths / 1_000_000, self.millionths % 1_000_000);
+        let digits = format!("{sign}{whole}.{fraction:06}");
         f.write_str(digits.trim_end_matches('0').trim_end_matches('.'))
     }
 }
 
 /// A list of percentiles; a single empty argument is the empty list.
-pub(super) fn read_percentiles(case: Case<'_>, args: &[&[u8]]) -> Result<Reading, Reason> {
-    let mut args = arguments(case.server, args);
-    if matches!(args.as_slice(), [one] if one.is_empty()) {
+pub(super) fn read_percentiles(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParsedValue, Reason> {
+    let mut args = arguments(context.server, args);
+    if matches!(args.as_slice(), [only] if only.is_empty()) {
         args.clear();
     }
     // Valkey 9 reads numbers without the C library.
-    let syntax = if case.server.is_valkey_from(9, 0) { Syntax::Decimal } else { Syntax::C };
+    let syntax = if context.server.is_valkey_from(9, 0) { FloatSyntax::Decimal } else { FloatSyntax::C };
     let percentiles: Result<Vec<Percentile>, Reason> = args
         .iter()
         .map(|arg| {
@@ -53,7 +53,7 @@ pub(super) fn read_percentiles(case: Case<'_>, args: &[&[u8]]) -> Result<Reading
             Percentile::new(number).ok_or(Reason::PercentileOutOfRange)
         })
         .collect();
-    Ok(Reading::plain(Value::Percentiles(percentiles?)))
+    Ok(ParsedValue::exact(Value::Percentiles(percentiles?)))
 }
 
 #[cfg(test)]

@@ -1,41 +1,48 @@
 //! `replicaof`: the primary of a replica, or `no one`.
 
-use super::case::{Case, Reading, arity};
 use super::cnum::{strtoll, until_nul};
+use super::context::{ParseContext, ParsedValue, arity};
 use super::reason::{Misread, Reason};
 use super::resplit::arguments;
 use super::value::{Primary, Value};
 
-/// A host and a port.
-pub(super) fn read_primary(case: Case<'_>, port_checked: bool, args: &[&[u8]]) -> Result<Reading, Reason> {
+pub(super) fn read_primary(
+    context: ParseContext<'_>,
+    port_checked: bool,
+    args: &[&[u8]],
+) -> Result<ParsedValue, Reason> {
     let wanted = "a host and a port, or `no one`";
-    let words = arguments(case.server, args);
+    let words = arguments(context.server, args);
     let [host, port] = words.as_slice() else {
-        return if case.server.is_six() { case.unmatched_arity(wanted, args) } else { arity(wanted, args) };
+        return if context.server.is_before_7() {
+            context.unmatched_arity(wanted, args)
+        } else {
+            arity(wanted, args)
+        };
     };
     if until_nul(host).eq_ignore_ascii_case(b"no") && until_nul(port).eq_ignore_ascii_case(b"one") {
-        return Ok(Reading::plain(Value::Primary(None)));
+        return Ok(ParsedValue::exact(Value::Primary(None)));
     }
     let number = strtoll(port, 10);
     if port_checked && !number.rest.is_empty() {
         return Err(Reason::BadPort);
     }
-    let Ok(in_effect) = u16::try_from(number.as_int()) else { return Err(Reason::BadPort) };
+    let Ok(effective_port) = u16::try_from(number.as_int()) else { return Err(Reason::BadPort) };
     let misread = if !number.digits || !number.rest.is_empty() {
         Some(Misread::GarbageRead)
     } else {
-        (i64::from(in_effect) != number.value).then_some(Misread::Wraps)
+        (i64::from(effective_port) != number.value).then_some(Misread::Wraps)
     };
-    let primary = Primary { host: until_nul(host).to_vec(), port: in_effect };
-    Ok(Reading::noted(Value::Primary(Some(primary)), misread))
+    let primary = Primary { host: until_nul(host).to_vec(), port: effective_port };
+    Ok(ParsedValue::new(Value::Primary(Some(primary)), misread))
 }
 
 /// The primary that a server printed: nothing, or a host and a port.
-pub(super) fn printed_primary(printed: &[u8]) -> Option<Value> {
+pub(super) fn parse_printed_primary(printed: &[u8]) -> Option<Value> {
     if printed.is_empty() {
         return Some(Value::Primary(None));
     }
-    let blank = printed.iter().rposition(|byte| *byte == b' ')?;
-    let port = std::str::from_utf8(&printed[blank + 1..]).ok()?.parse().ok()?;
-    Some(Value::Primary(Some(Primary { host: printed[..blank].to_vec(), port })))
+    let space = printed.iter().rposition(|byte| *byte == b' ')?;
+    let port = std::str::from_utf8(&printed[space + 1..]).ok()?.parse().ok()?;
+    Some(Value::Primary(Some(Primary { host: printed[..space].to_vec(), port })))
 }

@@ -1,37 +1,27 @@
 //! Consecutive `rename-command` lines: each gives a command another name, or removes it.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use crate::servers::catalog::{Target, acl};
 
-/// Why a server refuses a `rename-command` line (`loadServerConfigFromString` in config.c).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// Why a server rejects a `rename-command` line (`loadServerConfigFromString` in config.c).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
 pub enum RenameProblem {
-    /// The server does not have the command (any more).
+    #[error("there is no such command to rename")]
     NoSuchCommand,
-    /// Another command has the new name.
+    #[error("another command already has the new name")]
     NameTaken,
 }
 
-impl fmt::Display for RenameProblem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            RenameProblem::NoSuchCommand => "there is no such command to rename",
-            RenameProblem::NameTaken => "another command already has the new name",
-        })
-    }
-}
-
-/// The names that were removed and added so far.
+/// Tracks the command names that `rename-command` lines have added and removed.
 #[derive(Debug, Clone, Default)]
 pub struct Renames {
-    /// Whether there is a command with a name (in lower case), if a line changed that.
+    /// Whether each affected lowercase name now exists.
     changed: BTreeMap<String, bool>,
 }
 
 impl Renames {
-    /// Applies the next line: a command and its new name, in any case. An empty name removes the command.
+    /// Applies the next line: a command and its new name (case-insensitive). An empty name removes the command.
     pub fn rename(&mut self, from: &str, to: &str, target: &Target) -> Result<(), RenameProblem> {
         let (from, to) = (from.to_ascii_lowercase(), to.to_ascii_lowercase());
         if !self.has(&from, target) {

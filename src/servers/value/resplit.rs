@@ -3,19 +3,19 @@
 
 use crate::servers::text::conf::split_args;
 
-use super::case::Server;
 use super::cnum::until_nul;
+use super::context::ServerVersion;
 
 /// The arguments of a directive with several, after splitting. An argument with unbalanced quotes gives none: the
 /// servers ignore the error.
-pub(super) fn arguments(server: Server, args: &[&[u8]]) -> Vec<Vec<u8>> {
+pub(super) fn arguments(server: ServerVersion, args: &[&[u8]]) -> Vec<Vec<u8>> {
     match args {
         [arg] if server.resplits() && !arg.is_empty() => split(arg).unwrap_or_default(),
         _ => args.iter().map(|arg| arg.to_vec()).collect(),
     }
 }
 
-/// Splits a text like the servers split a line; `None` if quotes are unbalanced.
+/// Splits a string like the servers split a line; `None` if quotes are unbalanced.
 pub(super) fn split(text: &[u8]) -> Option<Vec<Vec<u8>>> {
     let args = split_args(until_nul(text), 0).ok()?;
     Some(args.into_iter().map(|arg| arg.value).collect())
@@ -30,7 +30,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_split_like_lines() {
+    fn strings_are_split_like_lines() {
         assert_eq!(words("900  1\t300 10 "), Some(vec!["900".into(), "1".into(), "300".into(), "10".into()]));
         assert_eq!(words(r#""a b" 'c d' e"f""#), Some(vec!["a b".into(), "c d".into(), "ef".into()]));
         assert_eq!(words(r#""\x41\n\q""#), Some(vec!["A\nq".into()]));

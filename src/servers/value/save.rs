@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::case::{Case, Reading};
 use super::cnum::{CNumber, string2ll, strtoll, until_nul};
+use super::context::{ParseContext, ParsedValue};
 use super::reason::{Misread, Reason};
 use super::resplit::arguments;
 use super::value::Value;
@@ -39,27 +39,30 @@ pub(super) enum SaveLine {
     Add(Vec<SavePoint>),
 }
 
-/// A single `save` line.
-pub(super) fn read_save(case: Case<'_>, strict: bool, args: &[&[u8]]) -> Result<Reading, Reason> {
-    let (line, misread) = save_line(case, strict, args)?;
+pub(super) fn read_save(
+    context: ParseContext<'_>,
+    strict: bool,
+    args: &[&[u8]],
+) -> Result<ParsedValue, Reason> {
+    let (line, misread) = save_line(context, strict, args)?;
     let points = match line {
         SaveLine::Clear => Vec::new(),
         SaveLine::Add(points) => points,
     };
-    Ok(Reading::noted(Value::Save(points), misread))
+    Ok(ParsedValue::new(Value::Save(points), misread))
 }
 
 /// Reads a `save` line, `strict` for 7.0 and later.
 pub(super) fn save_line(
-    case: Case<'_>,
+    context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
 ) -> Result<(SaveLine, Option<Misread>), Reason> {
-    if strict { strict_line(case, args) } else { lenient_line(args) }
+    if strict { strict_line(context, args) } else { lenient_line(args) }
 }
 
-fn strict_line(case: Case<'_>, args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), Reason> {
-    let args = arguments(case.server, args);
+fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), Reason> {
+    let args = arguments(context.server, args);
     if let [arg] = args.as_slice()
         && until_nul(arg).is_empty()
     {
@@ -77,7 +80,7 @@ fn strict_line(case: Case<'_>, args: &[&[u8]]) -> Result<(SaveLine, Option<Misre
             return Err(Reason::BadSavePoints);
         }
         points.push(SavePoint { seconds: seconds.value, changes: changes.as_int() });
-        misread = misread.or(loss(*seconds, false)).or(loss(*changes, true));
+        misread = misread.or(detect_misread(*seconds, false)).or(detect_misread(*changes, true));
     }
     Ok((SaveLine::Add(points), misread))
 }
@@ -93,7 +96,7 @@ fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), Reason> {
             }
             let garbage =
                 (!seconds.rest.is_empty() || !changes.rest.is_empty()).then_some(Misread::GarbageRead);
-            let misread = garbage.or(loss(seconds, true)).or(loss(changes, true));
+            let misread = garbage.or(detect_misread(seconds, true)).or(detect_misread(changes, true));
             Ok((SaveLine::Add(vec![point]), misread))
         }
         [arg] if until_nul(arg).is_empty() => Ok((SaveLine::Clear, None)),
@@ -102,7 +105,7 @@ fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), Reason> {
 }
 
 /// The save points that a server printed.
-pub(super) fn printed_points(words: &[&[u8]]) -> Option<Value> {
+pub(super) fn parse_printed_points(words: &[&[u8]]) -> Option<Value> {
     if matches!(words, [word] if word.is_empty()) {
         return Some(Value::Save(Vec::new()));
     }
@@ -114,10 +117,10 @@ pub(super) fn printed_points(words: &[&[u8]]) -> Option<Value> {
 }
 
 /// How a number is silently changed in an `int` or a `long long`.
-fn loss(number: CNumber<'_>, int: bool) -> Option<Misread> {
+fn detect_misread(number: CNumber<'_>, is_32_bit: bool) -> Option<Misread> {
     if !number.digits && number.rest.is_empty() {
         Some(Misread::EmptyIsZero)
-    } else if int && i64::from(number.as_int()) != number.value {
+    } else if is_32_bit && i64::from(number.as_int()) != number.value {
         Some(Misread::Wraps)
     } else {
         number.overflow.then_some(Misread::Saturates)

@@ -11,11 +11,11 @@ use crate::servers::text::sentinel::survives_rewrite;
 use crate::servers::text::{Format, Unrepresentable};
 
 use super::atoi::read_atoi;
-use super::case::Reading;
 use super::cnum::{strtoll, until_nul};
-use super::judge::{Judgement, judge_each};
+use super::context::ParsedValue;
 use super::reason::{Misread, Reason, Stage};
 use super::resplit::split;
+use super::validate::{Judgement, validate_per_version};
 use super::value::Value;
 use super::written::{BadShape, Written, scalar};
 
@@ -28,7 +28,7 @@ pub enum HostNames {
     AddressesOnly,
 }
 
-/// Judges the arguments of a Sentinel directive, after the name of the primary if it has one, for every version of
+/// Validates the arguments of a Sentinel directive, after the name of the primary if it has one, for every version of
 /// the target.
 ///
 /// Nothing here depends on the machine, such as whether a script exists or a host name resolves.
@@ -39,57 +39,61 @@ pub fn judge_sentinel<A: AsRef<[u8]>>(
     target: &Target,
 ) -> Judgement {
     let args: Vec<&[u8]> = args.iter().map(AsRef::as_ref).collect();
-    judge_each(directive, target, &[], |facts, version| {
+    validate_per_version(directive, target, &[], |facts, version| {
         // No module can add directives to sentinel.conf.
         let facts = facts.ok_or(Reason::NotInThisVersion { stage: Stage::Parse })?;
-        let resolves = match behaviour(target.engine, version) {
+        let resolution = match behaviour(target.engine, version) {
             Some(behaviour) if behaviour.host_names => match names {
-                HostNames::Resolved => Resolving::Always,
-                HostNames::AddressesOnly => Resolving::Never,
+                HostNames::Resolved => NameResolution::Always,
+                HostNames::AddressesOnly => NameResolution::Never,
             },
-            _ => Resolving::Once,
+            _ => NameResolution::Once,
         };
-        read_line(facts, &args, resolves)
+        read_line(facts, &args, resolution)
     })
 }
 
 /// How host names are treated.
 #[derive(Clone, Copy)]
-enum Resolving {
+enum NameResolution {
     Always,
     Never,
     /// Resolved once, when the file is read (6.0).
     Once,
 }
 
-fn read_line(facts: &SentinelFacts, args: &[&[u8]], resolves: Resolving) -> Result<Reading, Reason> {
-    let (fewest, most) = facts.arity();
-    if args.len() < fewest || args.len() > most {
-        let wanted = match most {
+fn read_line(
+    facts: &SentinelFacts,
+    args: &[&[u8]],
+    resolution: NameResolution,
+) -> Result<ParsedValue, Reason> {
+    let (min_args, max_args) = facts.arity();
+    if args.len() < min_args || args.len() > max_args {
+        let wanted = match max_args {
             1 => "one value",
             2 => "two values",
-            _ if fewest < most => "two or three values",
+            _ if min_args < max_args => "two or three values",
             _ => "three values",
         };
         return Err(Reason::WrongArity { wanted, got: args.len(), stage: Stage::Parse });
     }
-    if args.len() < most {
+    if args.len() < max_args {
         // `known-sentinel` in old files, without an ID.
-        return Ok(Reading::noted(as_args(args), Some(Misread::LineIgnored)));
+        return Ok(ParsedValue::new(as_args(args), Some(Misread::LineIgnored)));
     }
     let mut values = Vec::with_capacity(args.len());
-    let mut note = None;
+    let mut misread = None;
     for (kind, arg) in in_reading_order(facts.args, args) {
-        let (value, misread) = read_arg(facts, kind, arg, resolves)?;
+        let (value, arg_misread) = read_arg(facts, kind, arg, resolution)?;
         values.push((kind.name, value));
-        note = note.or(misread);
+        misread = misread.or(arg_misread);
     }
-    let place = |name| facts.args.iter().position(|arg| arg.name == name);
-    values.sort_by_key(|(name, _)| place(*name));
-    Ok(Reading::noted(Value::Args(values.into_iter().map(|(_, value)| value).collect()), note))
+    let position = |name| facts.args.iter().position(|arg| arg.name == name);
+    values.sort_by_key(|(name, _)| position(*name));
+    Ok(ParsedValue::new(Value::Args(values.into_iter().map(|(_, value)| value).collect()), misread))
 }
 
-/// Numbers are checked before addresses (`monitor` refuses its quorum first, then its port).
+/// Numbers are checked before addresses (`monitor` rejects its quorum first, then its port).
 fn in_reading_order<'a>(
     kinds: &'static [SentinelArg],
     args: &[&'a [u8]],
@@ -103,64 +107,67 @@ fn read_arg(
     facts: &SentinelFacts,
     arg: &SentinelArg,
     text: &[u8],
-    resolves: Resolving,
+    resolution: NameResolution,
 ) -> Result<(Vec<u8>, Option<Misread>), Reason> {
-    let whole = until_nul(text);
-    let cut = (whole.len() < text.len()).then_some(Misread::CutAtNul);
+    let value = until_nul(text);
+    let truncated = (value.len() < text.len()).then_some(Misread::CutAtNul);
     match arg.kind {
         SentinelArgKind::Atoi(numeric) => {
-            let (number, note) = read_atoi(numeric, text)?;
-            Ok((number.to_string().into_bytes(), note))
+            let (number, misread) = read_atoi(numeric, text)?;
+            Ok((number.to_string().into_bytes(), misread))
         }
         SentinelArgKind::Bool => {
-            let word = [&b"yes"[..], b"no"].into_iter().find(|word| whole.eq_ignore_ascii_case(word));
-            word.map(|word| (word.to_vec(), cut)).ok_or(Reason::NotABool)
+            let word = [&b"yes"[..], b"no"].into_iter().find(|word| value.eq_ignore_ascii_case(word));
+            word.map(|word| (word.to_vec(), truncated)).ok_or(Reason::NotABool)
         }
-        SentinelArgKind::Host => read_host(whole, resolves).map(|misread| (whole.to_vec(), misread.or(cut))),
-        SentinelArgKind::Executable if whole.is_empty() => Err(Reason::Empty),
-        SentinelArgKind::Id if whole.len() != 40 => Err(Reason::NotAnId),
+        SentinelArgKind::Host => {
+            read_host(value, resolution).map(|misread| (value.to_vec(), misread.or(truncated)))
+        }
+        SentinelArgKind::Executable if value.is_empty() => Err(Reason::Empty),
+        SentinelArgKind::Id if value.len() != 40 => Err(Reason::NotAnId),
         SentinelArgKind::Epoch => {
             let number = strtoll(text, 10);
-            let note = (number.overflow || number.value < 0).then_some(Misread::Saturates);
+            let misread = (number.overflow || number.value < 0).then_some(Misread::Saturates);
             let garbage = (!number.digits || !number.rest.is_empty()).then_some(Misread::GarbageRead);
-            Ok((number.value.to_string().into_bytes(), garbage.or(note)))
+            Ok((number.value.to_string().into_bytes(), garbage.or(misread)))
         }
-        // An empty text is ignored if it is also the default, so it does not reset the value.
-        SentinelArgKind::Text if whole.is_empty() && facts.default == Some("") => {
+        // An empty string is ignored if it is also the default, so it does not reset the value.
+        SentinelArgKind::Text if value.is_empty() && facts.default == Some("") => {
             Ok((Vec::new(), Some(Misread::LineIgnored)))
         }
         SentinelArgKind::Executable | SentinelArgKind::Id | SentinelArgKind::Text => {
-            Ok((whole.to_vec(), cut))
+            Ok((value.to_vec(), truncated))
         }
     }
 }
 
-fn read_host(text: &[u8], resolves: Resolving) -> Result<Option<Misread>, Reason> {
+fn read_host(text: &[u8], resolution: NameResolution) -> Result<Option<Misread>, Reason> {
     let address = is_ip_v4(text) || is_ip_v6(text);
-    match resolves {
+    match resolution {
         _ if address => Ok(None),
-        Resolving::Never => Err(Reason::NotAnAddress),
-        Resolving::Always => Ok(None),
+        NameResolution::Never => Err(Reason::NotAnAddress),
+        NameResolution::Always => Ok(None),
         // An empty name cannot be resolved.
-        Resolving::Once if text.is_empty() => Err(Reason::NotAnAddress),
-        Resolving::Once => Ok(Some(Misread::ResolvedOnce)),
+        NameResolution::Once if text.is_empty() => Err(Reason::NotAnAddress),
+        NameResolution::Once => Ok(Some(Misread::ResolvedOnce)),
     }
 }
 
 /// `inet_aton`: one to four numbers, decimal, octal or hexadecimal; the last fills the remaining bytes.
 fn is_ip_v4(text: &[u8]) -> bool {
-    let parts: Vec<Option<u32>> = text.split(|&byte| byte == b'.').map(c_unsigned).collect();
+    let parts: Vec<Option<u32>> = text.split(|&byte| byte == b'.').map(parse_address_part).collect();
     let Some((last, others)) = parts.split_last() else { return false };
-    let Some(room) = 4_u32.checked_sub(u32::try_from(others.len()).unwrap_or(u32::MAX)).filter(|&n| n > 0)
+    let Some(remaining_bytes) =
+        4_u32.checked_sub(u32::try_from(others.len()).unwrap_or(u32::MAX)).filter(|&n| n > 0)
     else {
         return false;
     };
     others.iter().all(|part| part.is_some_and(|number| number <= 255))
-        && last.is_some_and(|number| u64::from(number) < 1_u64 << (8 * room))
+        && last.is_some_and(|number| u64::from(number) < 1_u64 << (8 * remaining_bytes))
 }
 
 /// A number of an address: `10`, `012`, `0xa`.
-fn c_unsigned(text: &[u8]) -> Option<u32> {
+fn parse_address_part(text: &[u8]) -> Option<u32> {
     let text = std::str::from_utf8(text).ok()?;
     let (digits, base) = match text.as_bytes() {
         [b'0', b'x' | b'X', ..] => (&text[2..], 16),
@@ -181,7 +188,7 @@ fn as_args(args: &[&[u8]]) -> Value {
 /// Checks whether arguments stay the same when Sentinel rewrites its file, which it does at its first start.
 ///
 /// # Errors
-/// The index of the first argument that changes, and why. Sentinel writes most texts without quotes, so the next
+/// The index of the first argument that changes, and why. Sentinel writes most strings without quotes, so the next
 /// start would fail or read another value.
 pub fn sentinel_rewrite<A: AsRef<[u8]>>(
     facts: &SentinelFacts,
@@ -195,7 +202,7 @@ pub fn sentinel_rewrite<A: AsRef<[u8]>>(
         SentinelQuotes::IfNeeded => needs_quotes(arg),
         SentinelQuotes::Always => true,
     };
-    for (at, (kind, arg)) in facts.args.iter().zip(args).enumerate() {
+    for (index, (kind, arg)) in facts.args.iter().zip(args).enumerate() {
         let arg = arg.as_ref();
         // A line without effect is not written.
         let unset = arg.is_empty() && facts.default == Some("");
@@ -204,22 +211,22 @@ pub fn sentinel_rewrite<A: AsRef<[u8]>>(
             SentinelArgKind::Text | SentinelArgKind::Executable | SentinelArgKind::Host | SentinelArgKind::Id
         );
         if is_quoted(arg) {
-            survives_quotes(arg, target).map_err(|problem| (at, problem))?;
+            survives_quotes(arg, target).map_err(|problem| (index, problem))?;
         } else if bare && !unset {
-            survives_rewrite(arg).map_err(|problem| (at, problem))?;
+            survives_rewrite(arg).map_err(|problem| (index, problem))?;
         }
     }
     Ok(())
 }
 
-/// Checks whether a text stays the same in the quotes that Sentinel writes. Valkey 8.1 escapes neither quotes nor
+/// Checks whether a string stays the same in the quotes that Sentinel writes. Valkey 8.1 escapes neither quotes nor
 /// backslashes in them (measured on 8.1.1; 8.0.1 and 9.1.2 do).
 fn survives_quotes(arg: &[u8], target: &Target) -> Result<(), Unrepresentable> {
-    let careless = target.engine == Engine::Valkey && target.versions.contains(Version::new(8, 1, 1));
+    let skips_escaping = target.engine == Engine::Valkey && target.versions.contains(Version::new(8, 1, 1));
     match arg.iter().position(|&byte| matches!(byte, b'"' | b'\\')) {
-        Some(at) if careless => {
+        Some(index) if skips_escaping => {
             let reason = "contains a quote or a backslash, which Valkey 8.1 does not escape";
-            Err(Unrepresentable::new(Format::SentinelRewrite, "a value", reason).at(at))
+            Err(Unrepresentable::new(Format::SentinelRewrite, "a value", reason).at(index))
         }
         _ => Ok(()),
     }
@@ -227,11 +234,11 @@ fn survives_quotes(arg: &[u8], target: &Target) -> Result<(), Unrepresentable> {
 
 /// The arguments of every line for a value in a spec, after the primary's name.
 ///
-/// `true` is `yes`; a list is the arguments of one line, or several lines where lines add up
+/// `true` is `yes`; a list is the arguments of one line, or several lines where lines accumulate
 /// (`rename-command = ["CONFIG x1", "SLAVEOF x2"]`).
 ///
 /// # Errors
-/// A list where a single value is expected, a nested list, or a text with an open quote.
+/// A list where a single value is expected, a nested list, or a string with an open quote.
 pub fn written_sentinel_lines(
     facts: &SentinelFacts,
     value: &Written<'_>,
@@ -264,13 +271,13 @@ mod tests {
         Target::new(engine, versions.parse().unwrap(), build)
     }
 
-    fn judged(name: &str, args: &[&str]) -> Judgement {
+    fn validated(name: &str, args: &[&str]) -> Judgement {
         let target = target(Engine::Redis, "7.0");
         judge_sentinel(directive(Engine::Redis, name).unwrap(), args, HostNames::AddressesOnly, &target)
     }
 
     fn verdict(name: &str, args: &[&str]) -> Verdict {
-        judged(name, args).verdict
+        validated(name, args).verdict
     }
 
     #[test]
@@ -285,10 +292,10 @@ mod tests {
             ("2147483648", Refused, ""),
             ("-1", Refused, ""),
         ] {
-            let judgement = judged("down-after-milliseconds", &[text]);
-            assert_eq!(judgement.verdict, verdict, "{text}");
+            let validation = validated("down-after-milliseconds", &[text]);
+            assert_eq!(validation.verdict, verdict, "{text}");
             let args = [value.as_bytes().to_vec()];
-            assert_eq!(judgement.value(), (verdict != Refused).then_some(&Value::Args(args.into())));
+            assert_eq!(validation.value(), (verdict != Refused).then_some(&Value::Args(args.into())));
         }
         assert_eq!(verdict("parallel-syncs", &["foo"]), Reinterpreted);
         assert_eq!(verdict("parallel-syncs", &["-3"]), Accepted);
@@ -298,11 +305,11 @@ mod tests {
     fn hosts_are_addresses_unless_names_are_resolved() {
         let monitor = directive(Engine::Redis, "monitor").unwrap();
         let args = ["cache-a1", "6379", "2"];
-        let on =
+        let verdict_for =
             |versions, names| judge_sentinel(monitor, &args, names, &target(Engine::Redis, versions)).verdict;
-        assert_eq!(on("6.0", HostNames::AddressesOnly), Verdict::Reinterpreted);
-        assert_eq!(on("6.2", HostNames::AddressesOnly), Verdict::Refused);
-        assert_eq!(on("6.2", HostNames::Resolved), Verdict::Accepted);
+        assert_eq!(verdict_for("6.0", HostNames::AddressesOnly), Verdict::Reinterpreted);
+        assert_eq!(verdict_for("6.2", HostNames::AddressesOnly), Verdict::Refused);
+        assert_eq!(verdict_for("6.2", HostNames::Resolved), Verdict::Accepted);
         for good in ["10.0.0.1", "127.1", "0x7f.1", "017.0.0.1", "4294967295", "::1", "fe80::1"] {
             assert_eq!(verdict("monitor", &[good, "1", "1"]), Verdict::Accepted, "{good}");
         }
@@ -315,15 +322,15 @@ mod tests {
 
     #[test]
     fn canonical_arguments_keep_their_order() {
-        let judgement = judged("monitor", &["10.0.0.1", "6379", "2x"]);
+        let validation = validated("monitor", &["10.0.0.1", "6379", "2x"]);
         let args = ["10.0.0.1", "6379", "2"].map(|arg| arg.as_bytes().to_vec());
-        assert_eq!(judgement.value(), Some(&Value::Args(args.into())));
-        assert_eq!(judgement.misread(), Some(Misread::GarbageRead));
+        assert_eq!(validation.value(), Some(&Value::Args(args.into())));
+        assert_eq!(validation.misread(), Some(Misread::GarbageRead));
         assert_eq!(verdict("monitor", &["10.0.0.1", "65536", "2"]), Verdict::Refused);
     }
 
     #[test]
-    fn words_identities_and_versions() {
+    fn booleans_ids_and_versions_are_checked() {
         assert_eq!(verdict("resolve-hostnames", &["YES"]), Verdict::Accepted);
         assert_eq!(verdict("resolve-hostnames", &["on"]), Verdict::Refused);
         assert_eq!(verdict("sentinel-user", &[""]), Verdict::Reinterpreted);
@@ -332,27 +339,27 @@ mod tests {
         assert_eq!(verdict("auth-pass", &[]), Verdict::Refused);
         let names = directive(Engine::Redis, "resolve-hostnames").unwrap();
         let old = target(Engine::Redis, "6.0");
-        let judgement = judge_sentinel(names, &["yes"], HostNames::Resolved, &old);
-        assert_eq!(judgement.refusal().unwrap().1, &Reason::NotInThisVersion { stage: Stage::Parse });
+        let validation = judge_sentinel(names, &["yes"], HostNames::Resolved, &old);
+        assert_eq!(validation.refusal().unwrap().1, &Reason::NotInThisVersion { stage: Stage::Parse });
     }
 
     #[test]
     fn values_that_need_quotes_do_not_survive_a_rewrite() {
-        let at = |engine, version: &str, name, args: &[&str]| {
+        let rewrite = |engine, version: &str, name, args: &[&str]| {
             let target = target(engine, version);
             let facts = directive(engine, name).unwrap().at(target.versions.first).unwrap();
-            sentinel_rewrite(facts, args, &target).map_err(|(at, _)| at)
+            sentinel_rewrite(facts, args, &target).map_err(|(index, _)| index)
         };
-        let redis = |name, args: &[&str]| at(Engine::Redis, "7.0.15", name, args);
+        let redis = |name, args: &[&str]| rewrite(Engine::Redis, "7.0.15", name, args);
         assert_eq!(redis("auth-user", &["app"]), Ok(()));
         assert_eq!(redis("auth-user", &["my app"]), Err(0));
         assert_eq!(redis("auth-user", &[""]), Err(0));
         assert_eq!(redis("rename-command", &["CONFIG", "a b"]), Err(1));
         assert_eq!(redis("announce-ip", &["a b\""]), Ok(()));
         assert_eq!(redis("sentinel-user", &[""]), Ok(()));
-        assert_eq!(at(Engine::Valkey, "9.1.2", "auth-pass", &["a b"]), Ok(()));
-        assert_eq!(at(Engine::Valkey, "8.1.1", "announce-ip", &["a b"]), Ok(()));
-        assert_eq!(at(Engine::Valkey, "8.1.1", "announce-ip", &["a\""]), Err(0));
+        assert_eq!(rewrite(Engine::Valkey, "9.1.2", "auth-pass", &["a b"]), Ok(()));
+        assert_eq!(rewrite(Engine::Valkey, "8.1.1", "announce-ip", &["a b"]), Ok(()));
+        assert_eq!(rewrite(Engine::Valkey, "8.1.1", "announce-ip", &["a\""]), Err(0));
     }
 
     #[test]

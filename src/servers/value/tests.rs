@@ -7,25 +7,25 @@ use crate::servers::catalog::{
     Build, Directive, Engine, Modules, Target, Version, VersionRange, directive, directives, supported,
 };
 
-const FULL: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
+const FULL_BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
 
 fn exactly(engine: Engine, version: &str) -> Target {
-    Target::new(engine, VersionRange::exactly(version.parse().unwrap()), FULL)
+    Target::new(engine, VersionRange::exactly(version.parse().unwrap()), FULL_BUILD)
 }
 
 fn minor(engine: Engine, major: u8, minor: u8) -> Target {
-    Target::new(engine, VersionRange::minor(major, minor), FULL)
+    Target::new(engine, VersionRange::minor(major, minor), FULL_BUILD)
 }
 
 fn redis(name: &str) -> &'static Directive {
     directive(Engine::Redis, name).unwrap()
 }
 
-fn judged(name: &str, version: &str, args: &[&str]) -> Judgement {
+fn validated(name: &str, version: &str, args: &[&str]) -> Judgement {
     judge(redis(name), args, &exactly(Engine::Redis, version))
 }
 
-/// Valid texts for some directives, and similar invalid ones.
+/// Valid strings for some directives, and similar invalid ones.
 fn word() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         8 => prop::sample::select(vec![
@@ -40,19 +40,19 @@ fn word() -> impl Strategy<Value = Vec<u8>> {
 }
 
 /// A directive on one of its versions.
-fn place() -> impl Strategy<Value = (Target, &'static Directive)> {
-    let mut places = Vec::new();
+fn target_and_directive() -> impl Strategy<Value = (Target, &'static Directive)> {
+    let mut pairs = Vec::new();
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported(engine) {
-            let target = Target::new(engine, VersionRange::exactly(minor.last_known), FULL);
+            let target = Target::new(engine, VersionRange::exactly(minor.last_known), FULL_BUILD);
             let known = directives(engine).iter().filter(|d| d.at(minor.last_known).is_some());
-            places.extend(known.map(|directive| (target, directive)));
+            pairs.extend(known.map(|directive| (target, directive)));
         }
     }
-    prop::sample::select(places)
+    prop::sample::select(pairs)
 }
 
-/// The lines of a value, for `fold_lines`.
+/// The effective value of some lines.
 fn folded(directive: &Directive, lines: &[Vec<Vec<u8>>], target: &Target) -> Option<Value> {
     fold_lines(directive, lines, target).value().cloned()
 }
@@ -62,46 +62,46 @@ proptest! {
 
     #[test]
     fn accepted_values_are_written_and_read_back(
-        (target, directive) in place(),
+        (target, directive) in target_and_directive(),
         args in prop::collection::vec(word(), 0..5),
     ) {
-        let judgement = judge(directive, &args, &target);
-        if let (Verdict::Accepted, Some(value)) = (judgement.verdict, judgement.value()) {
+        let validation = judge(directive, &args, &target);
+        if let (Verdict::Accepted, Some(value)) = (validation.verdict, validation.value()) {
             prop_assert_eq!(folded(directive, &value.to_lines(), &target), Some(value.clone()));
         }
     }
 
     #[test]
     fn printed_values_are_read_back(
-        (target, directive) in place(),
+        (target, directive) in target_and_directive(),
         args in prop::collection::vec(word(), 0..5),
     ) {
         let version = target.versions.first;
-        let judgement = judge(directive, &args, &target);
-        let Some(value) = judgement.value().filter(|value| !matches!(value, Value::Args(_))) else {
+        let validation = judge(directive, &args, &target);
+        let Some(value) = validation.value().filter(|value| !matches!(value, Value::Args(_))) else {
             return Ok(());
         };
         let printed = value.printed(directive, version);
-        let again = observed(directive, target.engine, version, &printed);
-        // Events for new keys are not printed next to `A`, and an address with blanks is printed as two.
+        let reparsed = observed(directive, target.engine, version, &printed);
+        // Events for new keys are not printed next to `A`, and an address with whitespace is printed as two.
         if !matches!(value, Value::Events(_) | Value::Addresses(_) | Value::Primary(_)) {
-            prop_assert_eq!(again.as_ref(), Some(value));
+            prop_assert_eq!(reparsed.as_ref(), Some(value));
         }
-        prop_assert_eq!(again.map(|again| again.printed(directive, version)), Some(printed));
+        prop_assert_eq!(reparsed.map(|reparsed| reparsed.printed(directive, version)), Some(printed));
     }
 
     #[test]
     fn nothing_panics(
-        (target, directive) in place(),
+        (target, directive) in target_and_directive(),
         lines in prop::collection::vec(prop::collection::vec(word(), 0..4), 0..4),
     ) {
         let target = Target { versions: VersionRange::minor(target.versions.first.major, target.versions.first.minor), ..target };
         let folded = fold_lines(directive, &lines, &target);
-        for judgement in &folded.judgements {
-            prop_assert!(!judgement.spans.is_empty());
-            prop_assert_eq!(judgement.spans[0].versions.first, target.versions.first);
-            prop_assert_eq!(judgement.spans.last().unwrap().versions.last, target.versions.last);
-            if let Some((_, reason)) = judgement.refusal() {
+        for validation in &folded.judgements {
+            prop_assert!(!validation.spans.is_empty());
+            prop_assert_eq!(validation.spans[0].versions.first, target.versions.first);
+            prop_assert_eq!(validation.spans.last().unwrap().versions.last, target.versions.last);
+            if let Some((_, reason)) = validation.refusal() {
                 prop_assert!(!reason.to_string().is_empty());
             }
         }
@@ -121,7 +121,7 @@ fn every_default_is_accepted_and_prints_itself() {
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported(engine) {
             let version = minor.last_known;
-            let build = Build { modules: Modules::ANY, ..FULL };
+            let build = Build { modules: Modules::ANY, ..FULL_BUILD };
             let target = Target::new(engine, VersionRange::exactly(version), build);
             for directive in directives(engine) {
                 let Some(default) = directive.at(version).and_then(|facts| facts.default) else { continue };
@@ -154,27 +154,27 @@ fn every_default_is_accepted_and_prints_itself() {
 }
 
 #[test]
-fn ranges_are_judged_for_every_patch() {
-    let judgement = judge(redis("save"), &["900 1"], &minor(Engine::Redis, 7, 0));
-    assert_eq!(judgement.verdict, Verdict::Refused, "7.0.0 does not split a single argument");
-    assert_eq!(judgement.refusal().unwrap().0, VersionRange::exactly(Version::new(7, 0, 0)));
-    // A switch became an enumeration in 6.0.7, but `yes` is still valid.
+fn ranges_are_validated_for_every_patch() {
+    let validation = judge(redis("save"), &["900 1"], &minor(Engine::Redis, 7, 0));
+    assert_eq!(validation.verdict, Verdict::Refused, "7.0.0 does not split a single argument");
+    assert_eq!(validation.refusal().unwrap().0, VersionRange::exactly(Version::new(7, 0, 0)));
+    // A switch became an enum in 6.0.7, but `yes` is still valid.
     assert_eq!(
         judge(redis("tls-auth-clients"), &["yes"], &minor(Engine::Redis, 6, 0)).verdict,
         Verdict::Accepted
     );
     let all = judge(redis("port"), &["x"], &minor(Engine::Redis, 6, 2));
     assert_eq!(all.refusal().unwrap().0, minor(Engine::Redis, 6, 2).versions);
-    assert_eq!(judgement.spans.len(), 2);
+    assert_eq!(validation.spans.len(), 2);
 
-    let judgement = judge(redis("oom-score-adj"), &["no"], &minor(Engine::Redis, 6, 0));
-    assert_eq!(judgement.refusal().unwrap().1, &Reason::NotInThisVersion { stage: Stage::Parse });
-    let judgement = judge(redis("maxmemory"), &["1gb"], &minor(Engine::Redis, 6, 0));
-    assert_eq!((judgement.verdict, judgement.value()), (Verdict::Accepted, Some(&Value::Bytes(1 << 30))));
+    let validation = judge(redis("oom-score-adj"), &["no"], &minor(Engine::Redis, 6, 0));
+    assert_eq!(validation.refusal().unwrap().1, &Reason::NotInThisVersion { stage: Stage::Parse });
+    let validation = judge(redis("maxmemory"), &["1gb"], &minor(Engine::Redis, 6, 0));
+    assert_eq!((validation.verdict, validation.value()), (Verdict::Accepted, Some(&Value::Bytes(1 << 30))));
 
-    // It is only clamped from 6.2.2 on, but no patch refuses it.
-    let judgement = judge(redis("hz"), &["1000"], &minor(Engine::Redis, 6, 2));
-    assert_eq!(judgement.verdict, Verdict::Reinterpreted);
+    // It is only clamped from 6.2.2 on, but no patch rejects it.
+    let validation = judge(redis("hz"), &["1000"], &minor(Engine::Redis, 6, 2));
+    assert_eq!(validation.verdict, Verdict::Reinterpreted);
 }
 
 #[test]
@@ -192,25 +192,28 @@ fn features_of_the_build_matter() {
 
 #[test]
 fn quirks_are_reported() {
-    let note = |name, version, args: &[&str]| judged(name, version, args).misread();
-    assert_eq!(note("maxmemory", "7.0.15", &["99999999999gb"]), Some(Misread::Wraps));
-    assert_eq!(note("maxmemory", "7.0.15", &[""]), Some(Misread::EmptyIsZero));
-    assert_eq!(note("maxmemory", "7.0.15", &["1k"]), None);
-    assert_eq!(note("save", "6.2.16", &["900", "1", "300", "10"]), Some(Misread::LineIgnored));
-    assert_eq!(note("unixsocketperm", "6.2.16", &["888"]), Some(Misread::GarbageRead));
+    let misread = |name, version, args: &[&str]| validated(name, version, args).misread();
+    assert_eq!(misread("maxmemory", "7.0.15", &["99999999999gb"]), Some(Misread::Wraps));
+    assert_eq!(misread("maxmemory", "7.0.15", &[""]), Some(Misread::EmptyIsZero));
+    assert_eq!(misread("maxmemory", "7.0.15", &["1k"]), None);
+    assert_eq!(misread("save", "6.2.16", &["900", "1", "300", "10"]), Some(Misread::LineIgnored));
+    assert_eq!(misread("unixsocketperm", "6.2.16", &["888"]), Some(Misread::GarbageRead));
     assert_eq!(
-        note("client-output-buffer-limit", "6.2.16", &["normal", "foo", "0", "0"]),
+        misread("client-output-buffer-limit", "6.2.16", &["normal", "foo", "0", "0"]),
         Some(Misread::GarbageRead)
     );
-    assert_eq!(note("hz", "7.2.6", &["1000"]), Some(Misread::Clamped { min: 1, max: 500 }));
-    assert_eq!(judged("hz", "6.0.20", &["0"]).refusal().unwrap().1, &Reason::CrashesTheServer);
-    assert_eq!(judged("timeout", "7.2.6", &["5", "#", "x"]).refusal().unwrap().1, &Reason::TrailingComment);
-    let seconds = judged("timeout", "7.2.6", &["1h"]);
+    assert_eq!(misread("hz", "7.2.6", &["1000"]), Some(Misread::Clamped { min: 1, max: 500 }));
+    assert_eq!(validated("hz", "6.0.20", &["0"]).refusal().unwrap().1, &Reason::CrashesTheServer);
+    assert_eq!(
+        validated("timeout", "7.2.6", &["5", "#", "x"]).refusal().unwrap().1,
+        &Reason::TrailingComment
+    );
+    let seconds = validated("timeout", "7.2.6", &["1h"]);
     assert_eq!(seconds.refusal().unwrap().1, &Reason::NotAnInteger(IntegerFault::Unit { means: 3600 }));
 }
 
 #[test]
-fn lines_add_up_or_replace_each_other() {
+fn lines_accumulate_or_replace_each_other() {
     let target = exactly(Engine::Redis, "7.2.6");
     let value = |name: &str, lines: &[&[&str]]| {
         let lines: Vec<Vec<&str>> = lines.iter().map(|line| line.to_vec()).collect();
@@ -300,7 +303,7 @@ fn files_that_do_not_start() {
 fn unknown_names() {
     let plain = |version| exactly(Engine::Redis, version);
     let with_modules =
-        Target { build: Build { modules: Modules::ANY, ..FULL }, ..exactly(Engine::Redis, "8.0.2") };
+        Target { build: Build { modules: Modules::ANY, ..FULL_BUILD }, ..exactly(Engine::Redis, "8.0.2") };
     assert_eq!(unknown_directive("no.such", 1, &plain("6.2.16")), Unknown::Fatal);
     assert_eq!(unknown_directive("no.such", 1, &plain("7.2.6")), Unknown::FatalLater);
     assert_eq!(unknown_directive("no.such", 0, &plain("7.2.6")), Unknown::Fatal);

@@ -1,6 +1,5 @@
 //! Sizes and durations in the spec language, such as the memory of a host or a time to live.
 
-use std::fmt;
 use std::time::Duration;
 
 use super::memory::UNITS;
@@ -35,8 +34,8 @@ pub fn rounded(bytes: u64) -> String {
     format!("{}.{}{name}", tenths / 10, tenths % 10)
 }
 
-/// The intended size for a text with common units, in the servers' syntax: `4 GB`, `4GiB` and `4G` are `4gb`. People
-/// who write them do not mean powers of 1000.
+/// Converts common size notations to the servers' syntax: `4 GB`, `4GiB` and `4G` all become `4gb`, because users
+/// rarely mean powers of 1000.
 pub fn size_meant(text: &str) -> Option<String> {
     let text = text.trim();
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
@@ -54,62 +53,33 @@ pub fn size_meant(text: &str) -> Option<String> {
     Some(format!("{number}{unit}"))
 }
 
-/// Why a text is not a size.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadSize {
-    /// It does not begin with a number.
+    #[error("a size is a whole number with a unit, such as `64mb` or `32gb`")]
     NoNumber,
-    /// `1.5gb`: only whole numbers.
+    #[error("a size is a whole number: write `1536mb` in place of `1.5gb`")]
     Fraction,
-    /// The unit is not one of Redis's.
+    #[error("the units of a size are b, k (1000), kb (1024), m, mb, g and gb")]
     Unit,
-    /// More than 64 bits.
+    #[error("the size does not fit into 64 bits")]
     TooLarge,
 }
 
-impl fmt::Display for BadSize {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            BadSize::NoNumber => "a size is a whole number with a unit, such as `64mb` or `32gb`",
-            BadSize::Fraction => "a size is a whole number: write `1536mb` in place of `1.5gb`",
-            BadSize::Unit => "the units of a size are b, k (1000), kb (1024), m, mb, g and gb",
-            BadSize::TooLarge => "the size does not fit into 64 bits",
-        })
-    }
-}
-
-impl std::error::Error for BadSize {}
-
-/// Why a text is not a duration.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadDuration {
-    /// It does not begin with a number.
+    #[error("a duration is a whole number with a unit, such as `500ms` or `1h`")]
     NoNumber,
-    /// `1.5h`: only whole numbers.
+    #[error("a duration is a whole number: write `90m` in place of `1.5h`")]
     Fraction,
-    /// The unit is missing.
+    #[error("a duration needs its unit: us, ms, s, m, h, d or w")]
     NoUnit,
-    /// The unit is unknown.
+    #[error("the units of a duration are us, ms, s, m, h, d and w")]
     Unit,
-    /// Longer than 64 bits of microseconds.
+    #[error("the duration is too long")]
     TooLarge,
 }
 
-impl fmt::Display for BadDuration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            BadDuration::NoNumber => "a duration is a whole number with a unit, such as `500ms` or `1h`",
-            BadDuration::Fraction => "a duration is a whole number: write `90m` in place of `1.5h`",
-            BadDuration::NoUnit => "a duration needs its unit: us, ms, s, m, h, d or w",
-            BadDuration::Unit => "the units of a duration are us, ms, s, m, h, d and w",
-            BadDuration::TooLarge => "the duration is too long",
-        })
-    }
-}
-
-impl std::error::Error for BadDuration {}
-
-/// Reads a size in bytes, with Redis's units in any case: `64mb`, `1k` (1000), `1kb` (1024), `512`.
+/// Reads a size in bytes, with Redis's units (case-insensitive): `64mb`, `1k` (1000), `1kb` (1024), `512`.
 pub fn parse_size(text: &str) -> Result<u64, BadSize> {
     let (number, unit) = number_and_unit(text);
     if number.is_empty() {

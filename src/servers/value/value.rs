@@ -11,15 +11,15 @@ use super::percentiles::Percentile;
 use super::save::SavePoint;
 use super::units::size_text;
 
-/// A directive's value in canonical form: texts that mean the same to a server give the same value. What a value
+/// A directive's value in canonical form: strings that mean the same to a server give the same value. What a value
 /// means depends on its directive.
 ///
-/// A text may be a secret: check [`Directive::secret`] before printing a value.
+/// A string may be a secret: check [`Directive::secret`] before printing a value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     /// `yes` or `no`.
     Bool(bool),
-    /// A word of an enumeration, as printed by the server.
+    /// An enum value, as printed by the server.
     Word(&'static str),
     /// Words of bit flags in the server's order, each once; never empty, because the empty set has its own word.
     Flags(Vec<&'static str>),
@@ -43,7 +43,7 @@ pub enum Value {
     Events(Events),
     /// Percentiles, in order.
     Percentiles(Vec<Percentile>),
-    /// Scores of a primary, a replica, a saving child.
+    /// Scores of a primary, a replica and a background child process.
     OomScores([i16; 3]),
     /// The primary of a replica; `None` for `no one`.
     Primary(Option<Primary>),
@@ -56,7 +56,6 @@ pub enum Value {
 pub struct Primary {
     /// Host name or address, as written.
     pub host: Vec<u8>,
-    /// TCP port.
     pub port: u16,
 }
 
@@ -70,7 +69,6 @@ impl Value {
         }
     }
 
-    /// A number of bytes.
     pub fn as_bytes(&self) -> Option<u64> {
         match self {
             Value::Bytes(bytes) => Some(*bytes),
@@ -78,7 +76,6 @@ impl Value {
         }
     }
 
-    /// A word of an enumeration.
     pub fn as_word(&self) -> Option<&'static str> {
         match self {
             Value::Word(word) => Some(word),
@@ -86,7 +83,6 @@ impl Value {
         }
     }
 
-    /// Whether a switch is on.
     pub fn as_switch(&self) -> Option<bool> {
         match self {
             Value::Bool(on) => Some(*on),
@@ -105,16 +101,16 @@ impl Value {
             Value::Percent(percent) => format!("{percent}%").into_bytes(),
             Value::Octal(bits) => format!("{bits:o}").into_bytes(),
             Value::Text(text) => text.clone(),
-            Value::Save(points) => joined(points),
+            Value::Save(points) => join_with_spaces(points),
             Value::Addresses(addresses) => {
                 addresses.iter().map(|a| until_nul(a)).collect::<Vec<_>>().join(&b' ')
             }
             Value::OutputLimits(limits) => {
-                limits.completed(default_of(directive, version)).to_string().into_bytes()
+                limits.with_defaults(default_of(directive, version)).to_string().into_bytes()
             }
             Value::Events(events) => events.printed(all_events(directive, version)).into_bytes(),
-            Value::Percentiles(percentiles) => joined(percentiles),
-            Value::OomScores(scores) => joined(scores),
+            Value::Percentiles(percentiles) => join_with_spaces(percentiles),
+            Value::OomScores(scores) => join_with_spaces(scores),
             Value::Primary(None) => Vec::new(),
             Value::Primary(Some(primary)) => primary.printed(),
             Value::Args(args) => args.join(&b' '),
@@ -138,8 +134,8 @@ impl Value {
             Value::Addresses(addresses) => vec![or_empty(addresses.clone())],
             Value::OutputLimits(limits) => limits.lines(),
             Value::Events(events) => one_argument(events.letters().into_bytes()),
-            Value::Percentiles(percentiles) => vec![or_empty(texts(percentiles))],
-            Value::OomScores(scores) => vec![texts(scores)],
+            Value::Percentiles(percentiles) => vec![or_empty(to_arguments(percentiles))],
+            Value::OomScores(scores) => vec![to_arguments(scores)],
             Value::Primary(None) => vec![vec![b"no".to_vec(), b"one".to_vec()]],
             Value::Primary(Some(primary)) => {
                 vec![vec![primary.host.clone(), primary.port.to_string().into_bytes()]]
@@ -165,7 +161,7 @@ impl Primary {
 }
 
 impl fmt::Debug for Value {
-    // A text may be a password, so it must not appear in panics and logs.
+    // A string may be a password, so it must not appear in panics and logs.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Value::Text(text) => write!(f, "Text({} bytes)", text.len()),
@@ -197,12 +193,10 @@ fn all_events(directive: &Directive, version: Version) -> &'static str {
     }
 }
 
-/// The two words of a switch.
 fn yes_or_no(yes: bool) -> &'static [u8] {
     if yes { b"yes" } else { b"no" }
 }
 
-/// One line with one argument.
 fn one_argument(argument: Vec<u8>) -> Vec<Vec<Vec<u8>>> {
     vec![vec![argument]]
 }
@@ -212,12 +206,11 @@ fn or_empty(args: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     if args.is_empty() { vec![Vec::new()] } else { args }
 }
 
-/// Each item as a text.
-fn texts<T: fmt::Display>(items: &[T]) -> Vec<Vec<u8>> {
+fn to_arguments<T: fmt::Display>(items: &[T]) -> Vec<Vec<u8>> {
     items.iter().map(|item| item.to_string().into_bytes()).collect()
 }
 
 /// The items, separated by spaces.
-fn joined<T: fmt::Display>(items: &[T]) -> Vec<u8> {
-    texts(items).join(&b' ')
+fn join_with_spaces<T: fmt::Display>(items: &[T]) -> Vec<u8> {
+    to_arguments(items).join(&b' ')
 }

@@ -1,7 +1,5 @@
 //! A value as written in a spec, and the lines for it in a server's file.
 
-use std::fmt;
-
 use crate::servers::catalog::{Directive, Facts, Kind, Repeat, Special, Version};
 use crate::servers::text::conf::quote_conf;
 
@@ -12,56 +10,41 @@ use super::resplit::split;
 pub enum Written<'a> {
     /// `true` and `false` stand for `yes` and `no`.
     Bool(bool),
-    /// A whole number, in decimal.
     Integer(i64),
-    /// Any other number.
     Float(f64),
-    /// A text in the server's syntax.
+    /// A string in the server's syntax.
     Text(&'a str),
     /// A list: of words, addresses or lines.
     List(Vec<Written<'a>>),
 }
 
 /// A value whose shape does not fit the directive.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadShape {
-    /// The directive takes one value.
+    #[error("it must be one value, not a list")]
     NotAList,
-    /// A list inside of a list.
+    #[error("a list must not hold lists")]
     NestedList,
     /// Octal numbers must be strings: TOML would read them as decimal numbers.
+    #[error("write the octal number as a string, such as \"770\"")]
     OctalAsText,
-    /// A text has an unclosed quote.
+    #[error("a quote is not closed")]
     UnbalancedQuotes,
-    /// The directive does not exist in this version.
+    #[error("this version does not know the directive")]
     NotInThisVersion,
 }
 
-impl fmt::Display for BadShape {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            BadShape::NotAList => "it must be one value, not a list",
-            BadShape::NestedList => "a list must not hold lists",
-            BadShape::OctalAsText => "write the octal number as a string, such as \"770\"",
-            BadShape::UnbalancedQuotes => "a quote is not closed",
-            BadShape::NotInThisVersion => "this version does not know the directive",
-        })
-    }
-}
-
-impl std::error::Error for BadShape {}
-
 /// How a value becomes the arguments of a directive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Shape {
+enum ArgLayout {
     /// One value, one argument.
-    One,
+    Single,
     /// A list of arguments on one line.
     Arguments,
     /// A list of lines, each of several arguments.
     Lines,
     /// A list of lines with one argument each.
-    LinesOfOne,
+    SingleArgLines,
 }
 
 /// The arguments of every line for a value, as input for [`fold_lines`](super::fold_lines).
@@ -78,30 +61,30 @@ pub fn written_lines(
     if octal && matches!(value, Written::Integer(_)) {
         return Err(BadShape::OctalAsText);
     }
-    match (shape(facts), value) {
-        (Shape::LinesOfOne, Written::List(items)) => {
+    match (layout(facts), value) {
+        (ArgLayout::SingleArgLines, Written::List(items)) => {
             items.iter().map(|item| Ok(vec![scalar(item)?])).collect()
         }
-        (Shape::One | Shape::LinesOfOne, value) => Ok(vec![vec![scalar(value)?]]),
-        (_, Written::List(items)) if items.is_empty() => Ok(nothing(facts)),
-        (Shape::Arguments, Written::List(items)) => {
-            Ok(vec![items.iter().map(nested).collect::<Result<_, BadShape>>()?])
+        (ArgLayout::Single | ArgLayout::SingleArgLines, value) => Ok(vec![vec![scalar(value)?]]),
+        (_, Written::List(items)) if items.is_empty() => Ok(empty_list_lines(facts)),
+        (ArgLayout::Arguments, Written::List(items)) => {
+            Ok(vec![items.iter().map(list_item).collect::<Result<_, BadShape>>()?])
         }
-        (Shape::Lines, Written::List(items)) => items.iter().map(line).collect(),
+        (ArgLayout::Lines, Written::List(items)) => items.iter().map(line).collect(),
         (_, value) => Ok(vec![line(value)?]),
     }
 }
 
 /// Whether a value may be a list.
 pub fn takes_list(facts: &Facts) -> bool {
-    shape(facts) != Shape::One
+    layout(facts) != ArgLayout::Single
 }
 
-/// The arguments of a line as one text, which [`written_lines`] splits into them again. Bytes that are not UTF-8 are
+/// The arguments of a line as one string, which [`written_lines`] splits into them again. Bytes that are not UTF-8 are
 /// escaped if the directive splits its value, else replaced.
 pub fn line_text(facts: &Facts, args: &[&[u8]]) -> String {
-    match (shape(facts), args) {
-        (Shape::One | Shape::LinesOfOne, [only]) => String::from_utf8_lossy(only).into_owned(),
+    match (layout(facts), args) {
+        (ArgLayout::Single | ArgLayout::SingleArgLines, [only]) => String::from_utf8_lossy(only).into_owned(),
         (_, [[]]) => String::new(),
         _ => {
             let quoted = args.iter().map(|arg| quote_conf(arg).unwrap_or_default());
@@ -110,8 +93,7 @@ pub fn line_text(facts: &Facts, args: &[&[u8]]) -> String {
     }
 }
 
-/// The shape of a directive's values.
-fn shape(facts: &Facts) -> Shape {
+fn layout(facts: &Facts) -> ArgLayout {
     match facts.kind {
         Kind::Flags(_)
         | Kind::Special(
@@ -119,7 +101,7 @@ fn shape(facts: &Facts) -> Shape {
             | Special::LatencyTrackingInfoPercentiles
             | Special::OomScoreAdjValues { .. }
             | Special::Replicaof { .. },
-        ) => Shape::Arguments,
+        ) => ArgLayout::Arguments,
         Kind::Special(
             Special::Save { .. }
             | Special::ClientOutputBufferLimit { .. }
@@ -127,15 +109,15 @@ fn shape(facts: &Facts) -> Shape {
             | Special::Loadmodule
             | Special::RenameCommand
             | Special::Sentinel,
-        ) => Shape::Lines,
-        Kind::Special(Special::Include { .. }) => Shape::LinesOfOne,
-        _ if facts.repeat == Repeat::Accumulate => Shape::LinesOfOne,
-        _ => Shape::One,
+        ) => ArgLayout::Lines,
+        Kind::Special(Special::Include { .. }) => ArgLayout::SingleArgLines,
+        _ if facts.repeat == Repeat::Accumulate => ArgLayout::SingleArgLines,
+        _ => ArgLayout::Single,
     }
 }
 
 /// The meaning of an empty list: "none" if the directive supports that, otherwise no line.
-fn nothing(facts: &Facts) -> Vec<Vec<Vec<u8>>> {
+fn empty_list_lines(facts: &Facts) -> Vec<Vec<Vec<u8>>> {
     match facts.kind {
         Kind::Special(
             Special::User
@@ -151,17 +133,15 @@ fn nothing(facts: &Facts) -> Vec<Vec<Vec<u8>>> {
 
 /// The arguments of a line, split as the servers split it; an empty string is one empty argument.
 fn line(value: &Written<'_>) -> Result<Vec<Vec<u8>>, BadShape> {
-    let text = nested(value)?;
+    let text = list_item(value)?;
     let args = split(&text).ok_or(BadShape::UnbalancedQuotes)?;
     Ok(if args.is_empty() { vec![text] } else { args })
 }
 
-/// One item of a list.
-fn nested(value: &Written<'_>) -> Result<Vec<u8>, BadShape> {
+fn list_item(value: &Written<'_>) -> Result<Vec<u8>, BadShape> {
     scalar(value).map_err(|_| BadShape::NestedList)
 }
 
-/// One argument.
 pub(super) fn scalar(value: &Written<'_>) -> Result<Vec<u8>, BadShape> {
     Ok(match value {
         Written::Bool(true) => b"yes".to_vec(),

@@ -80,7 +80,6 @@ fn no_command_shows_a_secret() {
         (&["man", "-o", "man"], 0),
         (&["completions", "bash"], 0),
         (&["--help"], 0),
-        (&["dev", "verify-catalog", "./no-such-program"], 3),
     ];
     for planted in Planted::newest() {
         for &(args, code) in ENDS {

@@ -10,14 +10,9 @@ use crate::support::servers::{Engine, Servers};
 use crate::support::tools::{python, succeed, tool};
 
 #[test]
-fn the_pictures_are_current() {
-    let draw =
-        |format| succeed(&mut cachewright(&["graph", "examples/shop/production.toml", "--format", format]));
-    insta::assert_snapshot!("mermaid", draw("mermaid"));
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write("docs/picture/graph.svg", draw("svg")).unwrap();
-    }
-    assert_eq!(fs::read_to_string("docs/picture/graph.svg").unwrap(), draw("svg"), "set UPDATE_DOCS=1");
+fn graph_prints_mermaid() {
+    let graph = succeed(&mut cachewright(&["graph", "examples/shop/production.toml", "--format", "mermaid"]));
+    insta::assert_snapshot!("mermaid", graph);
 }
 
 #[test]

@@ -1,5 +1,5 @@
 use super::read::{Rules, read_words};
-use super::rule::has_blank;
+use super::rule::has_whitespace_or_nul;
 use crate::servers::text::conf::Directive;
 use crate::servers::text::lines::{lines, trim};
 use crate::servers::text::{Problem, Span, SyntaxError, Word};
@@ -14,22 +14,18 @@ pub struct AclFile {
 /// One line, including its line break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AclLine {
-    /// The whole line.
     pub span: Span,
-    /// The line without its line break and surrounding blanks.
+    /// The line without its line break and surrounding whitespace.
     pub content: Span,
-    /// Its meaning.
     pub kind: AclLineKind,
 }
 
-/// The meaning of a line for a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AclLineKind {
-    /// Nothing.
     Blank,
     /// A user, possibly with errors in its rules.
     User(AclUser),
-    /// A line that servers refuse as a whole.
+    /// A line that servers reject as a whole.
     Bad(SyntaxError),
 }
 
@@ -38,12 +34,11 @@ pub enum AclLineKind {
 pub struct AclUser {
     /// The name. It is empty after two spaces, because servers read `user  on` that way.
     pub name: Word,
-    /// The rules after the name.
     pub rules: Rules,
 }
 
 impl AclFile {
-    /// Reads a file. This never fails; [`AclFile::errors`] has everything that servers refuse.
+    /// Reads a file. This never fails; [`AclFile::errors`] has everything that servers reject.
     pub fn parse(text: impl Into<Vec<u8>>) -> Self {
         let text = text.into();
         let read = |span| {
@@ -54,7 +49,6 @@ impl AclFile {
         Self { text, lines }
     }
 
-    /// All lines, in order.
     pub fn lines(&self) -> &[AclLine] {
         &self.lines
     }
@@ -64,12 +58,11 @@ impl AclFile {
         &self.text
     }
 
-    /// The bytes of a span of this file.
     pub fn bytes(&self, span: Span) -> &[u8] {
         span.of(&self.text)
     }
 
-    /// The users, each with the index of its line. A name can appear twice: 6.x uses the last one, 7.0 refuses the
+    /// The users, each with the index of its line. A name can appear twice: 6.x uses the last one, 7.0 rejects the
     /// file.
     pub fn users(&self) -> impl Iterator<Item = (usize, &AclUser)> {
         self.lines.iter().enumerate().filter_map(|(index, line)| match &line.kind {
@@ -78,7 +71,7 @@ impl AclFile {
         })
     }
 
-    /// Everything that is wrong, in order of lines.
+    /// All syntax errors, in line order.
     pub fn errors(&self) -> impl Iterator<Item = &SyntaxError> {
         self.lines.iter().flat_map(|line| match &line.kind {
             AclLineKind::Blank => &[],
@@ -90,8 +83,8 @@ impl AclFile {
 
 fn read_line(text: &[u8], span: Span, content: Span) -> AclLineKind {
     if let Some(nul) = span.of(text).iter().position(|&byte| byte == 0) {
-        let place = Span::new(nul, nul + 1).shifted(span.start);
-        return AclLineKind::Bad(SyntaxError::new(place, Problem::Nul));
+        let nul_range = Span::new(nul, nul + 1).shifted(span.start);
+        return AclLineKind::Bad(SyntaxError::new(nul_range, Problem::Nul));
     }
     if content.is_empty() {
         return AclLineKind::Blank;
@@ -99,7 +92,7 @@ fn read_line(text: &[u8], span: Span, content: Span) -> AclLineKind {
     let words = split_words(text, content);
     match words.as_slice() {
         [user, name, rules @ ..] if user.value == b"user" => {
-            if has_blank(&name.value) {
+            if has_whitespace_or_nul(&name.value) {
                 return AclLineKind::Bad(SyntaxError::new(name.span, Problem::AclName));
             }
             let rules: Vec<Word> = rules.iter().map(|word| trim_word(text, word)).collect();
@@ -135,16 +128,16 @@ fn trim_word(text: &[u8], word: &Word) -> Word {
     if word.value.starts_with(b"(") || opens { word.clone() } else { Word { value: value.to_vec(), span } }
 }
 
-/// Reads a `user` line of redis.conf, where `user` can have any case, quotes work, and nothing is trimmed.
+/// Reads a `user` line of redis.conf, where `user` is case-insensitive, quotes work, and nothing is trimmed.
 ///
 /// # Errors
-/// No name, or one with blanks. Errors in the rules are part of the result.
+/// No name, or one with whitespace. Errors in the rules are part of the result.
 pub fn read_conf_user(line: &Directive) -> Result<AclUser, SyntaxError> {
     let word = |arg: &crate::servers::text::conf::Arg| Word { value: arg.value.clone(), span: arg.span };
     let Some((name, rules)) = line.args.split_first().filter(|_| line.is("user")) else {
         return Err(SyntaxError::new(line.span(), Problem::AclNotUser));
     };
-    if has_blank(&name.value) {
+    if has_whitespace_or_nul(&name.value) {
         return Err(SyntaxError::new(name.span, Problem::AclName));
     }
     let rules: Vec<Word> = rules.iter().map(word).collect();
@@ -174,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_servers_refuse() {
+    fn lines_that_servers_reject() {
         assert_eq!(
             problems("# c\nUSER a on\nuser\nuser\ta on\nalice on\n"),
             [
@@ -226,14 +219,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_survive(text in proptest::collection::vec(any::<u8>(), 0..120)) {
+        fn arbitrary_bytes_round_trip(text in proptest::collection::vec(any::<u8>(), 0..120)) {
             let file = AclFile::parse(text.clone());
             prop_assert_eq!(file.to_bytes(), &text[..]);
             prop_assert_eq!(file.lines().iter().map(|line| line.span.range().len()).sum::<usize>(), text.len());
         }
 
         #[test]
-        fn any_rules_are_read(rules in "[-+@~%&()<>#!|RWa\"' \t=,0]{0,24}") {
+        fn spans_stay_in_bounds(rules in "[-+@~%&()<>#!|RWa\"' \t=,0]{0,24}") {
             let text = format!("user a {rules}");
             for error in AclFile::parse(text.as_str()).errors() {
                 prop_assert!(error.span.end as usize <= text.len());

@@ -1,37 +1,33 @@
 use super::AclRule;
 use crate::servers::text::conf::split_args;
 use crate::servers::text::lines::is_space;
-use crate::servers::text::mapped::Mapped;
+use crate::servers::text::mapped::MappedBytes;
 use crate::servers::text::{Problem, Span, SyntaxError, Word};
 
-/// A rule and its place.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpannedRule {
-    /// The rule.
     pub rule: AclRule,
     /// The span of its word, or of all words of a selector.
     pub span: Span,
-    /// For a selector: the place of each of its rules, in order.
+    /// For a selector: the span of each of its rules, in order.
     pub inner: Vec<Span>,
 }
 
-/// The rules in a list of words, and the errors.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Rules {
     /// The rules, in order. The order matters.
     pub rules: Vec<SpannedRule>,
-    /// The errors, in order.
     pub errors: Vec<SyntaxError>,
 }
 
 impl Rules {
-    /// The rules without their places.
+    /// The rules without their spans.
     pub fn plain(&self) -> Vec<AclRule> {
         self.rules.iter().map(|rule| rule.rule.clone()).collect()
     }
 }
 
-/// Reads rules from one string: `~app:* +@read -@dangerous`. Words are separated by any amount of ASCII white space.
+/// Reads rules from one string: `~app:* +@read -@dangerous`. Words are separated by any amount of ASCII whitespace.
 /// Spans are relative to `text`.
 pub fn read_rules(text: &str) -> Rules {
     let mut words = Vec::new();
@@ -48,38 +44,38 @@ pub fn read_rules(text: &str) -> Rules {
 /// Reads rules that are already split into words, such as the arguments of a `user` line.
 ///
 /// Empty words are ignored. A word that starts with `(` but does not end with `)` is joined with the words after it,
-/// up to one that ends with `)`. A second `(` inside is an error: 7.2 reads it as a rule and refuses it, 7.0 starts
+/// up to one that ends with `)`. A second `(` inside is an error: 7.2 reads it as a rule and rejects it, 7.0 starts
 /// again and forgets the words before it (tested on 7.0.15).
 pub fn read_words(words: &[Word]) -> Rules {
-    let mut read = Rules::default();
+    let mut parsed = Rules::default();
     let mut rest = words.iter();
     while let Some(word) = rest.next() {
         if word.value.is_empty() {
             continue;
         }
         if !word.value.starts_with(b"(") {
-            read.word(word);
+            parsed.push_word(word);
             continue;
         }
-        let mut text = Mapped::default();
+        let mut text = MappedBytes::default();
         text.push_word(&word.value, word.span);
         let mut span = word.span;
         while !text.bytes().ends_with(b")") {
             let Some(next) = rest.next() else {
-                read.errors.push(SyntaxError::new(word.span, Problem::AclUnclosedSelector));
-                return read;
+                parsed.errors.push(SyntaxError::new(word.span, Problem::AclUnclosedSelector));
+                return parsed;
             };
             text.push(b' ', Span { start: span.end, end: next.span.start });
             text.push_word(&next.value, next.span);
             span = span.to(next.span);
         }
-        read.selector(&text, span);
+        parsed.push_selector(&text, span);
     }
-    read
+    parsed
 }
 
 impl Rules {
-    fn word(&mut self, word: &Word) {
+    fn push_word(&mut self, word: &Word) {
         match AclRule::read(&word.value) {
             Ok(rule) => self.rules.push(SpannedRule { rule, span: word.span, inner: Vec::new() }),
             Err(problem) => self.errors.push(SyntaxError::new(word.span, problem)),
@@ -87,7 +83,7 @@ impl Rules {
     }
 
     /// A selector is split once more, with the quotes of redis.conf.
-    fn selector(&mut self, text: &Mapped, span: Span) {
+    fn push_selector(&mut self, text: &MappedBytes, span: Span) {
         let bytes = text.bytes();
         let Ok(args) = split_args(&bytes[1..bytes.len() - 1], 1) else {
             self.errors.push(SyntaxError::new(span, Problem::AclSelectorQuotes));
@@ -96,14 +92,14 @@ impl Rules {
         let mut rules = Vec::new();
         let mut inner = Vec::new();
         for arg in args {
-            let place = text.source(arg.span);
+            let source = text.source(arg.span);
             match AclRule::read(&arg.value) {
                 Ok(rule) if rule.fits_selector() => {
                     rules.push(rule);
-                    inner.push(place);
+                    inner.push(source);
                 }
-                Ok(_) => self.errors.push(SyntaxError::new(place, Problem::AclNotInSelector)),
-                Err(problem) => self.errors.push(SyntaxError::new(place, problem)),
+                Ok(_) => self.errors.push(SyntaxError::new(source, Problem::AclNotInSelector)),
+                Err(problem) => self.errors.push(SyntaxError::new(source, problem)),
             }
         }
         self.rules.push(SpannedRule { rule: AclRule::Selector(rules), span, inner });
@@ -123,11 +119,11 @@ mod tests {
     }
 
     #[test]
-    fn words_have_places() {
+    fn rules_have_spans() {
         let text = " ~session:*\n+@read  -@dangerous ";
         let read = read_rules(text);
-        let places: Vec<_> = read.rules.iter().map(|rule| &text[rule.span.range()]).collect();
-        assert_eq!(places, ["~session:*", "+@read", "-@dangerous"]);
+        let sources: Vec<_> = read.rules.iter().map(|rule| &text[rule.span.range()]).collect();
+        assert_eq!(sources, ["~session:*", "+@read", "-@dangerous"]);
         assert!(read.errors.is_empty());
     }
 
@@ -176,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn quoted_arguments_of_a_conf_line_keep_their_blanks() {
+    fn quoted_arguments_of_a_conf_line_keep_their_whitespace() {
         let words = [
             Word { value: b">two words".to_vec(), span: Span::new(0, 12) },
             Word { value: b"(~a +get)".to_vec(), span: Span::new(13, 24) },

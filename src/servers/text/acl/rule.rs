@@ -19,13 +19,10 @@ impl<T> fmt::Debug for Sensitive<T> {
 /// passwords are bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum AclRule {
-    /// `on`
     On,
-    /// `off`
     Off,
     /// `nopass`: any password works.
     NoPass,
-    /// `resetpass`
     ResetPass,
     /// `reset`: back to the state of a new user.
     Reset,
@@ -39,26 +36,22 @@ pub enum AclRule {
     RemoveHash(Sensitive<String>),
     /// `~pattern`, `%R~pattern`, `%W~pattern`; at least one of the two is true. `%` needs 7.0.
     KeyPattern {
-        /// Keys may be read.
         read: bool,
-        /// Keys may be written.
         write: bool,
         /// A glob.
         pattern: Vec<u8>,
     },
     /// `allkeys`, `~*`
     AllKeys,
-    /// `resetkeys`
     ResetKeys,
     /// `&pattern`, from 6.2 on.
     Channel(Vec<u8>),
     /// `allchannels`, `&*`
     AllChannels,
-    /// `resetchannels`
     ResetChannels,
     /// `+command`, `-command`, `+command|sub`
     Command {
-        /// `+`
+        /// `true` for `+`.
         allow: bool,
         /// The command, without its subcommand.
         name: String,
@@ -67,7 +60,7 @@ pub enum AclRule {
     },
     /// `+@category`, `-@category`
     Category {
-        /// `+`
+        /// `true` for `+`.
         allow: bool,
         /// The category, without `@`.
         name: String,
@@ -78,7 +71,6 @@ pub enum AclRule {
     NoCommands,
     /// `sanitize-payload`, from 6.2 on.
     SanitizePayload,
-    /// `skip-sanitize-payload`
     SkipSanitizePayload,
     /// `clearselectors`, from 7.0 on.
     ClearSelectors,
@@ -115,7 +107,7 @@ impl AclRule {
 
     /// Reads one word that is not a selector.
     ///
-    /// Keywords can have any case, as with `strcasecmp`. It is stricter than servers, which accept some nonsense:
+    /// Keywords are case-insensitive, as with `strcasecmp`. It is stricter than servers, which accept some nonsense:
     /// `%R` without `~` (an empty pattern), `%~x` on 7.0 (a pattern without permission).
     pub(super) fn read(word: &[u8]) -> Result<Self, Problem> {
         if let Some(rule) = keyword(word) {
@@ -163,12 +155,12 @@ fn keyword(word: &[u8]) -> Option<AclRule> {
     })
 }
 
-/// `ACLStringHasSpaces`: blanks as in `isspace`, and NUL.
-pub(super) fn has_blank(bytes: &[u8]) -> bool {
+/// `ACLStringHasSpaces`: whitespace as in `isspace`, and NUL.
+pub(super) fn has_whitespace_or_nul(bytes: &[u8]) -> bool {
     bytes.iter().any(|&byte| is_space(byte) || byte == 0)
 }
 
-/// `ACLCheckPasswordHash`: capitals are refused.
+/// `ACLCheckPasswordHash`: capitals are rejected.
 pub(super) fn is_hash(hash: &[u8]) -> bool {
     hash.len() == 64 && hash.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
@@ -181,7 +173,7 @@ fn read_hash(hash: &[u8]) -> Result<Sensitive<String>, Problem> {
 }
 
 fn read_pattern(pattern: &[u8]) -> Result<Vec<u8>, Problem> {
-    if has_blank(pattern) { Err(Problem::AclBlank) } else { Ok(pattern.to_vec()) }
+    if has_whitespace_or_nul(pattern) { Err(Problem::AclBlank) } else { Ok(pattern.to_vec()) }
 }
 
 fn read_permission(rest: &[u8]) -> Result<AclRule, Problem> {
@@ -201,7 +193,7 @@ fn read_name(name: &[u8]) -> Result<String, Problem> {
     if name.is_empty() {
         return Err(Problem::AclNoName);
     }
-    if has_blank(name) {
+    if has_whitespace_or_nul(name) {
         return Err(Problem::AclBlank);
     }
     let name = std::str::from_utf8(name).map_err(|_| Problem::AclUnknownRule)?;
@@ -295,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn debug_keeps_secrets() {
+    fn debug_hides_secrets() {
         assert_eq!(format!("{:?}", read(">secret").unwrap()), "AddPassword(***)");
     }
 }

@@ -1,13 +1,13 @@
 use super::AclRule;
-use super::rule::{has_blank, is_hash};
+use super::rule::{has_whitespace_or_nul, is_hash};
 use crate::servers::text::conf::force_quote;
 use crate::servers::text::{Format, Unrepresentable};
 
-/// The text of one rule for `ACL SETUSER`, where passwords can contain blanks.
+/// The text of one rule for `ACL SETUSER`, where passwords can contain whitespace.
 ///
 /// # Errors
-/// Rules that no server would read back: blanks in patterns and names, an invalid hash, a key pattern without any
-/// right, a rule for users in a selector.
+/// Rules that no server would read back: whitespace in patterns and names, an invalid hash, a key pattern without any
+/// permission, a user-level rule in a selector.
 pub fn write_rule(rule: &AclRule) -> Result<Vec<u8>, Unrepresentable> {
     match rule {
         AclRule::Selector(rules) => write_selector(rules),
@@ -18,8 +18,8 @@ pub fn write_rule(rule: &AclRule) -> Result<Vec<u8>, Unrepresentable> {
 /// A line of an ACL file, without its line break. Passwords and patterns may contain bytes that are not UTF-8.
 ///
 /// # Errors
-/// What [`write_rule`] refuses; a user name that is empty or contains blanks; a password with a space, a line break,
-/// a NUL byte or a tab at its end, because an ACL file has no quotes.
+/// Anything that [`write_rule`] rejects; a user name that is empty or contains whitespace; a password with a space, a
+/// line break, a NUL byte or a tab at its end, because an ACL file has no quotes.
 pub fn write_acl_line(name: &str, rules: &[AclRule]) -> Result<Vec<u8>, Unrepresentable> {
     check_name(name, Format::AclFile)?;
     let mut line = format!("user {name}").into_bytes();
@@ -33,25 +33,28 @@ pub fn write_acl_line(name: &str, rules: &[AclRule]) -> Result<Vec<u8>, Unrepres
     Ok(line)
 }
 
-fn refuse(what: &'static str, reason: &'static str) -> Unrepresentable {
+fn unrepresentable(what: &'static str, reason: &'static str) -> Unrepresentable {
     Unrepresentable::new(Format::AclRule, what, reason)
 }
 
 fn check_name(name: &str, format: Format) -> Result<(), Unrepresentable> {
-    let refuse = |reason| Err(Unrepresentable::new(format, "a user name", reason));
+    let unrepresentable = |reason| Err(Unrepresentable::new(format, "a user name", reason));
     match name {
-        "" => refuse("is empty"),
-        name if has_blank(name.as_bytes()) => refuse("contains a blank or a NUL byte, which servers refuse"),
+        "" => unrepresentable("is empty"),
+        name if has_whitespace_or_nul(name.as_bytes()) => {
+            unrepresentable("contains a blank or a NUL byte, which servers refuse")
+        }
         _ => Ok(()),
     }
 }
 
 fn check_file_password(password: &[u8]) -> Result<(), Unrepresentable> {
-    let refuse = |at, reason| Err(Unrepresentable::new(Format::AclFile, "a password", reason).at(at));
+    let unrepresentable =
+        |offset, reason| Err(Unrepresentable::new(Format::AclFile, "a password", reason).at(offset));
     match password.iter().position(|byte| matches!(byte, b' ' | b'\n' | 0)) {
-        Some(at) => refuse(at, "contains a space, a line break or a NUL byte"),
+        Some(offset) => unrepresentable(offset, "contains a space, a line break or a NUL byte"),
         None if password.ends_with(b"\t") || password.ends_with(b"\r") => {
-            refuse(password.len() - 1, "ends with a tab or a carriage return, which servers drop")
+            unrepresentable(password.len() - 1, "ends with a tab or a carriage return, which servers drop")
         }
         None => Ok(()),
     }
@@ -61,7 +64,7 @@ fn write_selector(rules: &[AclRule]) -> Result<Vec<u8>, Unrepresentable> {
     let mut text = vec![b'('];
     for (index, rule) in rules.iter().enumerate() {
         if !rule.fits_selector() {
-            return Err(refuse("a selector", "contains a rule that is only for users"));
+            return Err(unrepresentable("a selector", "contains a rule that is only for users"));
         }
         if index > 0 {
             text.push(b' ');
@@ -89,7 +92,7 @@ fn write_word(rule: &AclRule) -> Result<Vec<u8>, Unrepresentable> {
         AclRule::Command { allow, name, sub } => write_command(*allow, name, sub.as_deref())?,
         AclRule::Category { allow, name } => format!("{}@{}", sign(*allow), checked_name(name)?),
         AclRule::Databases(numbers) => write_databases(numbers)?,
-        AclRule::Selector(_) => return Err(refuse("a selector", "is inside another selector")),
+        AclRule::Selector(_) => return Err(unrepresentable("a selector", "is inside another selector")),
         AclRule::On => "on".into(),
         AclRule::Off => "off".into(),
         AclRule::NoPass => "nopass".into(),
@@ -116,18 +119,18 @@ fn prefixed(prefix: &str, rest: &[u8]) -> Vec<u8> {
 
 fn write_keys(read: bool, write: bool, pattern: &[u8]) -> Result<Vec<u8>, Unrepresentable> {
     match (read, write) {
-        // `~*` would be the keyword, and servers refuse further patterns after it.
+        // `~*` would be the keyword, and servers reject further patterns after it.
         (true, true) if pattern == b"*" => write_pattern("%RW~", pattern),
         (true, true) => write_pattern("~", pattern),
         (true, false) => write_pattern("%R~", pattern),
         (false, true) => write_pattern("%W~", pattern),
-        (false, false) => Err(refuse("a key pattern", "gives no right to read or write")),
+        (false, false) => Err(unrepresentable("a key pattern", "gives no right to read or write")),
     }
 }
 
 fn write_pattern(prefix: &str, pattern: &[u8]) -> Result<Vec<u8>, Unrepresentable> {
-    if has_blank(pattern) {
-        return Err(refuse("a pattern", "contains a blank or a NUL byte, which servers refuse"));
+    if has_whitespace_or_nul(pattern) {
+        return Err(unrepresentable("a pattern", "contains a blank or a NUL byte, which servers refuse"));
     }
     Ok(prefixed(prefix, pattern))
 }
@@ -136,13 +139,13 @@ fn write_hash(prefix: char, hash: &str) -> Result<String, Unrepresentable> {
     if is_hash(hash.as_bytes()) {
         return Ok(format!("{prefix}{hash}"));
     }
-    Err(refuse("a password hash", "is not 64 lower-case hexadecimal digits"))
+    Err(unrepresentable("a password hash", "is not 64 lower-case hexadecimal digits"))
 }
 
 fn write_command(allow: bool, name: &str, sub: Option<&str>) -> Result<String, Unrepresentable> {
     let name = checked_name(name)?;
     if name.starts_with('@') || name.contains('|') {
-        return Err(refuse("a command", "starts with `@` or contains `|`"));
+        return Err(unrepresentable("a command", "starts with `@` or contains `|`"));
     }
     match sub {
         None => Ok(format!("{}{name}", sign(allow))),
@@ -152,15 +155,15 @@ fn write_command(allow: bool, name: &str, sub: Option<&str>) -> Result<String, U
 
 fn write_databases(numbers: &[u32]) -> Result<String, Unrepresentable> {
     if numbers.is_empty() {
-        return Err(refuse("a list of databases", "is empty"));
+        return Err(unrepresentable("a list of databases", "is empty"));
     }
     let numbers: Vec<String> = numbers.iter().map(u32::to_string).collect();
     Ok(format!("db={}", numbers.join(",")))
 }
 
 fn checked_name(name: &str) -> Result<&str, Unrepresentable> {
-    if name.is_empty() || has_blank(name.as_bytes()) {
-        return Err(refuse("a command or category", "is empty, or contains a blank or a NUL byte"));
+    if name.is_empty() || has_whitespace_or_nul(name.as_bytes()) {
+        return Err(unrepresentable("a command or category", "is empty, or contains a blank or a NUL byte"));
     }
     Ok(name)
 }
@@ -205,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_rules_are_refused() {
+    fn invalid_rules_are_rejected() {
         let key = |read, pattern: &[u8]| AclRule::KeyPattern { read, write: read, pattern: pattern.to_vec() };
         let named = |name: &str| AclRule::Command { allow: true, name: name.into(), sub: None };
         let bad = [

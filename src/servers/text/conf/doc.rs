@@ -17,33 +17,26 @@ pub struct ConfDoc {
 /// One line, including its line break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfLine {
-    /// The whole line.
     pub span: Span,
-    /// The line without its line break and surrounding blanks.
+    /// The line without its line break and surrounding whitespace.
     pub content: Span,
-    /// Its meaning.
     pub kind: ConfLineKind,
 }
 
-/// The meaning of a line for a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfLineKind {
-    /// Nothing.
     Blank,
-    /// A comment: its first character after blanks is `#`.
+    /// A comment: its first character after whitespace is `#`.
     Comment,
-    /// A directive.
     Directive(Directive),
-    /// A line that servers refuse.
+    /// A line that servers reject.
     Bad(SyntaxError),
 }
 
 /// A directive as written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Directive {
-    /// The name, as written.
     pub name: Arg,
-    /// The arguments after it.
     pub args: Vec<Arg>,
 }
 
@@ -56,7 +49,7 @@ impl Directive {
         }
     }
 
-    /// Whether this is the directive `name`, in any case.
+    /// Whether this is the directive `name` (case-insensitive).
     pub fn is(&self, name: &str) -> bool {
         self.name.value.eq_ignore_ascii_case(name.as_bytes())
     }
@@ -68,7 +61,7 @@ impl Directive {
 }
 
 impl ConfDoc {
-    /// Reads a file. This never fails: lines that servers refuse are [`ConfLineKind::Bad`].
+    /// Reads a file. This never fails: lines that servers reject are [`ConfLineKind::Bad`].
     ///
     /// Lines can have any length: servers read them in pieces of 1024 bytes, but join them.
     pub fn parse(text: impl Into<Vec<u8>>) -> Self {
@@ -77,7 +70,6 @@ impl ConfDoc {
         Self { text, lines }
     }
 
-    /// All lines, in order.
     pub fn lines(&self) -> &[ConfLine] {
         &self.lines
     }
@@ -87,7 +79,6 @@ impl ConfDoc {
         &self.text
     }
 
-    /// The bytes of a span of this document.
     pub fn bytes(&self, span: Span) -> &[u8] {
         span.of(&self.text)
     }
@@ -108,7 +99,7 @@ impl ConfDoc {
         }
     }
 
-    /// All lines that servers refuse. A server itself only reports the first.
+    /// All lines that servers reject. A server itself only reports the first.
     pub fn errors(&self) -> impl Iterator<Item = &SyntaxError> {
         self.lines.iter().filter_map(|line| match &line.kind {
             ConfLineKind::Bad(error) => Some(error),
@@ -126,8 +117,8 @@ fn read_kind(text: &[u8], span: Span, content: Span) -> ConfLineKind {
     // A NUL byte matters anywhere in the line, even in a comment: servers lose the text after it, including the line
     // break, so the next line continues this one.
     if let Some(nul) = span.of(text).iter().position(|&byte| byte == 0) {
-        let place = Span::new(nul, nul + 1).shifted(span.start);
-        return ConfLineKind::Bad(SyntaxError::new(place, Problem::Nul));
+        let nul_range = Span::new(nul, nul + 1).shifted(span.start);
+        return ConfLineKind::Bad(SyntaxError::new(nul_range, Problem::Nul));
     }
     let bytes = content.of(text);
     if bytes.starts_with(b"#") {
@@ -208,7 +199,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_survive(text in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn arbitrary_bytes_round_trip(text in proptest::collection::vec(any::<u8>(), 0..200)) {
             let doc = ConfDoc::parse(text.clone());
             prop_assert_eq!(doc.to_bytes(), &text[..]);
             let joined: Vec<u8> = doc.lines().iter().flat_map(|line| doc.bytes(line.span).to_vec()).collect();

@@ -38,19 +38,19 @@ pub fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
     Ok(quoted)
 }
 
-/// Checks whether an argument survives quotes without escapes. CONFIG REWRITE of Valkey 8.1.1 writes every text that
-/// way (measured; 8.0.1 and 9.1.2 escape).
+/// Checks that an argument is unchanged after being quoted without escaping, which `CONFIG REWRITE` of Valkey 8.1.1
+/// does to every string (measured; 8.0.1 and 9.1.2 escape).
 ///
 /// # Errors
 /// A double quote, a backslash, or a character that needs an escape.
 pub fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
-    let lost = |byte: &u8| matches!(byte, b'"' | b'\\' | b'\n' | b'\r' | 0);
-    match arg.iter().position(lost) {
+    let needs_escape = |byte: &u8| matches!(byte, b'"' | b'\\' | b'\n' | b'\r' | 0);
+    match arg.iter().position(needs_escape) {
         None => Ok(()),
-        Some(at) => {
+        Some(offset) => {
             let reason = "contains a double quote, a backslash or a line break, which this server loses when \
                           it writes the file again";
-            Err(Unrepresentable::new(Format::RedisConf, "a value", reason).at(at))
+            Err(Unrepresentable::new(Format::RedisConf, "a value", reason).at(offset))
         }
     }
 }
@@ -58,14 +58,14 @@ pub fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
 /// A whole line without its line break: the directive's name and its arguments.
 ///
 /// # Errors
-/// An empty name, or what [`quote_conf`] refuses.
+/// An empty name, or what [`quote_conf`] rejects.
 pub fn write_directive<A: AsRef<[u8]>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
     let mut line = String::new();
     push_directive(&mut line, name, args)?;
     Ok(line)
 }
 
-/// Like [`write_directive`], but appends to a text.
+/// Like [`write_directive`], but appends to a string.
 ///
 /// # Errors
 /// As for [`write_directive`]. The text may then contain part of the line.
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn nul_is_refused_with_its_place() {
+    fn nul_is_rejected_with_its_offset() {
         let error = quote_conf(b"ab\0c").unwrap_err();
         assert_eq!(error.at, Some(2));
         assert_eq!(

@@ -24,7 +24,6 @@ pub struct Arg {
     pub value: Vec<u8>,
     /// Its span, including quotes.
     pub span: Span,
-    /// How it was quoted.
     pub quote: Quote,
 }
 
@@ -48,16 +47,16 @@ impl fmt::Debug for Arg {
 /// `a\x0bb` is one argument, and a form feed before an argument is skipped.
 ///
 /// # Errors
-/// An unclosed quote, a closing quote without a blank after it, or a NUL byte, where C strings end.
+/// An unclosed quote, a closing quote without whitespace after it, or a NUL byte, where C strings end.
 pub fn split_args(line: &[u8], offset: u32) -> Result<Vec<Arg>, SyntaxError> {
     if let Some(nul) = line.iter().position(|&byte| byte == 0) {
         return Err(SyntaxError::new(Span::new(nul, nul + 1).shifted(offset), Problem::Nul));
     }
-    let mut splitter = Splitter { line, at: 0, offset };
+    let mut splitter = Splitter { line, pos: 0, offset };
     let mut args = Vec::new();
     loop {
-        splitter.skip_blanks();
-        if splitter.at >= line.len() {
+        splitter.skip_whitespace();
+        if splitter.pos >= line.len() {
             return Ok(args);
         }
         args.push(splitter.argument()?);
@@ -66,18 +65,18 @@ pub fn split_args(line: &[u8], offset: u32) -> Result<Vec<Arg>, SyntaxError> {
 
 struct Splitter<'a> {
     line: &'a [u8],
-    at: usize,
+    pos: usize,
     offset: u32,
 }
 
 impl Splitter<'_> {
     fn peek(&self, ahead: usize) -> Option<u8> {
-        self.line.get(self.at + ahead).copied()
+        self.line.get(self.pos + ahead).copied()
     }
 
-    fn skip_blanks(&mut self) {
+    fn skip_whitespace(&mut self) {
         while self.peek(0).is_some_and(is_space) {
-            self.at += 1;
+            self.pos += 1;
         }
     }
 
@@ -86,14 +85,14 @@ impl Splitter<'_> {
     }
 
     fn argument(&mut self) -> Result<Arg, SyntaxError> {
-        let start = self.at;
+        let start = self.pos;
         let mut value = Vec::new();
         let mut quote = Quote::Bare;
         while let Some(byte) = self.peek(0) {
             match byte {
                 b' ' | b'\t' | b'\r' | b'\n' => break,
                 b'"' | b'\'' => {
-                    quote = match (start == self.at, byte) {
+                    quote = match (start == self.pos, byte) {
                         (false, _) => Quote::Mixed,
                         (true, b'"') => Quote::Double,
                         (true, _) => Quote::Single,
@@ -103,35 +102,35 @@ impl Splitter<'_> {
                 }
                 _ => {
                     value.push(byte);
-                    self.at += 1;
+                    self.pos += 1;
                 }
             }
         }
-        Ok(Arg { value, span: Span::new(start, self.at).shifted(self.offset), quote })
+        Ok(Arg { value, span: Span::new(start, self.pos).shifted(self.offset), quote })
     }
 
     /// Reads from an opening to its closing quote, which ends the argument.
     fn quoted(&mut self, quote: u8, value: &mut Vec<u8>) -> Result<(), SyntaxError> {
-        let open = self.at;
-        self.at += 1;
+        let open = self.pos;
+        self.pos += 1;
         while let Some(byte) = self.peek(0) {
             if byte == quote {
-                self.at += 1;
+                self.pos += 1;
                 return match self.peek(0) {
                     Some(next) if !is_space(next) => {
-                        Err(self.error(self.at - 1, self.at + 1, Problem::TextAfterQuote))
+                        Err(self.error(self.pos - 1, self.pos + 1, Problem::TextAfterQuote))
                     }
                     _ => Ok(()),
                 };
             }
             let (decoded, length) = if quote == b'"' { self.double_quoted() } else { self.single_quoted() };
             value.push(decoded);
-            self.at += length;
+            self.pos += length;
         }
         Err(self.error(open, self.line.len(), Problem::UnclosedQuote))
     }
 
-    /// The byte at this place in double quotes, and the length of its notation.
+    /// Decodes the next byte inside double quotes. Returns it and the number of input bytes consumed.
     fn double_quoted(&self) -> (u8, usize) {
         let byte = self.peek(0).unwrap_or_default();
         let (b'\\', Some(escaped)) = (byte, self.peek(1)) else {
@@ -151,7 +150,7 @@ impl Splitter<'_> {
         }
     }
 
-    /// The byte at this place in single quotes, and the length of its notation.
+    /// Like [`Self::double_quoted`], inside single quotes.
     fn single_quoted(&self) -> (u8, usize) {
         match (self.peek(0), self.peek(1)) {
             (Some(b'\\'), Some(b'\'')) => (b'\'', 2),
@@ -207,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn vertical_tab_and_form_feed_are_blanks_only_before_arguments() {
+    fn vertical_tab_and_form_feed_are_whitespace_only_before_arguments() {
         assert_eq!(values(b"a\x0bb \x0cc"), [&b"a\x0bb"[..], b"c"]);
         assert_eq!(values(b"\"a\"\x0bb"), [b"a", b"b"]);
         assert!(values(b" \x0b\x0c").is_empty());
@@ -235,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn nul_is_refused() {
+    fn nul_is_rejected() {
         assert_eq!(problem(b"a b\0c"), (Problem::Nul, Span::new(3, 4)));
     }
 }

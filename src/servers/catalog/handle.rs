@@ -1,4 +1,4 @@
-//! The handle for all look-ups: an engine, optionally with learned facts.
+//! The handle for all lookups: an engine, optionally with learned facts.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -15,11 +15,10 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    pub(super) const fn of(engine: Engine, tables: &'static Tables) -> Self {
+    pub(super) const fn new(engine: Engine, tables: &'static Tables) -> Self {
         Catalog { engine, tables }
     }
 
-    /// The engine that the facts are about.
     pub const fn engine(self) -> Engine {
         self.engine
     }
@@ -27,7 +26,7 @@ impl Catalog {
 
 impl From<Engine> for Catalog {
     fn from(engine: Engine) -> Self {
-        Catalog { engine, tables: Tables::of(engine) }
+        Catalog { engine, tables: Tables::built_in(engine) }
     }
 }
 

@@ -1,30 +1,30 @@
-//! The servers' own error messages, so that people can search for them. They are only quoted.
+//! The servers' own error messages, quoted in diagnostics so that users can search for them.
 
 use crate::servers::catalog::{Engine, Target, Version};
 
 use super::reason::{Reason, Stage};
 
-/// The longest list of words that a server prints (`LOADBUF_SIZE` less the NUL).
-const LONGEST_LIST: usize = 255;
+/// Servers truncate the message to `LOADBUF_SIZE`, which includes the NUL.
+const MAX_MESSAGE_BYTES: usize = 255;
 
 impl Reason {
     /// The error message of the newest server of the target. `None` if the server fails later, has several messages,
     /// or was not measured. Tests compare the messages with real servers.
     pub fn server_says(&self, target: &Target) -> Option<String> {
-        let six = target.versions.last < Version::new(7, 0, 0);
+        let is_before_7 = target.versions.last < Version::new(7, 0, 0);
         let text = match self {
             _ if self.stage() == Stage::Start => return None,
             Reason::NotInThisVersion { .. } | Reason::NotInAFile => {
                 "Bad directive or wrong number of arguments"
             }
             Reason::NotABool => "argument must be 'yes' or 'no'",
-            Reason::NotInEnum { words } => return Some(list(six, words)),
+            Reason::NotInEnum { words } => return Some(enum_error(is_before_7, words)),
             Reason::ExclusiveWords(..) => "shutdown options SAVE and NOSAVE can't be used simultaneously",
             Reason::NotAnInteger(_) => "argument couldn't be parsed into an integer",
             Reason::NotAnOctal => "argument couldn't be parsed as an octal number",
             Reason::NotAMemory | Reason::MemoryTooLarge => "argument must be a memory value",
             Reason::NotAMemoryOrPercent => "argument must be a memory or percent value",
-            Reason::OutOfRange { octal: true, .. } if six => "Invalid socket file permissions",
+            Reason::OutOfRange { octal: true, .. } if is_before_7 => "Invalid socket file permissions",
             Reason::OutOfRange { min, max, octal: true } => {
                 return Some(format!("argument must be between {min:o} and {max:o} inclusive"));
             }
@@ -42,7 +42,7 @@ impl Reason {
             Reason::PercentileOutOfRange => {
                 "latency-tracking-info-percentiles parameters should sit between [0.0,100.0]"
             }
-            Reason::UnknownEvent { .. } if six => "Invalid event class character. Use 'g$lshzxeA'.",
+            Reason::UnknownEvent { .. } if is_before_7 => "Invalid event class character. Use 'g$lshzxeA'.",
             Reason::UnknownEvent { known, .. } if known.contains('V') => {
                 "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'."
             }
@@ -56,11 +56,10 @@ impl Reason {
     }
 }
 
-/// The list of the words of an enumeration.
-fn list(six: bool, words: &[&str]) -> String {
-    let arguments = if six { "argument" } else { "argument(s)" };
+fn enum_error(is_before_7: bool, words: &[&str]) -> String {
+    let arguments = if is_before_7 { "argument" } else { "argument(s)" };
     let mut text = format!("{arguments} must be one of the following: {}", words.join(", "));
-    text.truncate(text.floor_char_boundary(LONGEST_LIST));
+    text.truncate(text.floor_char_boundary(MAX_MESSAGE_BYTES));
     text
 }
 

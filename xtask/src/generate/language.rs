@@ -1,0 +1,197 @@
+//! The reference part of `docs/language.md`: every scalar type and every table.
+
+use std::fmt::Write as _;
+
+use cachewright::spec::shape::{Field, Form, Presence, Record, Scalar, Shape, Words, prose};
+use cachewright::spec::{EXTENDS, Spec, UNSET};
+
+pub(super) fn markdown() -> String {
+    let mut page = String::new();
+    let outline = Outline::collect();
+    // Writing to a String cannot fail.
+    let _ = writeln!(page, "\n## Values\n\n| value | syntax |\n|---|---|");
+    for scalar in &outline.scalars {
+        let _ = writeln!(page, "| {} | {} |", scalar.name, escape_cell(&prose(scalar.doc)));
+    }
+    let _ = writeln!(page, "\n## Tables\n\nKeys in bold are required, in one of the layers.");
+    for section in &outline.sections {
+        let _ = writeln!(page, "\n### {}\n\n{}", heading(section.record), section.introduction());
+        let _ = writeln!(page, "\n| key | value | |\n|---|---|---|");
+        for field in section.record.fields.iter().chain(section.layer_keys()) {
+            let key = match field.presence {
+                Presence::Required => format!("**`{}`**", field.key),
+                Presence::Optional => format!("`{}`", field.key),
+            };
+            let _ = writeln!(
+                page,
+                "| {key} | {} | {} |",
+                escape_cell(&field_type(field)),
+                escape_cell(&description(field))
+            );
+        }
+    }
+    page
+}
+
+/// A record and the key paths at which a spec can contain it.
+struct Section {
+    record: &'static Record,
+    /// Dotted paths from the root, with `NAME` for a key that the user chooses.
+    paths: Vec<String>,
+    kind: SectionKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum SectionKind {
+    Root,
+    Plain,
+    OneKey,
+    WithSentinelSettings,
+}
+
+impl Section {
+    fn introduction(&self) -> String {
+        let mut text = prose(self.record.doc);
+        if !self.paths.is_empty() {
+            let paths: Vec<String> = self.paths.iter().map(|path| format!("`{path}`")).collect();
+            let _ = write!(text, " It is at {}.", paths.join(", "));
+        }
+        match self.kind {
+            SectionKind::OneKey => text.push_str(" It has either `env` or `file`."),
+            SectionKind::WithSentinelSettings => {
+                text.push_str(" `cachewright catalog NAME` explains each of Sentinel's settings.");
+            }
+            SectionKind::Root | SectionKind::Plain => {}
+        }
+        text
+    }
+
+    /// Keys that the loader handles, and that the record therefore does not declare.
+    fn layer_keys(&self) -> &'static [Field] {
+        const LAYER_KEYS: &[Field] = &[EXTENDS, UNSET];
+        if self.kind == SectionKind::Root { LAYER_KEYS } else { &[] }
+    }
+}
+
+/// Every record reachable from the root, in declaration order, and every scalar type.
+#[derive(Default)]
+struct Outline {
+    sections: Vec<Section>,
+    scalars: Vec<&'static Scalar>,
+}
+
+impl Outline {
+    fn collect() -> Self {
+        let mut outline = Outline::default();
+        outline.sections.push(Section { record: Spec::RECORD, paths: Vec::new(), kind: SectionKind::Root });
+        outline.fields(Spec::RECORD, "");
+        outline.scalars.sort_by_key(|scalar| scalar.name);
+        outline
+    }
+
+    fn fields(&mut self, record: &'static Record, path: &str) {
+        for field in record.fields {
+            let path = if path.is_empty() { field.key.to_owned() } else { format!("{path}.{}", field.key) };
+            self.shape(&(field.shape)(), &path);
+        }
+    }
+
+    fn shape(&mut self, shape: &Shape, path: &str) {
+        match shape {
+            Shape::Record(record) => self.record(record, SectionKind::Plain, path),
+            Shape::OneKey(record) => self.record(record, SectionKind::OneKey, path),
+            Shape::WithSentinelSettings(record) => {
+                self.record(record, SectionKind::WithSentinelSettings, path)
+            }
+            Shape::List(item) => self.shape(item, path),
+            Shape::Names(item) => self.shape(item, &format!("{path}.NAME")),
+            Shape::Lints(item) => self.shape(item, &format!("{path}.RULE")),
+            Shape::Either(shapes) => shapes.iter().for_each(|shape| self.shape(shape, path)),
+            Shape::Scalar(scalar) => {
+                let known_names = self.scalars.iter().any(|other| other.name == scalar.name);
+                if !known_names && !matches!(scalar.forms, [Form::Integer(min, max)] if min == max) {
+                    self.scalars.push(scalar);
+                }
+            }
+            Shape::Words(_) | Shape::Config | Shape::KernelSettings => {}
+        }
+    }
+
+    fn record(&mut self, record: &'static Record, kind: SectionKind, path: &str) {
+        match self.sections.iter_mut().find(|section| std::ptr::eq(section.record, record)) {
+            Some(section) if section.paths.iter().any(|other| other == path) => return,
+            Some(section) => section.paths.push(path.to_owned()),
+            None => self.sections.push(Section { record, paths: vec![path.to_owned()], kind }),
+        }
+        self.fields(record, path);
+    }
+}
+
+fn heading(record: &Record) -> String {
+    let name = bare_name(record);
+    let mut letters = name.chars();
+    letters.next().map_or(String::new(), |first| format!("{}{}", first.to_uppercase(), letters.as_str()))
+}
+
+/// A record's name without its article.
+fn bare_name(record: &Record) -> &str {
+    let what = record.what;
+    what.strip_prefix("a ").or_else(|| what.strip_prefix("an ")).unwrap_or(what)
+}
+
+fn link(record: &Record) -> String {
+    let letters = bare_name(record).to_ascii_lowercase();
+    let anchor: String = letters
+        .chars()
+        .filter(|letter| letter.is_ascii_alphanumeric() || matches!(letter, ' ' | '-'))
+        .map(|letter| if letter == ' ' { '-' } else { letter })
+        .collect();
+    format!("[{}](#{anchor})", bare_name(record))
+}
+
+fn field_type(field: &Field) -> String {
+    let text = describe_type(&(field.shape)());
+    match field.bounds {
+        Some((min, max)) => format!("{text}, {min} to {max}"),
+        None => text,
+    }
+}
+
+fn describe_type(shape: &Shape) -> String {
+    match shape {
+        Shape::Scalar(scalar) => match scalar.forms {
+            [Form::Integer(min, max)] if *min == *max => min.to_string(),
+            [Form::Integer(min, max)] if *min > i64::MIN => format!("{}, {min} to {max}", scalar.name),
+            _ => scalar.name.to_owned(),
+        },
+        Shape::Words(words) => enum_values(words),
+        Shape::Record(record) | Shape::OneKey(record) | Shape::WithSentinelSettings(record) => link(record),
+        Shape::List(item) => format!("list of: {}", describe_type(item)),
+        Shape::Names(item) => format!("table of names, each: {}", describe_type(item)),
+        Shape::Lints(item) => {
+            format!("table of [rules and groups](rules/README.md), each: {}", describe_type(item))
+        }
+        Shape::Config => "table of [settings](#settings)".to_owned(),
+        Shape::KernelSettings => "table of names, each: integer or string".to_owned(),
+        Shape::Either(shapes) => shapes.iter().map(describe_type).collect::<Vec<_>>().join("; or "),
+    }
+}
+
+fn enum_values(words: &Words) -> String {
+    words.words.iter().map(|(word, _)| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", ")
+}
+
+/// The description of a key, followed by that of each enum value.
+fn description(field: &Field) -> String {
+    let mut text = prose(field.doc);
+    if let Shape::Words(words) = (field.shape)() {
+        for (word, doc) in words.words {
+            let _ = write!(text, "<br>`{word}`: {}", prose(doc));
+        }
+    }
+    text
+}
+
+fn escape_cell(text: &str) -> String {
+    text.replace('|', "\\|")
+}

@@ -1,0 +1,69 @@
+//! The generated parts of `docs/rules/`: the index, and each page's level, group and example output.
+
+use std::fmt::Write as _;
+use std::fs;
+
+use anyhow::{Context, Result, bail, ensure};
+use cachewright::diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
+use cachewright::pipeline::example::{level, messages};
+
+use super::GeneratedFile;
+use crate::repo_path;
+
+pub(super) fn generate() -> Result<Vec<GeneratedFile>> {
+    let mut files = vec![GeneratedFile::below_marker("docs/rules/README.md", &index()?)?];
+    for rule in Rule::all() {
+        let path = format!("docs/rules/{}.md", rule.name);
+        files.push(GeneratedFile::new(&path, page(rule).with_context(|| path.clone())?));
+    }
+    for entry in fs::read_dir(repo_path("docs/rules"))? {
+        let path = format!("docs/rules/{}", entry?.file_name().display());
+        ensure!(files.iter().any(|file| file.path == path), "{path} belongs to no rule");
+    }
+    Ok(files)
+}
+
+fn index() -> Result<String> {
+    let mut text = String::new();
+    for group in RuleGroup::iter() {
+        writeln!(text, "\n## {}\n\n| rule | level | finds |\n|---|---|---|", group.name())?;
+        for rule in Rule::all().filter(|rule| rule.group == group) {
+            writeln!(text, "| [{0}]({0}.md) | {1} | {2} |", rule.name, level(rule), rule.summary())?;
+        }
+    }
+    Ok(text)
+}
+
+fn page(rule: &Rule) -> Result<String> {
+    let [title, summary, mut body] = rule.page.splitn(3, "\n\n").collect::<Vec<_>>()[..] else {
+        bail!("expected a title, a summary and a description");
+    };
+    ensure!(title == format!("# {}", rule.name), "the title must be the rule's name");
+    // A new page has no level line yet.
+    if let Some((first, rest)) = body.split_once("\n\n")
+        && first.starts_with('*')
+        && first.contains("; group ")
+    {
+        body = rest;
+    }
+    let header = format!("{title}\n\n{summary}\n\n*{}; group {}.*", describe_level(rule), rule.group.name());
+    // `check` does not run these rules, so they have no example spec.
+    if rule.needs == Needs::Measurements {
+        return Ok(format!("{header}\n\n{body}"));
+    }
+    let (before, rest) =
+        body.rsplit_once("```text\n").context("no `text` code block for the example's output")?;
+    let (_, after) = rest.split_once("```\n").context("unclosed code block")?;
+    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", messages(&rule.failing())))
+}
+
+fn describe_level(rule: &Rule) -> String {
+    match (rule.enabled, rule.level) {
+        (Enabled::Always, Level::Error) if rule.needs != Needs::Measurements => "Always an error".into(),
+        (Enabled::Always, level) => format!("Level {}, which `[lints]` cannot change", level.name()),
+        (Enabled::ByDefault, Level::Error) => "An error, unless `[lints]` says otherwise".into(),
+        (Enabled::ByDefault, Level::Warning) => "A warning, unless `[lints]` says otherwise".into(),
+        (Enabled::ByDefault, level) => format!("Level {}, unless `[lints]` says otherwise", level.name()),
+        (Enabled::OptIn, _) => "Off, until `[lints]` asks for it".into(),
+    }
+}

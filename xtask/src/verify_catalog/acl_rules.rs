@@ -1,0 +1,101 @@
+//! Verifies the ACL facts by applying each rule to a test user.
+
+use cachewright::learn::{Aspect, CatalogComparison};
+use cachewright::live::Failure;
+use cachewright::live::redis::RedisServer;
+use cachewright::servers::catalog::acl::{self, AclArg, SanitizePrinted, Subcommands};
+
+const TEST_USER: &str = "x";
+
+/// Any well-formed SHA-256 hash.
+const HASH: &str = "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08";
+
+pub(super) fn verify(server: &mut RedisServer, report: &mut CatalogComparison) -> Result<(), Failure> {
+    let (engine, version) = (report.identity.engine, report.identity.version);
+    let mut compare = |subject: &str, expected: &str, found: &str| {
+        report.differs(Aspect::AclRules, subject, expected, found);
+    };
+    for rule in acl::rules(engine) {
+        let exists = rule.since <= version;
+        let found = create_user(server, &samples(rule.text, rule.arg))?;
+        compare(rule.text, outcome(exists), outcome(found.is_some()));
+        if let Some((other, found)) = rule.same_as.zip(found) {
+            let same = create_user(server, &samples(other, rule.arg))?.unwrap_or_default();
+            compare(rule.text, &same, &found);
+        }
+    }
+    let Some(behaviour) = acl::behaviour(engine, version) else { return Ok(()) };
+    let any_first_argument = behaviour.subcommands == Subcommands::AnyFirstArgument;
+    compare(
+        "+config|nothing",
+        outcome(any_first_argument),
+        outcome(create_user(server, &["+config|nothing".to_owned()])?.is_some()),
+    );
+    let deny_subcommand = ["+@all".to_owned(), "-config|get".to_owned()];
+    compare(
+        "-config|get",
+        outcome(!any_first_argument),
+        outcome(create_user(server, &deny_subcommand)?.is_some()),
+    );
+
+    let fresh = create_user(server, &[])?.unwrap_or_default();
+    let is_open = fresh.contains(" &* ") || !fresh.contains("resetchannels");
+    let channels = |open| if open { "all" } else { "none" };
+    compare("channels of a new user", channels(behaviour.channels_open), channels(is_open));
+    let skip = ["skip-sanitize-payload".to_owned()];
+    let printed = if fresh.contains("sanitize-payload") {
+        SanitizePrinted::Always
+    } else if create_user(server, &skip)?.is_some_and(|line| line.contains("sanitize-payload")) {
+        SanitizePrinted::WhenSkipped
+    } else {
+        SanitizePrinted::Never
+    };
+    report.differs(Aspect::AclRules, "sanitize-payload in ACL LIST", behaviour.sanitize_printed, printed);
+    Ok(())
+}
+
+/// The rule with a sample argument, preceded by the rules that it depends on.
+fn samples(text: &str, arg: Option<AclArg>) -> Vec<String> {
+    let rule = with_sample_argument(text, arg);
+    match (text, arg) {
+        // A password must exist before it can be removed.
+        ("<", _) => vec![">secret".to_owned(), rule],
+        ("!", _) => vec![format!("#{HASH}"), rule],
+        // Before 7.0, new users have all channels, and adding a pattern is then an error.
+        (_, Some(AclArg::ChannelPattern)) => vec!["resetchannels".to_owned(), rule],
+        _ => vec![rule],
+    }
+}
+
+fn with_sample_argument(text: &str, arg: Option<AclArg>) -> String {
+    let arg = match arg {
+        None => "",
+        Some(AclArg::Password) => "secret",
+        Some(AclArg::PasswordHash) => HASH,
+        Some(AclArg::KeyPattern | AclArg::ChannelPattern) => "cache:*",
+        Some(AclArg::Command) => "get",
+        Some(AclArg::Category) => "read",
+        Some(AclArg::Databases) => "0",
+        Some(AclArg::Selector) => "+get)",
+    };
+    format!("{text}{arg}")
+}
+
+/// The `ACL LIST` line of a new user with these rules; `None` if the server rejects them.
+fn create_user(server: &mut RedisServer, rules: &[String]) -> Result<Option<String>, Failure> {
+    server.command(&["ACL", "DELUSER", TEST_USER])?;
+    let rules = rules.iter().map(String::as_str);
+    let command: Vec<&str> = ["ACL", "SETUSER", TEST_USER].into_iter().chain(rules).collect();
+    match server.command(&command) {
+        Ok(_) => {}
+        Err(Failure::Refused(_)) => return Ok(None),
+        Err(failure) => return Err(failure),
+    }
+    let lines = server.texts(&["ACL", "LIST"])?;
+    let prefix = format!("user {TEST_USER} ");
+    Ok(lines.into_iter().find_map(|line| line.strip_prefix(&prefix).map(str::to_owned)))
+}
+
+fn outcome(accepted: bool) -> &'static str {
+    if accepted { "accepted" } else { "rejected" }
+}

@@ -1,0 +1,59 @@
+//! Verifies memcached's options: their rows in `stats settings`, their defaults and their runtime commands.
+
+use cachewright::learn::TempServer;
+use cachewright::learn::{Aspect, CatalogComparison};
+use cachewright::live::Failure;
+use cachewright::live::memcached::MemcachedServer;
+use cachewright::servers::catalog::memcached::{StatFormat, options};
+use cachewright::servers::value::printed_option;
+
+/// Runtime commands that do not take exactly one number.
+const NON_NUMERIC_COMMANDS: [&str; 5] =
+    ["lru tune", "stats sizes_enable", "refresh_certs", "lru_crawler enable", "lru_crawler disable"];
+
+pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, Failure> {
+    let mut server = MemcachedServer::connect(&process.address)?;
+    let mut report = CatalogComparison::new(server.identity()?);
+    let version = report.identity.version;
+    let rows = server.settings(false)?.unwrap_or_default();
+    for option in options() {
+        let Some((facts, stat)) = option.at(version).and_then(|facts| Some((facts, facts.stat?))) else {
+            continue;
+        };
+        let Some(actual) = rows.get(stat.name) else {
+            // Rows of features that were not compiled in are missing.
+            if facts.build.or(stat.build).is_none() {
+                report.differs(Aspect::Names, option.name, Some(stat.name), None);
+            }
+            continue;
+        };
+        report.differs(Aspect::Names, option.name, Some(stat.name), Some(stat.name));
+        // A negated option shares the row of its positive form. Addresses and ports were set at startup.
+        if facts.negates.is_none()
+            && !["listen", "port", "udp-port"].contains(&option.name)
+            && let Some(printed) = printed_option(facts, None)
+        {
+            report.differs(Aspect::Defaults, option.name, printed.as_str(), actual);
+        }
+        let runtime_command = facts
+            .runtime
+            .filter(|command| !NON_NUMERIC_COMMANDS.contains(command) && !command.starts_with("extstore"));
+        let number = match stat.format {
+            StatFormat::Multiplied(factor) => {
+                actual.parse().ok().map(|number: u64| (number / factor).to_string())
+            }
+            _ => actual.parse().ok().map(|_: f64| actual.clone()),
+        };
+        // Set the current value again to check that the command exists.
+        if let Some((command, number)) = runtime_command.zip(number) {
+            let line = format!("{command} {number}");
+            let accepted = match server.command(&line) {
+                Ok(_) => true,
+                Err(Failure::Refused(_)) => false,
+                Err(failure) => return Err(failure),
+            };
+            report.differs(Aspect::Runtime, &line, true, accepted);
+        }
+    }
+    Ok(report)
+}

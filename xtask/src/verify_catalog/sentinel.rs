@@ -1,0 +1,101 @@
+//! Verifies the directives that `SENTINEL SET` and `SENTINEL CONFIG SET` can change. Directives that only exist in the
+//! configuration file are not covered.
+
+use std::collections::BTreeMap;
+
+use cachewright::learn::{Aspect, CatalogComparison};
+use cachewright::live::Failure;
+use cachewright::live::redis::RedisServer;
+use cachewright::servers::catalog::sentinel::{Scope, SentinelArgKind, SentinelFacts, behaviour, directives};
+
+/// The name of the dummy primary that the sentinel monitors.
+const PRIMARY_NAME: &str = "unreachable";
+
+pub(super) fn verify(server: &mut RedisServer, report: &mut CatalogComparison) -> Result<(), Failure> {
+    let (engine, version) = (report.identity.engine, report.identity.version);
+    let mut compare = |subject: &str, expected: &str, found: &str| {
+        report.differs(Aspect::Sentinel, subject, expected, found);
+    };
+    let rows = match server.pairs(&["SENTINEL", "CONFIG", "GET", "*"]) {
+        Ok(rows) => Some(rows),
+        Err(Failure::Refused(_)) => None,
+        Err(failure) => return Err(failure),
+    };
+    let has_config = behaviour(engine, version).is_some_and(|behaviour| behaviour.config_command);
+    compare("SENTINEL CONFIG", exists(has_config), exists(rows.is_some()));
+    let mut rows = rows.unwrap_or_default();
+    // Nothing listens on port 1, and one Sentinel alone never reaches the quorum.
+    server.command(&["SENTINEL", "MONITOR", PRIMARY_NAME, "127.0.0.1", "1", "2"])?;
+    let primary = server.pairs(&["SENTINEL", "MASTER", PRIMARY_NAME])?;
+
+    for directive in directives(engine) {
+        let Some(facts) = directive.at(version) else { continue };
+        let name = facts.name;
+        if directive.scope == Scope::Global {
+            let found = rows.remove(name);
+            compare(name, exists(facts.config_set && has_config), exists(found.is_some()));
+            if let Some(value) = found {
+                compare(name, facts.default.unwrap_or(&value), &value);
+                let set = is_known_option(server, &["SENTINEL", "CONFIG", "SET", name, &value])?;
+                compare(name, exists(true), exists(set));
+            }
+            continue;
+        }
+        if let Some((value, default)) = primary.get(name).zip(facts.default) {
+            compare(name, default, value);
+        }
+        let option = facts.sentinel_set.unwrap_or(name);
+        let values = sample_values(facts, option, &primary);
+        let mut command = vec!["SENTINEL", "SET", PRIMARY_NAME, option];
+        command.extend(values.iter().map(String::as_str));
+        let can_be_set = facts.sentinel_set.is_some();
+        compare(name, exists(can_be_set), exists(is_known_option(server, &command)?));
+        // Only test below the minimum: for some options, SENTINEL SET rejects values that the file accepts.
+        if let Some(SentinelArgKind::Atoi(numeric)) = facts.args.last().map(|arg| arg.kind)
+            && can_be_set
+            && numeric.min > i32::MIN.into()
+        {
+            let below = (numeric.min - 1).to_string();
+            let rejected = server.command(&["SENTINEL", "SET", PRIMARY_NAME, option, &below]).is_err();
+            compare(&format!("{option} {below}"), "rejected", if rejected { "rejected" } else { "accepted" });
+        }
+    }
+    // The remaining rows must be redis.conf directives, such as `loglevel`.
+    for name in rows.keys().filter(|name| cachewright::servers::catalog::directive(engine, name).is_none()) {
+        compare(name, exists(false), exists(true));
+    }
+    Ok(())
+}
+
+/// A valid value for each argument. `quorum` only sets the last argument of `monitor`.
+fn sample_values(facts: &SentinelFacts, option: &str, rows: &BTreeMap<String, String>) -> Vec<String> {
+    let args =
+        if option == "quorum" { &facts.args[facts.args.len().saturating_sub(1)..] } else { facts.args };
+    args.iter()
+        .map(|arg| match arg.kind {
+            SentinelArgKind::Atoi(_) => {
+                let current = rows.get(option).map(String::as_str).or(facts.default);
+                current.unwrap_or("1").to_owned()
+            }
+            SentinelArgKind::Bool => "no".to_owned(),
+            SentinelArgKind::Host => "127.0.0.1".to_owned(),
+            SentinelArgKind::Executable => "/bin/true".to_owned(),
+            SentinelArgKind::Id => "0".repeat(40),
+            SentinelArgKind::Epoch => "0".to_owned(),
+            SentinelArgKind::Text => "x".to_owned(),
+        })
+        .collect()
+}
+
+/// Whether the server knows the option; it may still reject the value.
+fn is_known_option(server: &mut RedisServer, command: &[&str]) -> Result<bool, Failure> {
+    match server.command(command) {
+        Ok(_) => Ok(true),
+        Err(Failure::Refused(message)) => Ok(!message.contains("Unknown option")),
+        Err(failure) => Err(failure),
+    }
+}
+
+fn exists(exists: bool) -> &'static str {
+    if exists { "exists" } else { "does not exist" }
+}
