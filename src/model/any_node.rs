@@ -67,6 +67,14 @@ impl<'m> AnyNode<'m> {
         })
     }
 
+    /// The deployment or sentinel set whose `lints` apply to it.
+    pub fn owner(&self) -> Owner<&str> {
+        match self {
+            AnyNode::Sentinel(set, _) => Owner::Sentinels(&set.name.value),
+            _ => Owner::Deployment(&self.declared().value),
+        }
+    }
+
     pub fn target(&self) -> &'m Target {
         match self {
             AnyNode::Server(deployment, _) => &deployment.target,
