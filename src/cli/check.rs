@@ -10,7 +10,6 @@ use super::output::Output;
 use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::files::{ConfinedReader, is_stdin};
 use crate::pipeline::Compiled;
-use crate::pipeline::example;
 use crate::pipeline::fix::{Fixed, apply_fixes};
 use crate::pipeline::input::{Input, check_command, save_edits};
 use crate::pipeline::layers;
@@ -71,7 +70,7 @@ pub(super) enum FormatArg {
 
 pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     if args.list_rules {
-        let text = example::list().render(output.width());
+        let text = crate::report::rules::list().render(output.width());
         output.out(text);
         return Exit::Clean;
     }

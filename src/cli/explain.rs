@@ -3,7 +3,6 @@
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::{Rule, nearest};
-use crate::pipeline::example;
 use crate::servers::errors;
 
 #[derive(Debug, clap::Args)]
@@ -16,7 +15,7 @@ pub(super) struct ExplainArgs {
 pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
     let Some(name) = &args.rule else {
         let summary = |page: &'static str| page.lines().nth(2).unwrap_or_default().trim_end_matches('.');
-        let mut table = example::list();
+        let mut table = crate::report::rules::list();
         for (name, page) in errors::PAGES {
             table.row([name, "errors", "", summary(page)]);
         }

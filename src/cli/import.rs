@@ -87,7 +87,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     if args.report {
         let mut table = Table::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
-            table.row([line.place.as_str(), line.name.as_str(), line.outcome.text()]);
+            table.row([line.place.as_str(), line.name.as_str(), &line.outcome.to_string()]);
         }
         output.err(table.render(output.width()));
     }

@@ -27,6 +27,10 @@ impl Redaction {
         for span in redact {
             let source = sources.get(span.source);
             let range = clamp(source, *span);
+            if range == (0..source.text.len()) {
+                redaction.places.entry(span.source).or_default().push(range);
+                continue;
+            }
             redaction.add_words(&source.text[range.clone()]);
             let inner = without_quotes(&source.text, range);
             if !inner.is_empty() {
@@ -45,6 +49,11 @@ impl Redaction {
     /// The places in one text, sorted, without empty or overlapping ones.
     pub(crate) fn places(&self, id: SourceId) -> &[Range<usize>] {
         self.places.get(&id).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether the whole file is redacted. Diagnostics then show a location without an excerpt.
+    pub(crate) fn hides_file(&self, sources: &Sources, id: SourceId) -> bool {
+        self.places(id).contains(&(0..sources.get(id).text.len()))
     }
 
     /// A message with all secrets hidden.

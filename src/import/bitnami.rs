@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Kind;
 use crate::servers::text::conf::write_directive;
 
-/// Variables, each with the setting that gets its value.
+/// Pairs of variable and directive.
 const SETTINGS: [(&str, &str); 5] = [
     ("PORT_NUMBER", "port"),
     ("IO_THREADS", "io-threads"),
@@ -24,16 +24,16 @@ const TLS_SETTINGS: [(&str, &str); 5] = [
     ("TLS_AUTH_CLIENTS", "tls-auth-clients"),
 ];
 
-/// The variables of any container. A value from elsewhere becomes a placeholder.
+/// The environment of a container, whatever its image. A `valueFrom` entry becomes the placeholder `${NAME}`.
 pub(super) fn environment(container: &Value) -> BTreeMap<String, String> {
     let text = |value: &Value| match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
-    let mut all = BTreeMap::new();
+    let mut env = BTreeMap::new();
     for variables in ["env", "environment"].map(|key| &container[key]) {
         for (name, value) in variables.as_object().into_iter().flatten() {
-            all.insert(name.clone(), text(value));
+            env.insert(name.clone(), text(value));
         }
         for variable in variables.as_array().into_iter().flatten() {
             let pair = match (variable.as_str(), variable["name"].as_str()) {
@@ -42,29 +42,30 @@ pub(super) fn environment(container: &Value) -> BTreeMap<String, String> {
                 (_, Some(name)) => Some((name, text(&variable["value"]))),
                 _ => None,
             };
-            all.extend(pair.map(|(name, value)| (name.to_owned(), value)));
+            env.extend(pair.map(|(name, value)| (name.to_owned(), value)));
         }
     }
-    all
+    env
 }
 
-/// The variables of a container, by names that Redis and Valkey share: `MASTER_HOST` for `VALKEY_PRIMARY_HOST`.
+/// The environment of a Bitnami container, with normalized names: `VALKEY_PRIMARY_HOST` becomes `MASTER_HOST`.
 #[derive(Debug)]
-pub(super) struct Variables(BTreeMap<String, String>);
+pub(super) struct BitnamiEnv(BTreeMap<String, String>);
 
-impl Variables {
-    /// Those of a container that runs such an image.
-    pub(super) fn of(container: &Value) -> Option<Self> {
+impl BitnamiEnv {
+    /// `None` unless the container runs a Bitnami image.
+    pub(super) fn from_container(container: &Value) -> Option<Self> {
         let image = container["image"].as_str()?;
-        let all = environment(container);
-        if !image.contains("bitnami") && !all.contains_key("BITNAMI_DEBUG") {
+        let env = environment(container);
+        if !image.contains("bitnami") && !env.contains_key("BITNAMI_DEBUG") {
             return None;
         }
-        let shared = |name: String| {
-            let own = name.strip_prefix("REDIS_").or_else(|| name.strip_prefix("VALKEY_")).unwrap_or(&name);
-            own.replace("PRIMARY", "MASTER")
+        let normalize = |name: String| {
+            let unprefixed =
+                name.strip_prefix("REDIS_").or_else(|| name.strip_prefix("VALKEY_")).unwrap_or(&name);
+            unprefixed.replace("PRIMARY", "MASTER")
         };
-        Some(Variables(all.into_iter().map(|(name, value)| (shared(name), value)).collect()))
+        Some(BitnamiEnv(env.into_iter().map(|(name, value)| (normalize(name), value)).collect()))
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
@@ -81,8 +82,9 @@ impl Variables {
         self.get("REPLICATION_MODE").map(|mode| matches!(mode, "slave" | "replica"))
     }
 
-    /// The lines that the image adds. With a configuration file of one's own, these are only the primary and passwords.
-    pub(super) fn lines(&self, kind: Kind, has_own_file: bool) -> String {
+    /// The directives that the image generates. With a custom configuration file, it only adds `replicaof` and
+    /// passwords.
+    pub(super) fn to_conf(&self, kind: Kind, has_custom_config: bool) -> String {
         let mut text = String::new();
         let mut line = |name: &str, args: &[&str]| {
             text.extend(write_directive(name, args).map(|line| line + "\n"));
@@ -90,26 +92,26 @@ impl Variables {
         let primary =
             [self.get("MASTER_HOST").unwrap_or("redis"), self.get("MASTER_PORT_NUMBER").unwrap_or("6379")];
         if kind == Kind::Sentinel {
-            if has_own_file {
+            if has_custom_config {
                 return text;
             }
-            let set = self.get("MASTER_SET").unwrap_or("mymaster");
+            let master_name = self.get("MASTER_SET").unwrap_or("mymaster");
             line(
                 "sentinel",
-                &["monitor", set, primary[0], primary[1], self.get("SENTINEL_QUORUM").unwrap_or("2")],
+                &["monitor", master_name, primary[0], primary[1], self.get("SENTINEL_QUORUM").unwrap_or("2")],
             );
             for (name, setting, default) in [
                 ("SENTINEL_DOWN_AFTER_MILLISECONDS", "down-after-milliseconds", "60000"),
                 ("SENTINEL_FAILOVER_TIMEOUT", "failover-timeout", "180000"),
             ] {
-                line("sentinel", &[setting, set, self.get(name).unwrap_or(default)]);
+                line("sentinel", &[setting, master_name, self.get(name).unwrap_or(default)]);
             }
             if let Some(password) = self.get("MASTER_PASSWORD") {
-                line("sentinel", &["auth-pass", set, password]);
+                line("sentinel", &["auth-pass", master_name, password]);
             }
             return text;
         }
-        if !has_own_file {
+        if !has_custom_config {
             line("bind", &["0.0.0.0", "::"]);
             if self.is_yes("ALLOW_EMPTY_PASSWORD") {
                 line("protected-mode", &["no"]);
@@ -124,15 +126,15 @@ impl Variables {
                 line("rename-command", &[command, ""]);
             }
         }
-        let tls = TLS_SETTINGS.iter().filter(|_| self.is_yes("TLS_ENABLED") && !has_own_file);
-        let settings = SETTINGS.iter().filter(|(_, setting)| *setting == "requirepass" || !has_own_file);
+        let tls = TLS_SETTINGS.iter().filter(|_| self.is_yes("TLS_ENABLED") && !has_custom_config);
+        let settings = SETTINGS.iter().filter(|(_, setting)| *setting == "requirepass" || !has_custom_config);
         for (name, setting) in settings.chain(tls) {
             if let Some(value) = self.get(name) {
                 line(setting, &[value]);
             }
         }
-        if self.is_yes("TLS_ENABLED") && !has_own_file {
-            // With the usual ports, only TLS is left.
+        if self.is_yes("TLS_ENABLED") && !has_custom_config {
+            // If both ports are the same, the image disables plain TCP.
             let port = self.get("TLS_PORT_NUMBER").unwrap_or("6379");
             if port == self.get("PORT_NUMBER").unwrap_or("6379") {
                 line("port", &["0"]);
@@ -142,9 +144,9 @@ impl Variables {
         if self.is_replica() == Some(true) && self.get("MASTER_HOST").is_some() {
             line("replicaof", &primary);
         }
-        // Two placeholders stand for the same secret.
-        let written = self.get("MASTER_PASSWORD").filter(|password| !password.starts_with("${"));
-        if let Some(password) = written.or_else(|| self.get("PASSWORD")) {
+        // If `MASTER_PASSWORD` is a placeholder, assume that it refers to the same secret as `PASSWORD`.
+        let literal = self.get("MASTER_PASSWORD").filter(|password| !password.starts_with("${"));
+        if let Some(password) = literal.or_else(|| self.get("PASSWORD")) {
             line("masterauth", &[password]);
         }
         text

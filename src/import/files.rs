@@ -1,4 +1,4 @@
-//! The files that a server reads: the one that it is started with, and those that this one includes.
+//! Loads a server's main configuration file, its includes and its ACL file.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,25 +16,23 @@ use crate::spec::ReadText;
 /// The configuration files of one server.
 #[derive(Debug)]
 pub struct Files {
-    /// What they are.
     pub kind: Kind,
-    /// The name or address that others reach the server by, if it is known from elsewhere.
+    /// The server's address, if a manifest or a connection provides it.
     pub address: Option<String>,
-    /// Its version, if it is known from elsewhere.
+    /// The server's version, if an image tag provides it.
     pub release: Option<Release>,
-    /// The program on the command line, if that is where the options come from.
-    program: String,
-    /// Their texts.
+    /// The first word of the command line; empty if the configuration comes from a file.
+    binary: String,
     pub sources: Sources,
-    /// The same, split into lines. The first one is the server's own file.
+    /// The parsed files, starting with the main file.
     pub docs: Vec<(SourceId, ConfDoc)>,
-    /// Every line in the order in which the server reads them: the file and the line.
+    /// (Index in `docs`, line) of every directive, in the order in which the server reads them.
     order: Vec<(usize, usize)>,
-    /// The ACL file that a line names, or the server's own file if that is one.
+    /// The file that `aclfile` names, or the main file if it is an ACL file.
     pub users: Option<(SourceId, AclFile)>,
-    /// The running server that reported all this.
+    /// Set if the configuration was read from a running server.
     pub running: Option<Running>,
-    /// Files that could not be read, each with the place that includes it and the reason.
+    /// The span and error of each `include` that could not be read.
     pub missing: Vec<(Span, String)>,
 }
 
@@ -42,17 +40,25 @@ pub struct Files {
 const MAX_DEPTH: usize = 16;
 /// How many files a server can include. A file that includes itself twice would double them at each depth.
 const MAX_FILES: usize = 500;
+/// Keeps derived names below the length limit for names in a spec.
+const MAX_NAME_LENGTH: usize = 100;
 
 impl Files {
-    /// The files of a server that is started with this one.
+    /// Parses the main file, `text`, and reads the files that it refers to.
     pub fn read(kind: Kind, path: &Path, text: String, reader: &dyn ReadText) -> Self {
         Self::read_after(0, kind, path, text, reader)
     }
 
-    /// The same, with places that differ from those in a number of other texts.
-    pub fn read_after(others: usize, kind: Kind, path: &Path, text: String, reader: &dyn ReadText) -> Self {
+    /// Like [`Self::read`], but source IDs start at `first_source`, so that spans of several servers do not collide.
+    pub fn read_after(
+        first_source: usize,
+        kind: Kind,
+        path: &Path,
+        text: String,
+        reader: &dyn ReadText,
+    ) -> Self {
         let mut files = Files::new(kind);
-        for _ in 0..others {
+        for _ in 0..first_source {
             files.sources.add("", "");
         }
         files.add(path, text, reader, 0);
@@ -62,9 +68,9 @@ impl Files {
     /// The options on the command line of a server, and the file that it names.
     pub fn command(command: &str, reader: &dyn ReadText) -> Self {
         let words = split_args(command.as_bytes(), 0).unwrap_or_default();
-        let program = words.first().map(|word| word.lossy().into_owned()).unwrap_or_default();
+        let binary = words.first().map(|word| word.lossy().into_owned()).unwrap_or_default();
         let is_option = |word: &&Arg| word.value.starts_with(b"-");
-        let kind = match program.rsplit('/').next().unwrap_or_default() {
+        let kind = match binary.rsplit('/').next().unwrap_or_default() {
             name if name.contains("memcached") => Kind::Memcached,
             name if name.contains("sentinel") || words.iter().any(|word| word.value == b"--sentinel") => {
                 Kind::Sentinel
@@ -72,10 +78,10 @@ impl Files {
             _ => Kind::Server,
         };
         let mut files = Files::new(kind);
-        // Every option becomes a line of its own. All words keep their places.
+        // Put each option on its own line without changing byte offsets, so that spans point into `command`.
         let mut lines = command.replace(['\n', '\r'], " ").into_bytes();
-        if let Some(program) = words.first().filter(|word| !is_option(word)) {
-            lines[program.span.range()].fill(b' ');
+        if let Some(binary) = words.first().filter(|word| !is_option(word)) {
+            lines[binary.span.range()].fill(b' ');
         }
         for option in words.iter().filter(is_option) {
             let start = option.span.start as usize;
@@ -92,7 +98,7 @@ impl Files {
             lines[file.span.range()].fill(b' ');
         }
         let id = files.sources.add("command line", command);
-        files.program = program;
+        files.binary = binary;
         files.docs.push((id, ConfDoc::parse(lines)));
         if let Some(file) = file {
             let span = Span { source: id, start: file.span.start, end: file.span.end };
@@ -108,7 +114,7 @@ impl Files {
             kind,
             address: None,
             release: None,
-            program: String::new(),
+            binary: String::new(),
             sources: Sources::default(),
             docs: Vec::new(),
             order: Vec::new(),
@@ -119,10 +125,10 @@ impl Files {
     }
 
     fn add(&mut self, path: &Path, text: String, reader: &dyn ReadText, depth: usize) {
-        let text = with_short_placeholders(text);
+        let text = collapse_placeholders(text);
         let doc = ConfDoc::parse(text.as_str());
         let id = self.sources.add(path.to_string_lossy(), text);
-        let at = self.docs.len();
+        let doc_index = self.docs.len();
         let includes: Vec<(usize, PathBuf, Span)> = doc
             .directives()
             .map(|(line, directive)| (line, directive.is("include"), directive))
@@ -136,19 +142,19 @@ impl Files {
         if self.kind == Kind::Users {
             self.users = Some((id, AclFile::parse(doc.to_bytes())));
         }
-        let named = doc.directives().filter(|(_, line)| line.is("aclfile")).last();
-        let named = named.and_then(|(_, line)| Some(line.args.first()?.lossy().into_owned()));
+        let acl_path = doc.directives().filter(|(_, line)| line.is("aclfile")).last();
+        let acl_path = acl_path.and_then(|(_, line)| Some(line.args.first()?.lossy().into_owned()));
         self.docs.push((id, doc));
-        if let Some(file) = named.filter(|file| !file.is_empty()) {
+        if let Some(file) = acl_path.filter(|file| !file.is_empty()) {
             let file = path.parent().unwrap_or(Path::new("")).join(file);
             if let Ok(text) = reader.read(&file) {
                 let users = AclFile::parse(text.as_str());
                 self.users = Some((self.sources.add(file.to_string_lossy(), text), users));
             }
-            // Otherwise, the server's own file stays in charge: `import` keeps its line.
+            // If the ACL file is unreadable, `import` keeps the `aclfile` directive.
         }
         for line in lines {
-            self.order.push((at, line));
+            self.order.push((doc_index, line));
             for (_, pattern, span) in includes.iter().filter(|(included, ..)| *included == line) {
                 self.include(path, pattern, *span, reader, depth);
             }
@@ -161,9 +167,9 @@ impl Files {
             self.missing.push((span, "too many files include each other".to_owned()));
             return;
         }
-        // Servers start at their current folder, which is usually that of the file.
+        // Servers resolve includes against their working directory. Assume that it is the file's directory.
         let pattern = from.parent().unwrap_or(Path::new("")).join(pattern);
-        for path in matching(&pattern, reader) {
+        for path in expand_glob(&pattern, reader) {
             match reader.read(&path) {
                 Ok(text) => self.add(&path, text, reader, depth + 1),
                 Err(why) => {
@@ -182,7 +188,7 @@ impl Files {
         })
     }
 
-    /// Users with a second declaration, which is at this place.
+    /// The span and name of each repeated user declaration.
     pub fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
         let lines = self.lines().filter(|(_, line)| self.kind != Kind::Users && line.is("user"));
         let in_conf =
@@ -205,34 +211,38 @@ impl Files {
         self.lines().any(|(_, line)| line.is("aclfile") || is_default(line))
     }
 
-    /// The text of the server's own file, or its command line with each option on its own line.
+    /// The text of the main file, or its command line with each option on its own line.
     pub fn text(&self) -> &[u8] {
         self.docs[0].1.to_bytes()
     }
 
-    /// The beginning of the server's own file.
+    /// The beginning of the main file.
     pub fn start(&self) -> Span {
         Span { source: self.docs[0].0, start: 0, end: 0 }
     }
 
-    /// The path of the server's own file, or the program on its command line.
+    /// The path of the main file, or the binary on its command line.
     pub fn path(&self) -> &Path {
         let file = &self.sources.get(self.docs[0].0).name;
-        Path::new(if self.program.is_empty() { file } else { &self.program })
+        Path::new(if self.binary.is_empty() { file } else { &self.binary })
     }
 
-    /// The name of the server's own file, without its folder and what names in a spec cannot have.
+    /// The main file's name, sanitized for use as a name in a spec.
     pub fn name(&self) -> String {
-        let name = self.path().file_name().unwrap_or_default().to_string_lossy();
-        let allowed = |c: char| if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
-        let name: String = name.chars().map(allowed).take(100).collect();
-        let name = name.trim_matches(|c: char| !c.is_ascii_alphanumeric());
-        if name.is_empty() { "server".to_owned() } else { name.to_owned() }
+        sanitize_name(&self.path().file_name().unwrap_or_default().to_string_lossy())
     }
 }
 
+/// Turns any string into a name that a spec accepts.
+pub(super) fn sanitize_name(name: &str) -> String {
+    let allowed = |c: char| if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
+    let name: String = name.chars().map(allowed).take(MAX_NAME_LENGTH).collect();
+    let name = name.trim_matches(|c: char| !c.is_ascii_alphanumeric());
+    if name.is_empty() { "server".to_owned() } else { name.to_owned() }
+}
+
 /// Makes each placeholder of a template one word: `{{ port | default(6379) }}` becomes `{{port}}`.
-pub(super) fn with_short_placeholders(text: String) -> String {
+pub(super) fn collapse_placeholders(text: String) -> String {
     if !text.contains("{{") {
         return text;
     }
@@ -251,15 +261,15 @@ pub(super) fn with_short_placeholders(text: String) -> String {
     short
 }
 
-/// The files that a path with `*`, `?` or `[…]` in its last part stands for, sorted as by `glob`.
-fn matching(pattern: &Path, reader: &dyn ReadText) -> Vec<PathBuf> {
-    let (Some(folder), Some(name)) = (pattern.parent(), pattern.file_name()) else { return Vec::new() };
+/// Expands `*`, `?` and `[…]` in the last path component. Sorted like glob(3).
+fn expand_glob(pattern: &Path, reader: &dyn ReadText) -> Vec<PathBuf> {
+    let (Some(dir), Some(name)) = (pattern.parent(), pattern.file_name()) else { return Vec::new() };
     let name = name.to_string_lossy();
     if !name.contains(['*', '?', '[']) {
         return vec![pattern.to_owned()];
     }
-    let (Ok(mut names), Ok(pattern)) = (reader.list(folder), Pattern::new(&name)) else { return Vec::new() };
+    let (Ok(mut names), Ok(pattern)) = (reader.list(dir), Pattern::new(&name)) else { return Vec::new() };
     names.retain(|file| !file.contains('/') && pattern.matches(file));
     names.sort();
-    names.into_iter().map(|file| folder.join(file)).collect()
+    names.into_iter().map(|file| dir.join(file)).collect()
 }

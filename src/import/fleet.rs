@@ -1,26 +1,26 @@
-//! The spec of several servers, without their settings.
+//! Builds the hosts and topology of an imported spec. `pipeline::import` adds the settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::Kind;
-use super::groups::{Group, groups, name_of};
+use super::files::sanitize_name;
+use super::groups::{ServerGroup, group_servers, name_from_path};
 use super::instance::Instance;
-use super::tables::{put, table_of, text_node};
+use super::tables::{set_path, single_entry_table, text_node};
 use crate::diagnostic::Span;
 use crate::servers::catalog::Modules;
 use crate::spec::TopologyKind;
 use crate::spec::raw::{Raw, Table};
 
-/// A higher quorum is a mistake, and no reason to invent more sentinels.
+/// Limits how many placeholder sentinels are added to reach a quorum. A higher quorum is a typo.
 const MAX_SENTINELS: i64 = 15;
 
 /// A spec without settings, and which file each of its nodes comes from.
 #[derive(Debug)]
 pub struct Fleet {
-    /// The spec.
     pub root: Table,
-    /// The index of the instance, by the table of the deployment (`redis`, `sessions`) and the node's name.
+    /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
     /// Comments for entries, by their path.
     pub comments: BTreeMap<String, String>,
@@ -28,36 +28,36 @@ pub struct Fleet {
 
 /// The hosts, deployments and sentinels of some servers, without settings.
 pub fn fleet(name: &str, instances: &[Instance<'_>]) -> Fleet {
-    let mut builder = Builder {
+    let mut builder = SkeletonBuilder {
         hosts: BTreeMap::new(),
         fleet: Fleet { root: Table::default(), nodes: BTreeMap::new(), comments: BTreeMap::new() },
         instances,
     };
     builder.fleet.root.set("format", Raw::Integer(1), Span::default());
-    builder.fleet.root.set("name", Raw::Text(name.to_owned()), Span::default());
-    for group in groups(instances) {
-        builder.deployment(&group);
+    builder.fleet.root.set("name", Raw::Text(sanitize_name(name)), Span::default());
+    for group in group_servers(instances) {
+        builder.add_deployment(&group);
     }
-    builder.sentinels();
-    builder.memcached();
+    builder.add_sentinels();
+    builder.add_memcached();
     builder.finish()
 }
 
-struct Builder<'i, 'f> {
+struct SkeletonBuilder<'i, 'f> {
     /// The names of hosts by address.
     hosts: BTreeMap<String, String>,
     fleet: Fleet,
     instances: &'i [Instance<'f>],
 }
 
-impl Builder<'_, '_> {
-    /// The name of the host with this address.
-    fn host(&mut self, address: &str, wish: &str) -> String {
+impl SkeletonBuilder<'_, '_> {
+    /// Registers the host, unless its address is already known, and returns its unique name.
+    fn add_host(&mut self, address: &str, name_for_ip: &str) -> String {
         if let Some(name) = self.hosts.get(address) {
             return name.clone();
         }
-        let is_name = address.parse::<IpAddr>().is_err();
-        let base = if is_name { address.split('.').next().unwrap_or(address) } else { wish };
+        let is_hostname = address.parse::<IpAddr>().is_err();
+        let base = if is_hostname { address.split('.').next().unwrap_or(address) } else { name_for_ip };
         let base: String = base.chars().filter(|c| c.is_ascii_alphanumeric() || "-_".contains(*c)).collect();
         let taken = |name: &String| self.hosts.values().any(|other| other == name);
         let numbered = (2..).map(|number| format!("{base}-{number}"));
@@ -67,38 +67,42 @@ impl Builder<'_, '_> {
         name
     }
 
-    /// The host of an instance. Without an address, its file or folder names it.
-    fn host_of(&mut self, at: usize) -> String {
+    /// Returns the host's name. A server without an address gets a host named after its file or directory.
+    fn add_instance_host(&mut self, index: usize) -> String {
         let instances = self.instances;
-        let one = &instances[at];
-        let stem =
-            one.files.path().file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-        let folder = one
+        let instance = &instances[index];
+        let stem = instance
+            .files
+            .path()
+            .file_stem()
+            .map(|stem| stem.to_string_lossy().into_owned())
+            .unwrap_or_default();
+        let dir = instance
             .files
             .path()
             .parent()
             .and_then(|path| path.file_name())
             .map(|name| name.to_string_lossy().into_owned());
-        match &one.address {
-            Some(address) => self.host(address, &name_of(one.files, "cache-1")),
+        match &instance.address {
+            Some(address) => self.add_host(address, &name_from_path(instance.files, "cache-1")),
             // Several servers with one port cannot be on one machine.
             None => {
-                // The file of another server on the same host is in the same folder.
-                let is_known = |folder: &&String| self.hosts.values().any(|name| name == *folder);
-                if let Some(folder) = folder.as_ref().filter(is_known) {
-                    return folder.clone();
+                // A directory named after a known host holds that host's files.
+                let is_known = |dir: &&String| self.hosts.values().any(|name| name == *dir);
+                if let Some(dir) = dir.as_ref().filter(is_known) {
+                    return dir.clone();
                 }
-                let twins =
-                    instances.iter().filter(|other| other.address.is_none() && other.port == one.port);
-                if twins.count() == 1 {
-                    return self.host("127.0.0.1", "local");
+                let same_port =
+                    instances.iter().filter(|other| other.address.is_none() && other.port == instance.port);
+                if same_port.count() == 1 {
+                    return self.add_host("127.0.0.1", "local");
                 }
-                let twin_stem = instances
+                let is_stem_shared = instances
                     .iter()
-                    .filter(|other| other.files.path().file_stem() == one.files.path().file_stem())
+                    .filter(|other| other.files.path().file_stem() == instance.files.path().file_stem())
                     .count()
                     > 1;
-                let name = if twin_stem { folder.unwrap_or(stem) } else { stem };
+                let name = if is_stem_shared { dir.unwrap_or(stem) } else { stem };
                 let name: String =
                     name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
                 let name = if name.starts_with(|c: char| c.is_ascii_digit()) {
@@ -106,7 +110,7 @@ impl Builder<'_, '_> {
                 } else {
                     name
                 };
-                let host = self.host(&name, &name);
+                let host = self.add_host(&name, &name);
                 self.fleet.comments.insert(
                     format!("hosts.{host}"),
                     "its files do not have its address: set it here".to_owned(),
@@ -116,13 +120,14 @@ impl Builder<'_, '_> {
         }
     }
 
-    fn deployment(&mut self, group: &Group) {
+    fn add_deployment(&mut self, group: &ServerGroup) {
         let instances = self.instances;
-        let watching = instances
-            .iter()
-            .filter(|one| group.watched_as.as_ref().is_some_and(|name| one.watched.contains_key(name)));
-        let members = group.members.iter().map(|at| &instances[*at]);
-        let Some(target) = members.chain(watching).map(|one| one.target).min_by_key(|target| target.versions)
+        let watching = instances.iter().filter(|instance| {
+            group.watched_as.as_ref().is_some_and(|name| instance.watched.contains_key(name))
+        });
+        let members = group.members.iter().map(|index| &instances[*index]);
+        let Some(target) =
+            members.chain(watching).map(|instance| instance.target).min_by_key(|target| target.versions)
         else {
             return;
         };
@@ -133,54 +138,56 @@ impl Builder<'_, '_> {
         set("version", Raw::Text(target.versions.to_string()));
         set("topology", Raw::Text(group.topology.name().to_owned()));
         if target.build.modules != Modules::NONE {
-            set("build", table_of("modules", Raw::Bool(true)));
+            set("build", single_entry_table("modules", Raw::Bool(true)));
         }
-        let mut hosts: Vec<String> = group.members.iter().map(|at| self.host_of(*at)).collect();
+        let mut hosts: Vec<String> =
+            group.members.iter().map(|index| self.add_instance_host(*index)).collect();
         if let Some((host, port)) = &group.primary {
-            hosts.insert(0, self.host(host, "primary"));
+            hosts.insert(0, self.add_host(host, "primary"));
             self.fleet.comments.insert(
                 format!("{engine}.{}", group.name),
                 format!("its primary {host}:{port} has no file here"),
             );
         }
-        let first = group.members.first().map(|at| instances[*at].port);
-        let base = group.primary.as_ref().map(|(_, port)| *port).or(first).unwrap_or(6379);
-        if base != 6379 {
-            set("port", Raw::Integer(base.into()));
+        let first_port = group.members.first().map(|index| instances[*index].port);
+        let base_port = group.primary.as_ref().map(|(_, port)| *port).or(first_port).unwrap_or(6379);
+        if base_port != 6379 {
+            set("port", Raw::Integer(base_port.into()));
         }
         // Without files, the replicas are those that Sentinel found.
         let watched = instances
             .iter()
-            .flat_map(|one| &one.watched)
+            .flat_map(|instance| &instance.watched)
             .find(|(name, _)| Some(*name) == group.watched_as.as_ref());
         if let Some((_, watched)) = watched.filter(|_| group.members.is_empty()) {
-            for (address, _) in watched.replicas.iter().filter(|(_, port)| *port == base) {
-                hosts.push(self.host(address, "replica"));
+            for (address, _) in watched.replicas.iter().filter(|(_, port)| *port == base_port) {
+                hosts.push(self.add_host(address, "replica"));
             }
         }
         let mut nodes = Table::default();
         let offset = usize::from(group.primary.is_some());
-        for (place, at) in group.members.iter().enumerate() {
-            let host = &hosts[place + offset];
-            let port = instances[*at].port;
+        for (position, index) in group.members.iter().enumerate() {
+            let host = &hosts[position + offset];
+            let port = instances[*index].port;
             let is_cluster = group.topology == TopologyKind::Cluster;
-            let same = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
-            // The spec counts ports up on each host, and names the nodes after them.
-            let counted = base.saturating_add(same(&hosts[..place + offset]).try_into().unwrap_or(0));
-            let id = match same(&hosts) {
+            let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
+            // A spec assigns consecutive ports on each host, and names the nodes after them.
+            let derived_port =
+                base_port.saturating_add(nodes_on_host(&hosts[..position + offset]).try_into().unwrap_or(0));
+            let id = match nodes_on_host(&hosts) {
                 _ if is_cluster => format!("{host}-{port}"),
                 1 => host.clone(),
-                _ => format!("{host}-{counted}"),
+                _ => format!("{host}-{derived_port}"),
             };
-            if port != counted && !is_cluster {
-                nodes.set(&id, table_of("port", Raw::Integer(port.into())), span);
+            if port != derived_port && !is_cluster {
+                nodes.set(&id, single_entry_table("port", Raw::Integer(port.into())), span);
             }
-            self.fleet.nodes.insert((engine, group.name.clone(), id), *at);
+            self.fleet.nodes.insert((engine, group.name.clone(), id), *index);
         }
-        self.topology(group, engine, &hosts, &mut table);
+        self.add_topology(group, engine, &hosts, &mut table);
         let mut set = |key: &str, value: Raw| table.set(key, value, span);
         if let Some(name) = &group.watched_as {
-            let watched = instances.iter().find_map(|one| one.watched.get(name));
+            let watched = instances.iter().find_map(|instance| instance.watched.get(name));
             let mut sentinel = watched.map(|watched| watched.settings.clone()).unwrap_or_default();
             sentinel.entries.retain(|key, _| !key.starts_with("auth-"));
             sentinel.set("set", Raw::Text("main".to_owned()), span);
@@ -188,7 +195,7 @@ impl Builder<'_, '_> {
             sentinel.set("quorum", Raw::Integer(quorum), span);
             set("sentinel", Raw::Table(sentinel));
         }
-        if let Some(tls) = group.members.first().and_then(|at| instances[*at].tls()) {
+        if let Some(tls) = group.members.first().and_then(|index| instances[*index].tls()) {
             set("tls", Raw::Table(tls));
         }
         let machines: BTreeSet<&String> = hosts.iter().collect();
@@ -197,20 +204,23 @@ impl Builder<'_, '_> {
             set("survives", Raw::Text("nothing".to_owned()));
         }
         if group.topology == TopologyKind::Standalone
-            && group.members.iter().any(|at| instances[*at].in_cluster)
+            && group.members.iter().any(|index| instances[*index].in_cluster)
         {
             let comment = "a node of a cluster: import the files of all its nodes together";
             self.fleet.comments.insert(format!("{engine}.{}", group.name), comment.to_owned());
-            set("config", table_of("cluster-enabled", table_of("override", Raw::Bool(true))));
+            set(
+                "config",
+                single_entry_table("cluster-enabled", single_entry_table("override", Raw::Bool(true))),
+            );
         }
         if !nodes.entries.is_empty() {
             set("nodes", Raw::Table(nodes));
         }
-        put(&mut self.fleet.root, &[engine, &group.name], Raw::Table(table));
+        set_path(&mut self.fleet.root, &[engine, &group.name], Raw::Table(table));
     }
 
-    /// How the hosts of a deployment work together.
-    fn topology(&mut self, group: &Group, engine: &str, hosts: &[String], table: &mut Table) {
+    /// Sets the keys that depend on the topology.
+    fn add_topology(&mut self, group: &ServerGroup, engine: &str, hosts: &[String], table: &mut Table) {
         let list = |hosts: &[String]| Raw::List(hosts.iter().map(|host| text_node(host)).collect());
         let mut set = |key: &str, value: Raw| table.set(key, value, Span::default());
         match group.topology {
@@ -230,12 +240,13 @@ impl Builder<'_, '_> {
                 set("hosts", list(&distinct));
                 set("shards", Raw::Integer(shards.try_into().unwrap_or(1)));
                 set("replicas", Raw::Integer(replicas.try_into().unwrap_or(0)));
-                let ports: BTreeSet<u16> = group.members.iter().map(|at| self.instances[*at].port).collect();
+                let ports: BTreeSet<u16> =
+                    group.members.iter().map(|index| self.instances[*index].port).collect();
                 if ports.len() > 1 && distinct.len() > 1 {
-                    // The spec cannot count these ports up from one.
+                    // These ports cannot be derived from a single base port.
                     set("pins", Raw::Table(guessed_pins(group, self.instances, hosts, shards)));
                 }
-                if let Some((shards, replicas, pins)) = pins(group, self.instances, hosts) {
+                if let Some((shards, replicas, pins)) = observed_pins(group, self.instances, hosts) {
                     set("shards", Raw::Integer(shards));
                     set("replicas", Raw::Integer(replicas));
                     set("pins", Raw::Table(pins));
@@ -249,19 +260,22 @@ impl Builder<'_, '_> {
     }
 
     /// All sentinels are one set.
-    fn sentinels(&mut self) {
+    fn add_sentinels(&mut self) {
         let instances = self.instances;
         let members: Vec<usize> =
-            (0..instances.len()).filter(|at| instances[*at].files.kind == Kind::Sentinel).collect();
-        let Some(first) = members.first().map(|at| &instances[*at]) else { return };
+            (0..instances.len()).filter(|index| instances[*index].files.kind == Kind::Sentinel).collect();
+        let Some(first) = members.first().map(|index| &instances[*index]) else { return };
         let span = Span::default();
-        let mut hosts: Vec<String> = members.iter().map(|at| self.host_of(*at)).collect();
-        // The quorum needs more sentinels than those with files.
-        let quorums = instances.iter().flat_map(|one| one.watched.values()).filter_map(|one| one.quorum);
-        let most = quorums.map(|quorum| quorum.value).max().unwrap_or(0).min(MAX_SENTINELS);
-        while i64::try_from(hosts.len()).is_ok_and(|count| count < most) {
+        let mut hosts: Vec<String> = members.iter().map(|index| self.add_instance_host(*index)).collect();
+        // Add placeholder sentinels until there are enough for the quorum.
+        let quorums = instances
+            .iter()
+            .flat_map(|instance| instance.watched.values())
+            .filter_map(|primary| primary.quorum);
+        let max_quorum = quorums.map(|quorum| quorum.value).max().unwrap_or(0).min(MAX_SENTINELS);
+        while i64::try_from(hosts.len()).is_ok_and(|count| count < max_quorum) {
             let name = format!("sentinel-{}", hosts.len() + 1);
-            let host = self.host(&name, &name);
+            let host = self.add_host(&name, &name);
             let comment = "another sentinel, without a file here: set its address";
             self.fleet.comments.insert(format!("hosts.{host}"), comment.to_owned());
             hosts.push(host);
@@ -272,8 +286,9 @@ impl Builder<'_, '_> {
         if first.port != 26379 {
             table.set("port", Raw::Integer(first.port.into()), span);
         }
-        let watched = instances.iter().flat_map(|one| one.watched.values());
-        let login = watched.map(|one| &one.settings).find(|settings| settings.get("auth-pass").is_some());
+        let watched = instances.iter().flat_map(|instance| instance.watched.values());
+        let login =
+            watched.map(|primary| &primary.settings).find(|settings| settings.get("auth-pass").is_some());
         if let Some(login) = login {
             let mut auth = Table::default();
             for (key, name) in [("user", "auth-user"), ("password", "auth-pass")] {
@@ -283,25 +298,27 @@ impl Builder<'_, '_> {
             }
             table.set("auth", Raw::Table(auth), span);
         }
-        for (host, at) in hosts.iter().zip(&members) {
-            let alone = hosts.iter().filter(|other| *other == host).count() == 1;
-            let id = if alone { host.clone() } else { format!("{host}-{}", instances[*at].port) };
-            self.fleet.nodes.insert(("sentinels", "main".to_owned(), id), *at);
+        for (host, index) in hosts.iter().zip(&members) {
+            let is_only_node = hosts.iter().filter(|other| *other == host).count() == 1;
+            let id = if is_only_node { host.clone() } else { format!("{host}-{}", instances[*index].port) };
+            self.fleet.nodes.insert(("sentinels", "main".to_owned(), id), *index);
         }
-        put(&mut self.fleet.root, &["sentinels", "main"], Raw::Table(table));
+        set_path(&mut self.fleet.root, &["sentinels", "main"], Raw::Table(table));
     }
 
     /// Servers of memcached with the same port are one deployment.
-    fn memcached(&mut self) {
+    fn add_memcached(&mut self) {
         let instances = self.instances;
         let mut by_port: BTreeMap<u16, Vec<usize>> = BTreeMap::new();
-        for (at, one) in instances.iter().enumerate().filter(|(_, one)| one.files.kind == Kind::Memcached) {
-            by_port.entry(one.port).or_default().push(at);
+        for (index, instance) in
+            instances.iter().enumerate().filter(|(_, instance)| instance.files.kind == Kind::Memcached)
+        {
+            by_port.entry(instance.port).or_default().push(index);
         }
-        for (place, (port, members)) in by_port.into_iter().enumerate() {
-            let name = name_of(instances[members[0]].files, "fragments");
-            let name = if place == 0 { name } else { format!("{name}-{port}") };
-            let hosts: Vec<String> = members.iter().map(|at| self.host_of(*at)).collect();
+        for (position, (port, members)) in by_port.into_iter().enumerate() {
+            let name = name_from_path(instances[members[0]].files, "fragments");
+            let name = if position == 0 { name } else { format!("{name}-{port}") };
+            let hosts: Vec<String> = members.iter().map(|index| self.add_instance_host(*index)).collect();
             let mut table = Table::default();
             let version = instances[members[0]].target.versions.to_string();
             table.set("version", Raw::Text(version), Span::default());
@@ -310,16 +327,16 @@ impl Builder<'_, '_> {
             if port != 11211 {
                 table.set("port", Raw::Integer(port.into()), Span::default());
             }
-            put(&mut self.fleet.root, &["memcached", &name], Raw::Table(table));
-            for (host, at) in hosts.into_iter().zip(members) {
-                self.fleet.nodes.insert(("memcached", name.clone(), host), at);
+            set_path(&mut self.fleet.root, &["memcached", &name], Raw::Table(table));
+            for (host, index) in hosts.into_iter().zip(members) {
+                self.fleet.nodes.insert(("memcached", name.clone(), host), index);
             }
         }
     }
 
     fn finish(mut self) -> Fleet {
         for (address, name) in &self.hosts {
-            // A placeholder is no address.
+            // A template placeholder is not a valid address.
             let is_address = address.parse::<IpAddr>().is_ok()
                 || address.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
             let address = if is_address { address } else { name };
@@ -327,42 +344,50 @@ impl Builder<'_, '_> {
                 let comment = "a placeholder in its file: set the address here";
                 self.fleet.comments.insert(format!("hosts.{name}"), comment.to_owned());
             }
-            put(&mut self.fleet.root, &["hosts", name], table_of("address", Raw::Text(address.clone())));
+            set_path(
+                &mut self.fleet.root,
+                &["hosts", name],
+                single_entry_table("address", Raw::Text(address.clone())),
+            );
         }
         self.fleet
     }
 }
 
 /// The shards and replicas of a running cluster, and a pin for each of its nodes.
-fn pins(group: &Group, instances: &[Instance<'_>], hosts: &[String]) -> Option<(i64, i64, Table)> {
-    let shard = |at: &usize| instances[*at].files.running.as_ref()?.shard.as_ref();
-    let places = group.members.iter().map(shard).collect::<Option<Vec<_>>>()?;
-    let first = |slots: &str| slots.split(['-', ',']).next().and_then(|slot| slot.parse::<u16>().ok());
-    let mut primaries: Vec<(Option<u16>, &str)> = places
+fn observed_pins(
+    group: &ServerGroup,
+    instances: &[Instance<'_>],
+    hosts: &[String],
+) -> Option<(i64, i64, Table)> {
+    let shard = |index: &usize| instances[*index].files.running.as_ref()?.shard.as_ref();
+    let memberships = group.members.iter().map(shard).collect::<Option<Vec<_>>>()?;
+    let first_slot = |slots: &str| slots.split(['-', ',']).next().and_then(|slot| slot.parse::<u16>().ok());
+    let mut primaries: Vec<(Option<u16>, &str)> = memberships
         .iter()
-        .filter_map(|place| Some((first(place.slots.as_ref()?), place.primary.as_str())))
+        .filter_map(|membership| Some((first_slot(membership.slots.as_ref()?), membership.primary.as_str())))
         .collect();
     primaries.sort_unstable();
     let mut pins = Table::default();
-    for ((place, host), at) in places.iter().zip(hosts).zip(&group.members) {
-        let number = primaries.iter().position(|(_, primary)| *primary == place.primary)? + 1;
-        let port = instances[*at].port;
-        let mut pin = pin(host, port, number, place.slots.is_some());
-        if let Some(slots) = &place.slots {
+    for ((membership, host), index) in memberships.iter().zip(hosts).zip(&group.members) {
+        let number = primaries.iter().position(|(_, primary)| *primary == membership.primary)? + 1;
+        let port = instances[*index].port;
+        let mut pin = pin(host, port, number, membership.slots.is_some());
+        if let Some(slots) = &membership.slots {
             pin.set("slots", Raw::Text(slots.clone()), Span::default());
         }
         pins.set(&format!("{host}-{port}"), Raw::Table(pin), Span::default());
     }
-    let replicas = (places.len() - primaries.len()) / primaries.len().max(1);
+    let replicas = (memberships.len() - primaries.len()) / primaries.len().max(1);
     Some((primaries.len().try_into().ok()?, replicas.try_into().ok()?, pins))
 }
 
 /// A pin for each node of a cluster, primaries first.
-fn guessed_pins(group: &Group, instances: &[Instance<'_>], hosts: &[String], shards: usize) -> Table {
+fn guessed_pins(group: &ServerGroup, instances: &[Instance<'_>], hosts: &[String], shards: usize) -> Table {
     let mut pins = Table::default();
-    for (at, (member, host)) in group.members.iter().zip(hosts).enumerate() {
+    for (index, (member, host)) in group.members.iter().zip(hosts).enumerate() {
         let port = instances[*member].port;
-        let pin = pin(host, port, at % shards + 1, at < shards);
+        let pin = pin(host, port, index % shards + 1, index < shards);
         pins.set(&format!("{host}-{port}"), Raw::Table(pin), Span::default());
     }
     pins

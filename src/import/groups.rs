@@ -1,4 +1,4 @@
-//! Which servers belong together.
+//! Groups imported servers into deployments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -9,32 +9,32 @@ use crate::spec::TopologyKind;
 
 /// Servers that become one deployment.
 #[derive(Debug)]
-pub(super) struct Group {
+pub(super) struct ServerGroup {
     pub(super) name: String,
     /// Indexes of instances, the initial primary first.
     pub(super) members: Vec<usize>,
     pub(super) topology: TopologyKind,
-    /// The primary, if there is no file of it.
+    /// Host and port of the primary, if its file was not imported.
     pub(super) primary: Option<(String, u16)>,
-    /// The name that sentinels have for it.
+    /// Its master name in Sentinel.
     pub(super) watched_as: Option<String>,
 }
 
-/// A cluster has at least as many shards.
+/// The smallest cluster that `redis-cli --cluster create` accepts.
 const MIN_SHARDS: usize = 3;
 
-/// Servers that follow each other, that are in a cluster, or that are alone.
-pub(super) fn groups(instances: &[Instance<'_>]) -> Vec<Group> {
-    let is_server = |one: &Instance<'_>| matches!(one.files.kind, Kind::Server | Kind::Users);
-    let servers = || (0..instances.len()).filter(|at| is_server(&instances[*at]));
+/// One group for all cluster nodes, one for each primary with its replicas, and one for each standalone server.
+pub(super) fn group_servers(instances: &[Instance<'_>]) -> Vec<ServerGroup> {
+    let is_server = |instance: &Instance<'_>| matches!(instance.files.kind, Kind::Server | Kind::Users);
+    let servers = || (0..instances.len()).filter(|index| is_server(&instances[*index]));
     let mut groups = Vec::new();
-    let mut cluster: Vec<usize> = servers().filter(|at| instances[*at].in_cluster).collect();
+    let mut cluster: Vec<usize> = servers().filter(|index| instances[*index].in_cluster).collect();
     if cluster.len() < MIN_SHARDS {
         cluster.clear();
     }
     if !cluster.is_empty() {
         let name = "cluster".to_owned();
-        groups.push(Group {
+        groups.push(ServerGroup {
             name,
             members: cluster.clone(),
             topology: TopologyKind::Cluster,
@@ -42,30 +42,31 @@ pub(super) fn groups(instances: &[Instance<'_>]) -> Vec<Group> {
             watched_as: None,
         });
     }
-    // Replicas may follow replicas: look for the server at the top.
-    let top = |at: usize| {
-        let mut at = at;
+    // Walks up a replication chain. `Err` holds the address of a primary whose file was not imported.
+    let root_primary = |index: usize| {
+        let mut index = index;
         for _ in 0..instances.len() {
-            let Some((host, port)) = &instances[at].follows else { return Ok(at) };
-            let Some(next) = servers().find(|other| *other != at && instances[*other].is_at(host, *port))
+            let Some((host, port)) = &instances[index].replica_of else { return Ok(index) };
+            let Some(next) =
+                servers().find(|other| *other != index && instances[*other].has_address(host, *port))
             else {
                 return Err((host.clone(), *port));
             };
-            at = next;
+            index = next;
         }
-        Ok(at)
+        Ok(index)
     };
-    let mut sets: BTreeMap<Result<usize, (String, u16)>, Vec<usize>> = BTreeMap::new();
-    for at in servers().filter(|at| !cluster.contains(at)) {
-        sets.entry(top(at)).or_default().push(at);
+    let mut by_primary: BTreeMap<Result<usize, (String, u16)>, Vec<usize>> = BTreeMap::new();
+    for index in servers().filter(|index| !cluster.contains(index)) {
+        by_primary.entry(root_primary(index)).or_default().push(index);
     }
-    for (primary, mut members) in sets {
-        members.sort_by_key(|at| (Ok(*at) != primary, *at));
+    for (primary, mut members) in by_primary {
+        members.sort_by_key(|index| (Ok(*index) != primary, *index));
         let (host, port) = match &primary {
-            Ok(at) => (instances[*at].address.clone().unwrap_or_default(), instances[*at].port),
+            Ok(index) => (instances[*index].address.clone().unwrap_or_default(), instances[*index].port),
             Err(primary) => primary.clone(),
         };
-        let watches = instances.iter().flat_map(|one| &one.watched);
+        let watches = instances.iter().flat_map(|instance| &instance.watched);
         let watched_as = watches
             .filter(|(_, watched)| {
                 watched.primary.as_ref().is_some_and(|(address, watched_port)| {
@@ -79,14 +80,14 @@ pub(super) fn groups(instances: &[Instance<'_>]) -> Vec<Group> {
             (None, true) => TopologyKind::Replicated,
             (None, false) => TopologyKind::Standalone,
         };
-        let name = watched_as.clone().unwrap_or_else(|| name_of(instances[members[0]].files, "main"));
-        groups.push(Group { name, members, topology, primary: primary.err(), watched_as });
+        let name = watched_as.clone().unwrap_or_else(|| name_from_path(instances[members[0]].files, "main"));
+        groups.push(ServerGroup { name, members, topology, primary: primary.err(), watched_as });
     }
-    // Primaries that sentinels watch, without any file of theirs.
-    for (name, watched) in instances.iter().flat_map(|one| &one.watched) {
+    // Monitored primaries for which no server file was imported.
+    for (name, watched) in instances.iter().flat_map(|instance| &instance.watched) {
         let known = groups.iter().any(|group| group.watched_as.as_ref() == Some(name));
         if let Some((address, port)) = watched.primary.as_ref().filter(|_| !known) {
-            groups.push(Group {
+            groups.push(ServerGroup {
                 name: name.clone(),
                 members: Vec::new(),
                 topology: TopologyKind::Sentinel,
@@ -105,9 +106,9 @@ pub(super) fn groups(instances: &[Instance<'_>]) -> Vec<Group> {
     groups
 }
 
-/// A name for what a file configures: from its own name, else from its folder, else a usual one.
-pub(super) fn name_of(files: &Files, usual: &str) -> String {
-    const SAYS_NOTHING: [&str; 14] = [
+/// Derives a name from the file name or else its directory, ignoring numbers and generic words.
+pub(super) fn name_from_path(files: &Files, fallback: &str) -> String {
+    const GENERIC_WORDS: [&str; 14] = [
         "redis",
         "valkey",
         "memcached",
@@ -128,9 +129,9 @@ pub(super) fn name_of(files: &Files, usual: &str) -> String {
     let words = parts.into_iter().flatten().map(|part| {
         let part = part.to_string_lossy().to_ascii_lowercase();
         let words = part.split(|c: char| !c.is_ascii_alphanumeric());
-        let own = words
-            .filter(|word| !SAYS_NOTHING.contains(word) && !word.bytes().all(|byte| byte.is_ascii_digit()));
-        own.collect::<Vec<_>>().join("-")
+        let specific = words
+            .filter(|word| !GENERIC_WORDS.contains(word) && !word.bytes().all(|byte| byte.is_ascii_digit()));
+        specific.collect::<Vec<_>>().join("-")
     });
-    words.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| usual.to_owned())
+    words.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| fallback.to_owned())
 }

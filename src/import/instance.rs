@@ -1,38 +1,33 @@
-//! A server whose configuration was read: where it is, its primary, and its settings.
+//! Extracts a server's address, role and settings from its files.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::secrets::Secrets;
-use super::sentinel::{Watched, watched};
-use super::server::{Server, server};
+use super::sentinel::{MonitoredPrimary, read_sentinel};
+use super::server::{ServerTables, read_server};
 use super::tables::as_text;
 use super::{Files, Kind, memcached};
 use crate::diagnostic::Span;
 use crate::servers::catalog::Target;
 use crate::spec::raw::{Raw, Table};
 
-/// A server whose configuration was read.
 #[derive(Debug)]
 pub struct Instance<'f> {
-    /// Its files.
     pub files: &'f Files,
-    /// Its version.
     pub target: Target,
-    /// Where others reach it. `None` if its files do not say.
+    /// `None` if the files neither announce nor bind a specific address.
     pub(super) address: Option<String>,
     pub(super) port: u16,
-    /// The primary that it follows.
-    pub(super) follows: Option<(String, u16)>,
+    /// Host and port of its primary.
+    pub(super) replica_of: Option<(String, u16)>,
     pub(super) in_cluster: bool,
-    /// Its settings.
     pub config: Table,
-    /// Its users.
     pub users: Table,
-    pub(super) watched: BTreeMap<String, Watched>,
+    pub(super) watched: BTreeMap<String, MonitoredPrimary>,
 }
 
-/// Settings that become hosts, ports, folders and topology.
+/// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
 pub const PLACES: [&str; 13] = [
     "port",
     "bind",
@@ -50,37 +45,40 @@ pub const PLACES: [&str; 13] = [
 ];
 
 impl<'f> Instance<'f> {
-    /// Reads the files of a server.
     pub fn read(files: &'f Files, target: Target, secrets: &mut Secrets) -> Self {
         let lines: Vec<_> = files.lines().collect();
-        let Server { mut config, users } = if files.kind == Kind::Memcached {
-            let (config, _) = memcached::options(files.start().source, files.text());
-            Server { config, users: Table::default() }
+        let ServerTables { mut config, users } = if files.kind == Kind::Memcached {
+            let (config, _) = memcached::read_options(files.start().source, files.text());
+            ServerTables { config, users: Table::default() }
         } else {
-            server(files, &target, secrets)
+            read_server(files, &target, secrets)
         };
         let watched = match files.kind {
-            Kind::Sentinel => watched(&lines, &target, &mut config, secrets),
+            Kind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
             _ => BTreeMap::new(),
         };
         let text = |names: &[&str]| names.iter().find_map(|name| as_text(&config.get(name)?.value));
-        let bound = text(&["bind", "listen"]).and_then(|bind| {
-            let own = |address: &&str| {
+        let bind_address = text(&["bind", "listen"]).and_then(|bind| {
+            let is_routable = |address: &&str| {
                 address.parse::<IpAddr>().is_ok_and(|ip| !ip.is_loopback() && !ip.is_unspecified())
             };
-            bind.split([' ', ',']).map(|address| address.trim_start_matches('-')).find(own).map(str::to_owned)
+            bind.split([' ', ','])
+                .map(|address| address.trim_start_matches('-'))
+                .find(is_routable)
+                .map(str::to_owned)
         });
-        let announced = ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
-        let follows = text(&["replicaof", "slaveof"]).and_then(|primary| {
+        let announce_settings =
+            ["replica-announce-ip", "slave-announce-ip", "cluster-announce-ip", "announce-ip"];
+        let replica_of = text(&["replicaof", "slaveof"]).and_then(|primary| {
             let (host, port) = primary.split_once(' ')?;
             Some((host.to_owned(), port.trim().parse().ok()?))
         });
-        let usual = match files.kind {
+        let default_port = match files.kind {
             Kind::Sentinel => 26379,
             Kind::Memcached => 11211,
             Kind::Server | Kind::Users => 6379,
         };
-        // Without a plain port, the one for TLS counts.
+        // `port 0` disables plain TCP, so use the TLS port.
         let number = |name| text(&[name]).and_then(|port| port.parse::<u16>().ok());
         let port = match number("port") {
             Some(0) => number("tls-port").filter(|port| *port != 0),
@@ -90,11 +88,11 @@ impl<'f> Instance<'f> {
             address: files
                 .address
                 .clone()
-                .or_else(|| text(&announced))
+                .or_else(|| text(&announce_settings))
                 .filter(|address| !address.is_empty())
-                .or(bound),
-            port: port.unwrap_or(usual),
-            follows,
+                .or(bind_address),
+            port: port.unwrap_or(default_port),
+            replica_of,
             in_cluster: text(&["cluster-enabled"]).as_deref() == Some("yes"),
             files,
             target,
@@ -104,7 +102,7 @@ impl<'f> Instance<'f> {
         }
     }
 
-    /// The `tls` table for its settings.
+    /// The spec's `tls` table. `None` if TLS is off, or the certificate or key is missing.
     pub(super) fn tls(&self) -> Option<Table> {
         const KEYS: [(&str, &str); 6] = [
             ("tls-cert-file", "cert-file"),
@@ -131,7 +129,7 @@ impl<'f> Instance<'f> {
             tls.set("port", Raw::Integer(tls_port), Span::default());
         }
         let is_on = |name| matches!(self.config.get(name).map(|node| &node.value), Some(Raw::Bool(true)));
-        if self.follows.is_some() || self.in_cluster {
+        if self.replica_of.is_some() || self.in_cluster {
             tls.set("replication", Raw::Bool(is_on("tls-replication")), Span::default());
         }
         if self.in_cluster {
@@ -141,7 +139,7 @@ impl<'f> Instance<'f> {
         complete.then_some(tls)
     }
 
-    pub(super) fn is_at(&self, host: &str, port: u16) -> bool {
+    pub(super) fn has_address(&self, host: &str, port: u16) -> bool {
         let same = match &self.address {
             Some(address) => same_host(address, host),
             None => {

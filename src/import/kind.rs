@@ -1,11 +1,10 @@
-//! What a text is: a spec, or the configuration of which kind of server.
+//! Detects the type of a configuration file from its path and content.
 
 use std::ffi::OsStr;
 use std::path::Path;
 
 use crate::servers::text::conf::{ConfDoc, Directive};
 
-/// The kind of a configuration file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// redis.conf or valkey.conf.
@@ -19,15 +18,15 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The kind of a text; `None` for a spec.
+    /// Returns `None` for a spec.
     pub fn of(path: &Path, text: &str) -> Option<Kind> {
-        let is_spec = |ending: &OsStr| ending == "toml" || ending == "json";
+        let is_spec = |extension: &OsStr| extension == "toml" || extension == "json";
         if path.extension().is_some_and(is_spec) {
             return None;
         }
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let Some(first) = lines.next() else { return path.extension().map(|_| Kind::Server) };
-        // Specs begin with a key or a table, the variables of a unit are in capitals.
+        // A spec starts with a key or a table header. Sysconfig variables are upper case.
         let key = first.split_once('=').map(|(key, _)| key.trim_end());
         if first.starts_with(['[', '{']) {
             return None;
@@ -37,7 +36,7 @@ impl Kind {
             if is_variable || key.starts_with('-') {
                 return Some(Kind::Memcached);
             }
-            path.extension().filter(|ending| *ending == "conf")?;
+            path.extension().filter(|extension| *extension == "conf")?;
         }
         if first.starts_with('-')
             || text.lines().any(|line| line.starts_with("-m ") || line.starts_with("-p "))
@@ -46,11 +45,12 @@ impl Kind {
         }
         let doc = ConfDoc::parse(text);
         let mut directives = doc.directives().map(|(_, line)| line).peekable();
-        let watches = |line: &Directive| {
+        let is_monitor = |line: &Directive| {
             line.is("sentinel") && line.args.first().is_some_and(|arg| arg.lossy() == "monitor")
         };
-        let is_named = path.iter().rev().take(2).any(|part| part.to_string_lossy().contains("sentinel"));
-        if is_named || doc.directives().any(|(_, line)| watches(line)) {
+        let has_sentinel_path =
+            path.iter().rev().take(2).any(|part| part.to_string_lossy().contains("sentinel"));
+        if has_sentinel_path || doc.directives().any(|(_, line)| is_monitor(line)) {
             return Some(Kind::Sentinel);
         }
         let only_users = directives.peek().is_some() && directives.all(|line| line.is("user"));
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn files_are_recognized_by_their_text() {
-        let of = |path: &str, text: &str| Kind::of(Path::new(path), text);
+        let detect = |path: &str, text: &str| Kind::of(Path::new(path), text);
         for (path, text, kind) in [
             ("redis.conf", "# Redis\n\nport 6379\n", Some(Kind::Server)),
             ("-", "maxmemory 1gb", Some(Kind::Server)),
@@ -83,7 +83,7 @@ mod tests {
             ("-", "", None),
             ("shop.toml", "port 6379", None),
         ] {
-            assert_eq!(of(path, text), kind, "{path}: {text}");
+            assert_eq!(detect(path, text), kind, "{path}: {text}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The configuration file that a running server would have: what it reports, as lines of that file.
+//! Reconstructs a configuration file from what a running server reports.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,11 +14,11 @@ use crate::servers::text::conf::write_directive;
 use crate::servers::value::{Defaults, Value, observed, option_of_row, printed_option};
 use crate::spec::NoFiles;
 
-/// The files of a running server, with places after those of a number of other texts; or why they cannot be written.
-pub fn from_state(others: usize, address: &Address, state: &State) -> Result<Files, String> {
+/// Fails if the server's settings could not be read. Source IDs start at `first_source`.
+pub fn from_state(first_source: usize, address: &Address, state: &State) -> Result<Files, String> {
     let (kind, identity, text) = match state {
-        State::Server(state) => (Kind::Server, &state.identity, server(state)?),
-        State::Sentinel(state) => (Kind::Sentinel, &state.identity, sentinel(address, state)?),
+        State::Server(state) => (Kind::Server, &state.identity, server_conf(state)?),
+        State::Sentinel(state) => (Kind::Sentinel, &state.identity, sentinel_conf(address, state)?),
         State::Memcached(state) => {
             let rows = state.settings.as_ref().ok_or(
                 "before 1.6.40, reading the settings crashes a memcached that was started with -N. If it was not, \
@@ -28,8 +28,8 @@ pub fn from_state(others: usize, address: &Address, state: &State) -> Result<Fil
             for option in memcached::options().iter().filter(|option| option.name != "port") {
                 let Some(facts) = option.at(state.identity.version) else { continue };
                 let Some(row) = facts.stat.and_then(|stat| rows.get(stat.name)) else { continue };
-                let listens = option.name == "listen" && row != "NULL";
-                if !listens && printed_option(facts, None).is_none_or(|default| default == *row) {
+                let has_listen_address = option.name == "listen" && row != "NULL";
+                if !has_listen_address && printed_option(facts, None).is_none_or(|default| default == *row) {
                     continue;
                 }
                 let value = option_of_row(facts, row);
@@ -47,23 +47,22 @@ pub fn from_state(others: usize, address: &Address, state: &State) -> Result<Fil
         }
         State::Unknown(error) => return Err(error.to_string()),
     };
-    let mut files = Files::read_after(others, kind, Path::new(&address.to_string()), text, &NoFiles);
-    let shard = if let State::Server(state) = state { shard(state) } else { None };
+    let mut files = Files::read_after(first_source, kind, Path::new(&address.to_string()), text, &NoFiles);
+    let shard = if let State::Server(state) = state { shard_membership(state) } else { None };
     files.address = Some(address.host.clone());
     files.running = Some(Running { target: identity.target(), shard });
     Ok(files)
 }
 
-/// What is known of a running server besides its settings.
+/// What a running server reports besides its settings.
 #[derive(Debug)]
 pub struct Running {
-    /// Its version.
     pub target: Target,
-    /// Its place in a cluster.
+    /// `None` outside a cluster.
     pub shard: Option<Shard>,
 }
 
-/// The place of a node in a cluster.
+/// The shard that a cluster node belongs to.
 #[derive(Debug)]
 pub struct Shard {
     /// The ID of the shard's primary.
@@ -72,26 +71,26 @@ pub struct Shard {
     pub slots: Option<String>,
 }
 
-fn shard(state: &ServerState) -> Option<Shard> {
+fn shard_membership(state: &ServerState) -> Option<Shard> {
     let nodes = cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?)?;
-    let own: &ClusterNode = nodes.iter().find(|node| node.is("myself"))?;
-    let ranges = own.slots.iter().map(|range| match (range.first, range.last) {
+    let myself: &ClusterNode = nodes.iter().find(|node| node.is("myself"))?;
+    let ranges = myself.slots.iter().map(|range| match (range.first, range.last) {
         (first, last) if first == last => first.to_string(),
         (first, last) => format!("{first}-{last}"),
     });
-    let slots = own.follows.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
-    Some(Shard { primary: own.shard().to_owned(), slots })
+    let slots = myself.follows.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
+    Some(Shard { primary: myself.shard().to_owned(), slots })
 }
 
-fn line(text: &mut String, name: &str, args: &[Vec<u8>]) {
-    // What no file can have, no file had.
+fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
+    // A value that cannot be written to a configuration file did not come from one, so skip it.
     if let Ok(line) = write_directive(name, args) {
         text.push_str(&line);
         text.push('\n');
     }
 }
 
-fn server(state: &ServerState) -> Result<String, String> {
+fn server_conf(state: &ServerState) -> Result<String, String> {
     let settings = state.settings.as_ref().map_err(|why| format!("CONFIG GET: {why}"))?;
     let users = state.users.as_ref().map(|users| users.0.as_slice()).unwrap_or_default();
     let identity = &state.identity;
@@ -105,61 +104,61 @@ fn server(state: &ServerState) -> Result<String, String> {
         let Some(facts) = directive.at(identity.version) else { continue };
         let printed = settings.get(name).unwrap_or_default();
         let is_unset = printed.is_empty() && (directive.secret || facts.name == "replicaof");
-        // An ACL file is on the server; its users are reported.
-        let is_elsewhere = facts.name == "aclfile";
+        // We cannot read the server's ACL file. Its users come from `ACL LIST` instead.
+        let is_acl_file = facts.name == "aclfile";
         if is_unset
-            || is_elsewhere
+            || is_acl_file
             || matches!(facts.kind, catalog::Kind::Special(Special::NotInFiles))
             || !seen.insert(directive.name)
         {
             continue;
         }
         let value = observed(directive, identity.engine, identity.version, printed);
-        // The spec may derive another value for what is ours, so that is compared later.
+        // Keep defaults of settings that the spec derives: the derived value may differ from the default.
         if directive.owner != Owner::Ours && value.as_ref() == defaults.get(directive) {
             continue;
         }
         for args in value.iter().flat_map(Value::to_lines) {
-            line(&mut text, facts.name, &args);
+            push_directive(&mut text, facts.name, &args);
         }
     }
-    // The server only has hashes of passwords. Where the password is known, it counts.
-    let known = password.map(|password| {
+    // `ACL LIST` shows only hashes. Replace the hash of `requirepass` with the password, so both share one variable.
+    let known_password = password.map(|password| {
         let hash = format!("#{}", password_hash(password));
         (hash, format!(">{}", String::from_utf8_lossy(password)))
     });
     for user in users {
         let user = String::from_utf8_lossy(user);
         let words: Vec<&str> = user.split(' ').filter(|word| !word.is_empty()).collect();
-        let usual = ["on", "nopass", "sanitize-payload", "~*", "&*", "+@all"];
-        let is_password = |word: &str| known.as_ref().is_some_and(|(hash, _)| hash == word);
-        let is_usual = |word: &&str| usual.contains(word) || is_password(word);
+        let default_rules = ["on", "nopass", "sanitize-payload", "~*", "&*", "+@all"];
+        let is_password = |word: &str| known_password.as_ref().is_some_and(|(hash, _)| hash == word);
+        let is_default_rule = |word: &&str| default_rules.contains(word) || is_password(word);
         let is_default = words.get(1) == Some(&"default") && users.len() == 1;
-        // Without any users in its file, a server has this one.
+        // Skip the implicit default user.
         if is_default
             && ["on", "~*", "+@all"].iter().all(|word| words.contains(word))
             && words.iter().any(|word| *word == "nopass" || is_password(word))
-            && words[2..].iter().all(is_usual)
+            && words[2..].iter().all(is_default_rule)
         {
             continue;
         }
-        let args = words.iter().skip(1).map(|word| match &known {
+        let args = words.iter().skip(1).map(|word| match &known_password {
             Some((hash, password)) if hash == word => password.clone().into_bytes(),
             _ => word.as_bytes().to_vec(),
         });
-        line(&mut text, "user", &args.collect::<Vec<_>>());
+        push_directive(&mut text, "user", &args.collect::<Vec<_>>());
     }
     Ok(text)
 }
 
-fn sentinel(address: &Address, state: &SentinelState) -> Result<String, String> {
+fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, String> {
     let watched = state.watched.as_ref().map_err(|why| format!("SENTINEL MASTERS: {why}"))?;
     let identity = &state.identity;
     let target = identity.target();
     let mut text = format!("port {}\n", address.port);
     let mut add = |words: &[&str]| {
         let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
-        line(&mut text, "sentinel", &args);
+        push_directive(&mut text, "sentinel", &args);
     };
     for (name, fields) in watched {
         let field = |name: &str| fields.get(name).map(String::as_str);

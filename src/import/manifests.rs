@@ -7,37 +7,38 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::Kind;
-use super::bitnami::{Variables, environment};
-use super::commands::{in_tasks, in_unit, is_unit};
-use super::files::with_short_placeholders;
+use super::bitnami::{BitnamiEnv, environment};
+use super::commands::{is_unit, servers_in_tasks, servers_in_unit};
+use super::files::collapse_placeholders;
 use crate::servers::catalog::{Engine, Release, supported};
 use crate::servers::text::conf::{split_args, write_directive};
 use crate::spec::ReadText;
 use crate::spec::secrets::may_hold_secret;
 
-/// The domain of services, unless a cluster has another one.
-const DOMAIN: &str = "svc.cluster.local";
+/// The default DNS suffix of Kubernetes services.
+const CLUSTER_DOMAIN: &str = "svc.cluster.local";
+/// Limits the work that a huge `replicas` can cause.
+const MAX_PODS: u64 = 100;
 
-/// The configuration of a server in a container.
+/// A server found in a manifest, compose file, playbook or unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Contained {
-    /// The name of the container, as that of a file.
+    /// A file name for messages: `CONTAINER.conf`.
     pub name: String,
-    /// The kind of its server.
     pub kind: Kind,
-    /// What the server reads.
+    /// The equivalent configuration file.
     pub text: String,
-    /// The name that others reach it by, if there is one.
+    /// Its DNS name.
     pub address: Option<String>,
     /// Its version, from the tag of the image.
     pub release: Option<Release>,
 }
 
 impl Contained {
-    /// Sets the folder that a server starts in, where it keeps its data unless it has a `dir`.
-    pub(super) fn started_in(mut self, folder: Option<&str>) -> Self {
+    /// Prepends a `dir` directive: a server keeps its data in its working directory unless a later `dir` overrides it.
+    pub(super) fn with_working_dir(mut self, dir: Option<&str>) -> Self {
         if let Some(Ok(line)) =
-            folder.filter(|_| self.kind == Kind::Server).map(|dir| write_directive("dir", &[dir]))
+            dir.filter(|_| self.kind == Kind::Server).map(|dir| write_directive("dir", &[dir]))
         {
             self.text = format!("{line}\n{}", self.text);
         }
@@ -47,10 +48,10 @@ impl Contained {
 
 /// Whether a text is a list of manifests, a compose file, a playbook or a unit.
 pub fn is_manifest(path: &Path, text: &str) -> bool {
-    if path.extension().is_some_and(|ending| ending == "toml" || ending == "json") {
+    if path.extension().is_some_and(|extension| extension == "toml" || extension == "json") {
         return false;
     }
-    let is_yaml = path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml");
+    let is_yaml = path.extension().is_some_and(|extension| extension == "yaml" || extension == "yml");
     is_yaml
         || is_unit(text)
         || text.lines().any(|line| line.starts_with("apiVersion:") || line.starts_with("services:"))
@@ -59,36 +60,36 @@ pub fn is_manifest(path: &Path, text: &str) -> bool {
 /// The servers in manifests, a compose file, a playbook or a unit.
 pub fn contained(path: &Path, text: &str, reader: &dyn ReadText) -> Result<Vec<Contained>, String> {
     if is_unit(text) {
-        return Ok(in_unit(path, text, reader));
+        return Ok(servers_in_unit(path, text, reader));
     }
     let documents: Vec<Value> = serde_saphyr::from_multiple(text).map_err(|error| {
         // The parser's message quotes the text, which may have passwords.
         let line = error.location().map(|at| format!(" at line {}", at.line()));
         format!("it is not valid YAML{}", line.unwrap_or_default())
     })?;
-    let mut found = Vec::new();
+    let mut servers = Vec::new();
     for document in &documents {
         if let Some(services) = document["services"].as_object() {
             for (name, service) in services {
-                found.extend(in_service(name, service, path, reader));
+                servers.extend(server_in_service(name, service, path, reader));
             }
         }
         if document.is_array() {
-            found.extend(in_tasks(document, path, reader));
+            servers.extend(servers_in_tasks(document, path, reader));
         }
-        found.extend(in_workload(document, &documents));
+        servers.extend(servers_in_workload(document, &documents));
     }
-    Ok(found)
+    Ok(servers)
 }
 
 /// A service of a compose file, or a container of a task. Its name is its address.
-pub(super) fn in_service(
+pub(super) fn server_in_service(
     name: &str,
     service: &Value,
     path: &Path,
     reader: &dyn ReadText,
 ) -> Option<Contained> {
-    let engine = engine_of(service)?;
+    let engine = image_engine(service)?;
     let mut text = String::new();
     let volumes = service["volumes"].as_array().into_iter().flatten().filter_map(Value::as_str);
     for file in volumes.clone().filter_map(|volume| volume.split(':').next()).filter(|file| is_conf(file)) {
@@ -96,70 +97,73 @@ pub(super) fn in_service(
         text.extend(reader.read(&file).ok());
     }
     let command =
-        [&service["entrypoint"], &service["command"]].into_iter().flat_map(words).collect::<Vec<_>>();
-    let data = volumes.filter_map(|volume| volume.split(':').nth(1)).find(|folder| folder.ends_with("/data"));
-    Some(contained_in(name, engine, service, text, &command, Some(name.to_owned())).started_in(data))
+        [&service["entrypoint"], &service["command"]].into_iter().flat_map(command_words).collect::<Vec<_>>();
+    let data = volumes.filter_map(|volume| volume.split(':').nth(1)).find(|dir| dir.ends_with("/data"));
+    Some(build_server(name, engine, service, text, &command, Some(name.to_owned())).with_working_dir(data))
 }
 
-/// The pods of a workload. Those of a stateful set have an address each.
-fn in_workload(workload: &Value, all: &[Value]) -> Vec<Contained> {
+/// One server per pod and container. Pods of a stateful set have their own DNS names.
+fn servers_in_workload(workload: &Value, documents: &[Value]) -> Vec<Contained> {
     let pod = &workload["spec"]["template"]["spec"];
     let name = workload["metadata"]["name"].as_str().unwrap_or("server");
     let namespace = workload["metadata"]["namespace"].as_str().unwrap_or("default");
-    let replicas = workload["spec"]["replicas"].as_u64().unwrap_or(1).min(100);
+    let replicas = workload["spec"]["replicas"].as_u64().unwrap_or(1).min(MAX_PODS);
     let service = workload["spec"]["serviceName"].as_str();
-    let mut found = Vec::new();
+    let mut servers = Vec::new();
     for container in pod["containers"].as_array().into_iter().flatten() {
-        let Some(engine) = engine_of(container) else { continue };
-        let command =
-            [&container["command"], &container["args"]].into_iter().flat_map(words).collect::<Vec<_>>();
+        let Some(engine) = image_engine(container) else { continue };
+        let command = [&container["command"], &container["args"]]
+            .into_iter()
+            .flat_map(command_words)
+            .collect::<Vec<_>>();
         let is_sentinel = container["name"].as_str().is_some_and(|name| name.contains("sentinel"));
-        let is_replica = Variables::of(container).and_then(|variables| variables.is_replica());
-        for number in 0..replicas {
+        let is_replica = BitnamiEnv::from_container(container).and_then(|variables| variables.is_replica());
+        for ordinal in 0..replicas {
             let pod_name =
-                if replicas > 1 || service.is_some() { format!("{name}-{number}") } else { name.to_owned() };
+                if replicas > 1 || service.is_some() { format!("{name}-{ordinal}") } else { name.to_owned() };
             let address = service.map_or_else(
-                || format!("{name}.{namespace}.{DOMAIN}"),
-                |service| format!("{pod_name}.{service}.{namespace}.{DOMAIN}"),
+                || format!("{name}.{namespace}.{CLUSTER_DOMAIN}"),
+                |service| format!("{pod_name}.{service}.{namespace}.{CLUSTER_DOMAIN}"),
             );
             // Charts have one file for primaries, and one for replicas.
-            let files = config_files(pod, all).into_iter().filter(|(file, _)| match *file {
+            let files = config_files(pod, documents).into_iter().filter(|(file, _)| match *file {
                 "master.conf" | "primary.conf" => is_replica == Some(false) && !is_sentinel,
                 "replica.conf" | "slave.conf" => is_replica == Some(true) && !is_sentinel,
                 file => file.contains("sentinel") == is_sentinel,
             });
-            let text = files.fold(String::new(), |all, (_, text)| all + text + "\n");
+            let text = files.fold(String::new(), |joined, (_, text)| joined + text + "\n");
             let file = if is_sentinel { format!("{pod_name}-sentinel") } else { pod_name };
-            found.push(contained_in(&file, engine, container, text, &command, Some(address)));
+            servers.push(build_server(&file, engine, container, text, &command, Some(address)));
         }
     }
-    found
+    servers
 }
 
 fn is_conf(file: &str) -> bool {
-    Path::new(file).extension().is_some_and(|ending| ending == "conf")
+    Path::new(file).extension().is_some_and(|extension| extension == "conf")
 }
 
 /// The files of the config maps that a pod mounts, by name.
-fn config_files<'m>(pod: &Value, all: &'m [Value]) -> Vec<(&'m str, &'m str)> {
+fn config_files<'m>(pod: &Value, documents: &'m [Value]) -> Vec<(&'m str, &'m str)> {
     let volumes = pod["volumes"].as_array().into_iter().flatten();
     let maps = volumes.filter_map(|volume| volume["configMap"]["name"].as_str());
     let mut files = Vec::new();
     for map in maps {
-        let known = all.iter().find(|one| one["kind"] == "ConfigMap" && one["metadata"]["name"] == map);
-        let data = known.and_then(|map| map["data"].as_object()).into_iter().flatten();
+        let config_map = documents
+            .iter()
+            .find(|document| document["kind"] == "ConfigMap" && document["metadata"]["name"] == map);
+        let data = config_map.and_then(|map| map["data"].as_object()).into_iter().flatten();
         files.extend(
             data.filter(|(name, _)| is_conf(name))
                 .filter_map(|(name, text)| Some((name.as_str(), text.as_str()?))),
         );
     }
-    // The common file comes first, so that those for a role replace its lines.
+    // The common file comes first, so that role-specific files override it.
     files.sort_by_key(|(name, _)| *name != "redis.conf" && *name != "valkey.conf");
     files
 }
 
-/// The server in a container, by its image.
-fn engine_of(container: &Value) -> Option<Engine> {
+fn image_engine(container: &Value) -> Option<Engine> {
     let image = container["image"].as_str()?;
     let name = image.rsplit('/').next()?.split([':', '@']).next()?;
     if ["exporter", "commander", "insight", "operator", "ui"].iter().any(|other| name.contains(other)) {
@@ -171,7 +175,7 @@ fn engine_of(container: &Value) -> Option<Engine> {
 }
 
 /// The version in the tag of an image: `redis:7.2.4-alpine`.
-fn release_of(container: &Value, engine: Engine) -> Option<Release> {
+fn image_release(container: &Value, engine: Engine) -> Option<Release> {
     let tag = container["image"].as_str()?.rsplit('/').next()?.split_once(':')?.1;
     let number = tag.split(|c: char| !c.is_ascii_digit() && c != '.').next()?;
     // `redis:7` is the newest 7.x.
@@ -180,34 +184,34 @@ fn release_of(container: &Value, engine: Engine) -> Option<Release> {
     Some(Release { engine, versions: number.parse().ok().or(newest)? })
 }
 
-/// A command as one text, or as a list.
-pub(super) fn words(command: &Value) -> Vec<String> {
+/// Splits a command, given as a string or a list, into arguments. Unwraps `sh -c`.
+pub(super) fn command_words(command: &Value) -> Vec<String> {
     let words = match command {
-        Value::String(text) => split(text),
+        Value::String(text) => split_words(text),
         Value::Array(items) => items.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
         _ => Vec::new(),
     };
     // `sh -c "redis-server --port 7000"`
     let script = words.iter().skip_while(|word| *word != "-c").nth(1);
-    match script.map(|script| split(script)) {
-        Some(inner) if inner.iter().any(|word| is_server(word)) => {
-            inner.into_iter().skip_while(|word| !is_server(word)).collect()
+    match script.map(|script| split_words(script)) {
+        Some(inner) if inner.iter().any(|word| is_server_binary(word)) => {
+            inner.into_iter().skip_while(|word| !is_server_binary(word)).collect()
         }
         _ => words,
     }
 }
 
-fn is_server(word: &str) -> bool {
+fn is_server_binary(word: &str) -> bool {
     ["redis-server", "valkey-server", "memcached"].iter().any(|name| word.ends_with(name))
 }
 
-fn split(text: &str) -> Vec<String> {
-    let words = split_args(with_short_placeholders(text.to_owned()).as_bytes(), 0).unwrap_or_default();
+fn split_words(text: &str) -> Vec<String> {
+    let words = split_args(collapse_placeholders(text.to_owned()).as_bytes(), 0).unwrap_or_default();
     words.iter().map(|word| word.lossy().into_owned()).collect()
 }
 
-/// The file of a server: what it reads, then the options of its command line.
-pub(super) fn contained_in(
+/// Appends the settings from the environment and the command line to `text`, the mounted configuration.
+pub(super) fn build_server(
     name: &str,
     engine: Engine,
     container: &Value,
@@ -226,19 +230,19 @@ pub(super) fn contained_in(
         _ => Kind::Server,
     };
     let (mut command, environment) = (command.to_vec(), environment(container));
-    if let Some(variables) = Variables::of(container).filter(|_| !is_memcached) {
-        text += &variables.lines(kind, !text.is_empty());
-        command.extend(variables.get("EXTRA_FLAGS").into_iter().flat_map(split));
+    if let Some(variables) = BitnamiEnv::from_container(container).filter(|_| !is_memcached) {
+        text += &variables.to_conf(kind, !text.is_empty());
+        command.extend(variables.get("EXTRA_FLAGS").into_iter().flat_map(split_words));
     } else {
         let image = container["image"].as_str().unwrap_or_default();
         let extra = [("redis-stack", "REDIS_ARGS"), ("valkey", "VALKEY_EXTRA_FLAGS")].into_iter();
         let extra = extra
             .filter(|(name, _)| image.contains(name))
             .filter_map(|(_, variable)| environment.get(variable));
-        command.extend(extra.flat_map(|flags| split(flags)));
+        command.extend(extra.flat_map(|flags| split_words(flags)));
     }
-    // The file that the command names, unless its text is known.
-    let mut words = command.iter().skip_while(|word| !is_server(word)).skip(1);
+    // If no configuration was mounted, include the file that the command names.
+    let mut words = command.iter().skip_while(|word| !is_server_binary(word)).skip(1);
     if let Some(file) = words.next().filter(|word| !word.starts_with('-') && text.is_empty() && !is_memcached)
     {
         text.extend(write_directive("include", &[file]).map(|line| line + "\n"));
@@ -253,15 +257,15 @@ pub(super) fn contained_in(
         }
     }
     for option in options {
-        let args: Vec<&str> = option[1..].iter().map(|arg| expanded(option[0], arg, &environment)).collect();
+        let args: Vec<&str> =
+            option[1..].iter().map(|arg| expand_variable(option[0], arg, &environment)).collect();
         text.extend(write_directive(option[0], &args).map(|line| line + "\n"));
     }
-    Contained { name: format!("{name}.conf"), kind, text, address, release: release_of(container, engine) }
+    Contained { name: format!("{name}.conf"), kind, text, address, release: image_release(container, engine) }
 }
 
-/// An argument that is a variable, with the container's value or its own default. A password from outside stays a
-/// placeholder: its default is hardly the real one.
-fn expanded<'a>(option: &str, word: &'a str, environment: &'a BTreeMap<String, String>) -> &'a str {
+/// Expands `$NAME` and `${NAME:-default}`. The default of a password is unlikely to be the real one, so it is not used.
+fn expand_variable<'a>(option: &str, word: &'a str, environment: &'a BTreeMap<String, String>) -> &'a str {
     // Compose passes `$$NAME` on to the shell as `$NAME`.
     let word = if word.starts_with("$$") { &word[1..] } else { word };
     let Some(name) = word.strip_prefix('$').map(|name| name.trim_matches(['{', '}', '(', ')'])) else {
@@ -275,29 +279,32 @@ fn expanded<'a>(option: &str, word: &'a str, environment: &'a BTreeMap<String, S
 mod tests {
     use super::*;
 
-    struct Nothing;
+    struct FixedContent;
 
-    impl ReadText for Nothing {
+    impl ReadText for FixedContent {
         fn read(&self, _: &Path) -> Result<String, String> {
             Ok("maxmemory 1gb\n".to_owned())
         }
     }
 
     fn read(text: &str) -> Vec<(String, String, String)> {
-        let found = contained(Path::new("a.yaml"), text, &Nothing).unwrap();
-        found.into_iter().map(|one| (one.name, one.address.unwrap_or_default(), one.text)).collect()
+        let servers = contained(Path::new("a.yaml"), text, &FixedContent).unwrap();
+        servers
+            .into_iter()
+            .map(|server| (server.name, server.address.unwrap_or_default(), server.text))
+            .collect()
     }
 
     #[test]
     fn services_have_files_and_options() {
         let text = "services:\n  cache:\n    image: redis:7.2-alpine\n    command: redis-server /etc/redis.conf --appendonly yes --save 60 1\n\
                     \x20   volumes: [\"./redis.conf:/etc/redis.conf\"]\n  web: { image: nginx }\n";
-        let own = "maxmemory 1gb\nappendonly yes\nsave 60 1\n".to_owned();
-        assert_eq!(read(text), [("cache.conf".to_owned(), "cache".to_owned(), own)]);
+        let expected = "maxmemory 1gb\nappendonly yes\nsave 60 1\n".to_owned();
+        assert_eq!(read(text), [("cache.conf".to_owned(), "cache".to_owned(), expected)]);
     }
 
     #[test]
-    fn variables_and_volumes_count() {
+    fn variables_are_expanded_and_the_data_volume_sets_dir() {
         let text = "services:\n  a:\n    image: valkey/valkey\n    volumes: ['d:/data']\n\
                     \x20   command: sh -c 'valkey-server --requirepass $$PW --maxmemory ${MEM:-1gb}'\n\
                     \x20   environment: { PW: x, VALKEY_EXTRA_FLAGS: --hz 20 }\n";
@@ -306,13 +313,14 @@ mod tests {
 
     #[test]
     fn a_tag_without_a_minor_is_the_newest_one() {
-        let release = release_of(&serde_json::json!({ "image": "redis:7-alpine" }), Engine::Redis);
+        let release = image_release(&serde_json::json!({ "image": "redis:7-alpine" }), Engine::Redis);
         assert_eq!(release.unwrap().to_string(), "Redis 7.4");
     }
 
     #[test]
     fn syntax_errors_do_not_quote_the_text() {
-        let error = contained(Path::new("a.yaml"), "a: 1\npassword: hunter2: x\n", &Nothing).unwrap_err();
+        let error =
+            contained(Path::new("a.yaml"), "a: 1\npassword: hunter2: x\n", &FixedContent).unwrap_err();
         assert_eq!(error, "it is not valid YAML at line 2");
     }
 
@@ -325,14 +333,14 @@ mod tests {
                     \x20       - image: docker.io/bitnami/redis:8.0.2-debian-12\n          env:\n\
                     \x20           - { name: REDIS_REPLICATION_MODE, value: replica }\n\
                     \x20           - { name: REDIS_MASTER_HOST, value: first.headless }\n            - { name: REDIS_PASSWORD }\n";
-        let found = read(text);
-        assert_eq!(found.len(), 2);
+        let servers = read(text);
+        assert_eq!(servers.len(), 2);
         assert_eq!(
-            (found[1].0.as_str(), found[1].1.as_str()),
+            (servers[1].0.as_str(), servers[1].1.as_str()),
             ("shop-1.conf", "shop-1.headless.prod.svc.cluster.local")
         );
         assert_eq!(
-            found[1].2,
+            servers[1].2,
             "appendonly yes\nhz 30\nrequirepass ${REDIS_PASSWORD}\nreplicaof first.headless 6379\nmasterauth ${REDIS_PASSWORD}\n"
         );
     }
@@ -343,7 +351,7 @@ mod tests {
                     \x20     REDIS_PASSWORD=x, 'REDIS_EXTRA_FLAGS=--hz 20', 'REDIS_RDB_POLICY=900#1 60#9']\n\
                     \x20 s: { image: bitnami/valkey-sentinel, environment: { VALKEY_PRIMARY_HOST: b, VALKEY_SENTINEL_QUORUM: 3 } }\n\
                     \x20 o: { image: redis, environment: { REDIS_PASSWORD: unused } }\n";
-        let texts: Vec<String> = read(text).into_iter().map(|one| one.2).collect();
+        let texts: Vec<String> = read(text).into_iter().map(|server| server.2).collect();
         let server = "bind 0.0.0.0 ::\nappendonly yes\nsave 900 1 60 9\nrequirepass x\nreplicaof b 6379\nmasterauth x\nhz 20\n";
         let sentinel = "sentinel monitor mymaster b 6379 3\nsentinel down-after-milliseconds mymaster 60000\n\
                         sentinel failover-timeout mymaster 180000\n";
@@ -354,9 +362,9 @@ mod tests {
     fn tasks_and_units_start_servers() {
         let text = "- tasks:\n    - name: a\n      docker_container: { name: b, image: redis, command: 'redis-server --requirepass {{ x }}' }\n\
                     \x20   - { name: c, shell: redis-cli ping }\n    - { name: d, command: /usr/bin/memcached -m 64 }\n";
-        let found = read(text);
-        assert_eq!(found[0], ("b.conf".to_owned(), "b".to_owned(), "requirepass {{x}}\n".to_owned()));
-        assert_eq!(found[1], ("d.conf".to_owned(), String::new(), "-m 64\n".to_owned()));
+        let servers = read(text);
+        assert_eq!(servers[0], ("b.conf".to_owned(), "b".to_owned(), "requirepass {{x}}\n".to_owned()));
+        assert_eq!(servers[1], ("d.conf".to_owned(), String::new(), "-m 64\n".to_owned()));
         let unit = "[Service]\nEnvironment=PORT=7000 \"MORE=--hz 20\"\n\
                     ExecStart=-/usr/bin/redis-server /etc/redis.conf \\\n  --port ${PORT} $MORE\n";
         assert_eq!(read(unit)[0].2, "include /etc/redis.conf\nport 7000\nhz 20\n");

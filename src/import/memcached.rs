@@ -1,6 +1,6 @@
 //! memcached's arguments: a command line, Debian's memcached.conf, or the variables of a sysconfig file.
 
-use super::at;
+use super::source_span;
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::memcached::{self, MemcachedOption, OptionFacts, OptionValue, Spelling};
 use crate::servers::text::argv::{Item, OptionSpec, Place, Takes, read_argv, read_sub_options};
@@ -9,14 +9,14 @@ use crate::servers::text::memcached_conf::MemcachedConf;
 use crate::servers::text::{Problem, Span as TextSpan, Word};
 use crate::spec::raw::{Node, Raw, Table};
 
-/// The variables of a sysconfig file, and the option that its unit makes of each.
+/// Sysconfig variables, and the options that the systemd unit passes them to.
 const VARIABLES: [(&str, &str); 4] =
     [("USER", "--user"), ("PORT", "--port"), ("MAXCONN", "--conn-limit"), ("CACHESIZE", "--memory-limit")];
 
-/// The options in a text, and what memcached refuses.
-pub(super) fn options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, Problem)>) {
-    let (words, mut problems) = words(text);
-    let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(specs_of).collect();
+/// Returns the `config` table, and the arguments that memcached would reject.
+pub(super) fn read_options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, Problem)>) {
+    let (words, mut problems) = read_arguments(text);
+    let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
     let span = |location: Place| words.get(location.arg).map_or_else(TextSpan::default, |word| word.span);
     let mut options = Table::default();
@@ -26,24 +26,30 @@ pub(super) fn options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, Probl
                 let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 for sub in read_sub_options(&value.0) {
                     let text = sub.value.map(|value| value.lossy().into_owned());
-                    let span = at(source, span(value.1));
-                    add(&mut options, &sub.name.lossy(), text, span, span);
+                    let span = source_span(source, span(value.1));
+                    add_option(&mut options, &sub.name.lossy(), text, span, span);
                 }
             }
             Item::Option { spec, location, value } => {
                 let text = value.as_ref().map(|value| String::from_utf8_lossy(&value.bytes).into_owned());
                 let value = value.map_or(span(location), |value| span(value.location));
                 let name = spec.short.and_then(memcached::flag).map_or(spec.name, |option| option.name);
-                add(&mut options, name, text, at(source, value), at(source, span(location)));
+                add_option(
+                    &mut options,
+                    name,
+                    text,
+                    source_span(source, value),
+                    source_span(source, span(location)),
+                );
             }
             Item::Bad { location, problem } => problems.push((span(location), problem)),
             Item::Operand(_) | Item::Terminator(_) => {}
         }
     }
-    (options, problems.into_iter().map(|(span, problem)| (at(source, span), problem)).collect())
+    (options, problems.into_iter().map(|(span, problem)| (source_span(source, span), problem)).collect())
 }
 
-fn words(text: &[u8]) -> (Vec<Word>, Vec<(TextSpan, Problem)>) {
+fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(TextSpan, Problem)>) {
     let file = EnvFile::parse(text);
     if file.get("CACHESIZE").is_none() && file.get("OPTIONS").is_none() {
         let conf = MemcachedConf::parse(text);
@@ -61,9 +67,9 @@ fn words(text: &[u8]) -> (Vec<Word>, Vec<(TextSpan, Problem)>) {
     (words, Vec::new())
 }
 
-fn specs_of(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
+fn option_spec(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
     let Spelling::Flag { short, long } = option.spelling else { return None };
-    let takes = match newest(option) {
+    let takes = match newest_facts(option) {
         Some(facts) if !facts.takes_value() => Takes::Nothing,
         Some(facts) if facts.without_value.is_some() => Takes::OptionalLong,
         _ => Takes::Value,
@@ -71,18 +77,18 @@ fn specs_of(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
     Some(OptionSpec { name: long.unwrap_or(option.name), short: Some(short), takes })
 }
 
-fn newest(option: &MemcachedOption) -> Option<&'static OptionFacts> {
+fn newest_facts(option: &MemcachedOption) -> Option<&'static OptionFacts> {
     option.revisions.last()
 }
 
 /// Adds an option, which may be given several times.
-fn add(options: &mut Table, name: &str, value: Option<String>, span: Span, key: Span) {
+fn add_option(options: &mut Table, name: &str, value: Option<String>, span: Span, key: Span) {
     let known = memcached::option(name);
-    let before = options.get(name).map(|node| node.value.clone());
-    let counts = known.and_then(newest).is_some_and(|facts| facts.value == OptionValue::Counter);
-    let value = match (value, before) {
-        (None, Some(Raw::Integer(times))) if counts => Raw::Integer(times + 1),
-        (None, _) if counts => Raw::Integer(1),
+    let previous = options.get(name).map(|node| node.value.clone());
+    let is_counter = known.and_then(newest_facts).is_some_and(|facts| facts.value == OptionValue::Counter);
+    let value = match (value, previous) {
+        (None, Some(Raw::Integer(times))) if is_counter => Raw::Integer(times + 1),
+        (None, _) if is_counter => Raw::Integer(1),
         (None, _) => Raw::Bool(true),
         (Some(text), Some(Raw::List(mut items))) => {
             items.push(Node { value: Raw::Text(text), span });

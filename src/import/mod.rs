@@ -1,5 +1,5 @@
-//! Reads the configuration that servers already have (redis.conf, sentinel.conf, ACL files, memcached's arguments) as the
-//! tables that a spec would have for it. Every value keeps its place in its file, so findings point there.
+//! Converts existing configuration (redis.conf, sentinel.conf, ACL files, memcached arguments, manifests) into spec
+//! tables whose spans point into the original files. Validating those tables is left to `check`.
 
 mod bitnami;
 mod commands;
@@ -25,17 +25,17 @@ pub use live::{Running, Shard, from_state};
 pub use manifests::{Contained, contained, is_manifest};
 pub use secrets::Secrets;
 pub use single::{Problem, spec};
-pub(crate) use tables::{as_text, put, put_at};
+pub(crate) use tables::{as_text, set_path, set_path_with_span};
 
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::text::conf::{Arg, Directive};
 use crate::servers::text::{self, Span as TextSpan};
 
-fn at(source: SourceId, span: text::Span) -> Span {
+fn source_span(source: SourceId, span: text::Span) -> Span {
     Span { source, start: span.start, end: span.end }
 }
 
-/// The place of some arguments of a line, or of its name if it has none.
-fn span_of(source: SourceId, args: &[Arg], line: &Directive) -> Span {
-    at(source, args.iter().map(|arg| arg.span).reduce(TextSpan::to).unwrap_or(line.name.span))
+/// The span of `args`, or of the directive name if `args` is empty.
+fn args_span(source: SourceId, args: &[Arg], line: &Directive) -> Span {
+    source_span(source, args.iter().map(|arg| arg.span).reduce(TextSpan::to).unwrap_or(line.name.span))
 }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::diagnostic::Span;
+use crate::spec::is_env_var;
 use crate::spec::raw::{Node, Raw, Table};
 
-/// The passwords that were found, by value, with the variables that stand for them.
+/// Maps each password found to the environment variable that replaces it.
 #[derive(Default)]
 pub struct Secrets {
     variables: BTreeMap<Vec<u8>, String>,
-    /// Their places in the files.
+    /// The spans to redact.
     pub places: Vec<Span>,
 }
 
@@ -25,33 +26,36 @@ impl Secrets {
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> Node {
         self.places.push(span);
         // A placeholder is a reference already.
-        let inner = placeholder(password);
-        let name = inner.unwrap_or(name);
-        let taken = |name: &String| inner.is_none() && self.variables.values().any(|other| other == name);
+        let placeholder = placeholder_name(password);
+        let name = placeholder.unwrap_or(name);
+        let taken =
+            |name: &String| placeholder.is_none() && self.variables.values().any(|other| other == name);
         let numbered = (2..).map(|number| format!("{name}_{number}"));
-        let free = std::iter::once(name.to_owned()).chain(numbered).find(|name| !taken(name));
-        let variable =
-            self.variables.entry(password.to_vec()).or_insert_with(|| free.unwrap_or_default()).clone();
+        let unused_name = std::iter::once(name.to_owned()).chain(numbered).find(|name| !taken(name));
+        let variable = self
+            .variables
+            .entry(password.to_vec())
+            .or_insert_with(|| unused_name.unwrap_or_default())
+            .clone();
         let mut table = Table::default();
         table.set("env", Raw::Text(variable), span);
         Node { value: Raw::Table(table), span }
     }
 
-    /// The names of all variables.
     pub fn names(&self) -> BTreeSet<&str> {
         self.variables.values().map(String::as_str).collect()
     }
 
     /// Each variable with its password, if that is known: a placeholder only has a name.
     pub fn variables(&self) -> impl Iterator<Item = (&str, &[u8])> {
-        let known = self.variables.iter().filter(|(password, _)| placeholder(password).is_none());
+        let known = self.variables.iter().filter(|(password, _)| placeholder_name(password).is_none());
         known.map(|(password, name)| (name.as_str(), password.as_slice()))
     }
 }
 
 /// The variable in `$NAME`, `${name}`, `${name:-default}`, `$(name)` or `{{host.name}}`. Without brackets, a name in lower case is more
 /// likely a part of the password.
-fn placeholder(password: &[u8]) -> Option<&str> {
+fn placeholder_name(password: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(password).ok()?;
     if let Some(inner) = text.strip_prefix("{{").and_then(|text| text.strip_suffix("}}")) {
         let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
@@ -63,6 +67,5 @@ fn placeholder(password: &[u8]) -> Option<&str> {
         _ if text.bytes().any(|byte| byte.is_ascii_lowercase()) => return None,
         _ => text,
     };
-    let starts_name = inner.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
-    (starts_name && inner.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')).then_some(inner)
+    is_env_var(inner).then_some(inner)
 }

@@ -1,10 +1,10 @@
-//! sentinel.conf: what the sentinel watches, and its own settings. Lines that Sentinel writes itself are left out.
+//! Reads the monitored primaries and global settings from sentinel.conf, skipping the state that Sentinel writes.
 
 use std::collections::BTreeMap;
 
 use super::secrets::Secrets;
-use super::server::{Located, secret_name};
-use super::{at, span_of};
+use super::server::{SourceLine, password_variable};
+use super::{args_span, source_span};
 use crate::diagnostic::{At, Span};
 use crate::servers::catalog::sentinel::{Scope, SentinelRepeat, directive};
 use crate::servers::catalog::{Owner, Target};
@@ -12,86 +12,85 @@ use crate::servers::text::conf::quote_conf;
 use crate::spec::raw::{Node, Raw, Table};
 use crate::spec::secrets::may_hold_secret;
 
-/// A primary that a sentinel watches.
 #[derive(Debug, Default)]
-pub(super) struct Watched {
+pub(super) struct MonitoredPrimary {
     /// Its address and port.
     pub primary: Option<(At<String>, u16)>,
     /// How many sentinels must agree that it is down.
     pub quorum: Option<At<i64>>,
     /// The replicas that Sentinel found.
     pub replicas: Vec<(String, u16)>,
-    /// Sentinel's settings for it.
+    /// Per-primary settings, such as `down-after-milliseconds`.
     pub settings: Table,
 }
 
-/// Adds the sentinel's own settings to `config`, and returns what it watches, by name.
-pub(super) fn watched(
-    lines: &[Located<'_>],
+/// Adds the global settings to `config`, and returns the monitored primaries by name.
+pub(super) fn read_sentinel(
+    lines: &[SourceLine<'_>],
     target: &Target,
     config: &mut Table,
     secrets: &mut Secrets,
-) -> BTreeMap<String, Watched> {
-    let mut watched: BTreeMap<String, Watched> = BTreeMap::new();
+) -> BTreeMap<String, MonitoredPrimary> {
+    let mut watched: BTreeMap<String, MonitoredPrimary> = BTreeMap::new();
     for (source, line) in lines.iter().filter(|(_, line)| line.is("sentinel")) {
         let Some((name, args)) = line.args.split_first() else { continue };
         let name = name.lossy().to_ascii_lowercase();
         let known = directive(target, &name);
-        let of_primary = known.is_none_or(|known| known.scope == Scope::Primary) && !args.is_empty();
-        let (primary, args) = if of_primary { (Some(args[0].lossy()), &args[1..]) } else { (None, args) };
+        let is_per_primary = known.is_none_or(|known| known.scope == Scope::Primary) && !args.is_empty();
+        let (primary, args) = if is_per_primary { (Some(args[0].lossy()), &args[1..]) } else { (None, args) };
         let words: Vec<String> = args.iter().map(|arg| arg.lossy().into_owned()).collect();
-        let one = primary.map(|name| watched.entry(name.into_owned()).or_default());
+        let monitored = primary.map(|name| watched.entry(name.into_owned()).or_default());
         if known.is_some_and(|known| known.secret) || may_hold_secret(&name) {
-            secrets.places.extend(args.iter().map(|arg| at(*source, arg.span)));
+            secrets.places.extend(args.iter().map(|arg| source_span(*source, arg.span)));
         }
         let facts = known.and_then(|known| known.within(target.versions).last());
         if facts.is_some_and(|facts| args.len() > facts.args.len()) {
-            // The server refuses it.
+            // Sentinel rejects a line with too many arguments.
             continue;
         }
-        match (name.as_str(), one, words.as_slice()) {
-            ("monitor", Some(one), [host, port, quorum]) => {
-                let span = |arg: usize| at(*source, args[arg].span);
-                one.primary = port.parse().ok().map(|port| (At::new(host.clone(), span(0)), port));
-                one.quorum = quorum.parse().ok().map(|quorum| At::new(quorum, span(2)));
+        match (name.as_str(), monitored, words.as_slice()) {
+            ("monitor", Some(monitored), [host, port, quorum]) => {
+                let span = |arg: usize| source_span(*source, args[arg].span);
+                monitored.primary = port.parse().ok().map(|port| (At::new(host.clone(), span(0)), port));
+                monitored.quorum = quorum.parse().ok().map(|quorum| At::new(quorum, span(2)));
             }
-            ("known-replica" | "known-slave", Some(one), [host, port]) => {
-                one.replicas.extend(port.parse().ok().map(|port| (host.clone(), port)));
+            ("known-replica" | "known-slave", Some(monitored), [host, port]) => {
+                monitored.replicas.extend(port.parse().ok().map(|port| (host.clone(), port)));
             }
             _ if known.is_some_and(|known| known.owner == Owner::Server) => {}
-            (_, one, _) => {
-                let span = span_of(*source, args, line);
+            (_, monitored, _) => {
+                let span = args_span(*source, args, line);
                 let value = if known.is_some_and(|known| known.secret) {
                     let value = args.last().map(|arg| arg.value.clone()).unwrap_or_default();
-                    secrets.reference(&value, &secret_name(&name), span)
+                    secrets.reference(&value, &password_variable(&name), span)
                 } else {
                     let quoted = args.iter().map(|arg| quote_conf(&arg.value).unwrap_or_default());
-                    let text = if let [one] = words.as_slice() {
-                        one.clone()
+                    let text = if let [word] = words.as_slice() {
+                        word.clone()
                     } else {
                         quoted.collect::<Vec<_>>().join(" ")
                     };
                     let number = text.parse::<i64>().ok().filter(|number| number.to_string() == text);
                     Node { value: number.map_or(Raw::Text(text), Raw::Integer), span }
                 };
-                let settings = one.map_or(&mut *config, |one| &mut one.settings);
-                let adds_up = facts.is_some_and(|facts| facts.repeat == SentinelRepeat::Accumulate);
-                put(settings, &name, value, adds_up, at(*source, line.args[0].span));
+                let settings = monitored.map_or(&mut *config, |monitored| &mut monitored.settings);
+                let accumulates = facts.is_some_and(|facts| facts.repeat == SentinelRepeat::Accumulate);
+                add_setting(settings, &name, value, accumulates, source_span(*source, line.args[0].span));
             }
         }
     }
     watched
 }
 
-/// Sets a key. Lines that add up become a list.
-fn put(settings: &mut Table, name: &str, value: Node, adds_up: bool, key: Span) {
+/// Repeated directives that accumulate become a list; otherwise the last one wins.
+fn add_setting(settings: &mut Table, name: &str, value: Node, accumulates: bool, key: Span) {
     let span = value.span;
     let raw = match settings.entries.remove(name).map(|entry| entry.value.value) {
-        Some(Raw::List(mut items)) if adds_up => {
+        Some(Raw::List(mut items)) if accumulates => {
             items.push(value);
             Raw::List(items)
         }
-        _ if adds_up => Raw::List(vec![value]),
+        _ if accumulates => Raw::List(vec![value]),
         _ => value.value,
     };
     settings.set_at(name, key, raw, span);

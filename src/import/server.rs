@@ -1,9 +1,9 @@
-//! redis.conf and valkey.conf.
+//! Converts redis.conf and valkey.conf directives into `config` and `users` tables.
 
 use std::collections::BTreeMap;
 
 use super::secrets::Secrets;
-use super::{Files, Kind, at, span_of};
+use super::{Files, Kind, args_span, source_span};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{self, Directive, Facts, Repeat, Target, Version};
 use crate::servers::text;
@@ -15,30 +15,28 @@ use crate::spec::secrets::may_hold_secret;
 
 /// The `config` and `users` tables of a deployment.
 #[derive(Debug, Default)]
-pub(super) struct Server {
+pub(super) struct ServerTables {
     /// The settings, by their names as written, in lower case.
     pub config: Table,
-    /// The users.
     pub users: Table,
 }
 
 /// A line and the file that it is in.
-pub(super) type Located<'f> = (SourceId, &'f Line);
+pub(super) type SourceLine<'f> = (SourceId, &'f Line);
 
-/// Reads the lines that a server reads, in order.
-pub(super) fn server(files: &Files, target: &Target, secrets: &mut Secrets) -> Server {
-    let lines: Vec<Located<'_>> = files.lines().filter(|_| files.kind != Kind::Users).collect();
-    let mut server = Server::default();
+pub(super) fn read_server(files: &Files, target: &Target, secrets: &mut Secrets) -> ServerTables {
+    let lines: Vec<SourceLine<'_>> = files.lines().filter(|_| files.kind != Kind::Users).collect();
+    let mut server = ServerTables::default();
     if let Some((source, file)) = &files.users {
         for (_, user) in file.users() {
-            server.user(*source, user, secrets);
+            server.add_user(*source, user, secrets);
         }
     }
-    let mut settings: BTreeMap<String, Vec<Located<'_>>> = BTreeMap::new();
+    let mut settings: BTreeMap<String, Vec<SourceLine<'_>>> = BTreeMap::new();
     for (source, line) in &lines {
         if line.is("user") {
             if let Ok(user) = read_conf_user(line) {
-                server.user(*source, &user, secrets);
+                server.add_user(*source, &user, secrets);
             }
         } else if !line.is("sentinel") {
             let name = line.key().into_owned();
@@ -47,62 +45,65 @@ pub(super) fn server(files: &Files, target: &Target, secrets: &mut Secrets) -> S
         }
     }
     for lines in settings.values() {
-        server.setting(lines, target, secrets);
+        server.add_setting(lines, target, secrets);
     }
     if !server.users.entries.is_empty() {
-        // Next to an ACL file, the password of the default user has no effect.
+        // With an ACL file, `requirepass` has no effect.
         let password = server.config.get("requirepass").filter(|_| files.users.is_none()).cloned();
-        server.open_default(files.start(), password, target);
+        server.add_implicit_default_user(files.start(), password, target);
     }
     server
 }
 
-impl Server {
-    /// The lines of one directive.
-    fn setting(&mut self, lines: &[Located<'_>], target: &Target, secrets: &mut Secrets) {
+impl ServerTables {
+    /// Adds one setting. `lines` are all occurrences of its directive, in order.
+    fn add_setting(&mut self, lines: &[SourceLine<'_>], target: &Target, secrets: &mut Secrets) {
         let Some((source, last)) = lines.last() else { return };
         let known = catalog::directive(target, &last.key());
-        let known = known.and_then(|one| Some((one, one.within(target.versions).last()?)));
-        let Some(value) = value(lines, known, secrets) else { return };
+        let known = known.and_then(|directive| Some((directive, directive.within(target.versions).last()?)));
+        let Some(value) = spec_value(lines, known, secrets) else { return };
         let overrode = match known {
             Some((_, facts)) if facts.repeat != Repeat::LastWins => Vec::new(),
-            _ => lines[..lines.len() - 1].iter().map(|(source, line)| at(*source, line.name.span)).collect(),
+            _ => lines[..lines.len() - 1]
+                .iter()
+                .map(|(source, line)| source_span(*source, line.name.span))
+                .collect(),
         };
-        let entry = Entry { key: at(*source, last.name.span), value, overrode };
+        let entry = Entry { key: source_span(*source, last.name.span), value, overrode };
         self.config.entries.insert(last.key().into_owned(), Box::new(entry));
     }
 
-    /// The default user, if no line changes it: it can do everything.
-    pub(super) fn open_default(&mut self, span: Span, password: Option<Node>, target: &Target) {
+    /// Unless it is declared, the default user has all permissions.
+    pub(super) fn add_implicit_default_user(&mut self, span: Span, password: Option<Node>, target: &Target) {
         if self.users.get("default").is_some() {
             return;
         }
         let password = password.filter(|password| matches!(password.value, Raw::Table(_)));
-        let free = if password.is_none() { "nopass " } else { "" };
+        let nopass = if password.is_none() { "nopass " } else { "" };
         let mut user = Table::default();
         // Versions before 6.2 have no rules for channels.
         let channels = if target.versions.first < Version::new(6, 2, 0) { "" } else { "&* " };
-        user.set("rules", Raw::Text(format!("{free}~* {channels}+@all")), span);
+        user.set("rules", Raw::Text(format!("{nopass}~* {channels}+@all")), span);
         if let Some(password) = password {
             user.set("passwords", password.value, password.span);
         }
         self.users.set("default", Raw::Table(user), span);
     }
 
-    /// A user. Later lines replace earlier ones, as in Redis 6.
-    pub(super) fn user(&mut self, source: SourceId, user: &AclUser, secrets: &mut Secrets) {
+    /// A later declaration replaces an earlier one, as in Redis 6.
+    pub(super) fn add_user(&mut self, source: SourceId, user: &AclUser, secrets: &mut Secrets) {
         let name = user.name.lossy().into_owned();
         let mut record = Table::default();
-        let (mut on, mut rules, mut passwords) = (None, Vec::new(), Vec::new());
+        let (mut enabled, mut rules, mut passwords) = (None, Vec::new(), Vec::new());
         for rule in &user.rules.rules {
-            let span = at(source, rule.span);
+            let span = source_span(source, rule.span);
             match &rule.rule {
-                AclRule::On | AclRule::Off => on = Some((rule.rule == AclRule::On, span)),
+                AclRule::On | AclRule::Off => enabled = Some((rule.rule == AclRule::On, span)),
                 AclRule::AddPassword(password) => {
-                    passwords.push(secrets.reference(&password.0, &secret_name(&name), span));
+                    passwords.push(secrets.reference(&password.0, &password_variable(&name), span));
                 }
                 AclRule::AddHash(hash) => {
-                    let name = format!("{}_SHA256", secret_name(&name));
+                    let name = format!("{}_SHA256", password_variable(&name));
                     let mut reference = secrets.reference(hash.0.as_bytes(), &name, span);
                     if let Raw::Table(table) = &mut reference.value {
                         table.set("hashed", Raw::Bool(true), span);
@@ -118,11 +119,11 @@ impl Server {
                 }
             }
         }
-        // A word that is no rule may be a password without its `>`.
-        secrets.places.extend(user.rules.errors.iter().map(|error| at(source, error.span)));
-        let key = at(source, user.name.span);
-        // A new user is off.
-        match on {
+        // An invalid rule may be a password that is missing its `>`.
+        secrets.places.extend(user.rules.errors.iter().map(|error| source_span(source, error.span)));
+        let key = source_span(source, user.name.span);
+        // Users are disabled unless they have the rule `on`.
+        match enabled {
             Some((true, _)) => {}
             Some((false, span)) => record.set("enabled", Raw::Bool(false), span),
             None => record.set("enabled", Raw::Bool(false), key),
@@ -137,39 +138,47 @@ impl Server {
     }
 }
 
-/// The value that a spec has for these lines. `None` if no spec can have it, because a line has too many arguments.
-fn value(lines: &[Located<'_>], known: Option<(&Directive, &Facts)>, secrets: &mut Secrets) -> Option<Node> {
+/// Converts all occurrences of a directive into one value. `None` if a line has the wrong number of arguments, or is an
+/// unknown directive that may hold a password.
+fn spec_value(
+    lines: &[SourceLine<'_>],
+    known: Option<(&Directive, &Facts)>,
+    secrets: &mut Secrets,
+) -> Option<Node> {
     let (source, last) = lines.last()?;
-    let span = |source: SourceId, line: &Line| span_of(source, &line.args, line);
-    let whole = span(*source, last);
-    let is_wrong = last.args.len() > 1 && known.is_some_and(|(one, _)| one.secret);
-    let may_be_secret = is_wrong || may_hold_secret(&last.key());
+    let span = |source: SourceId, line: &Line| args_span(source, &line.args, line);
+    let last_span = span(*source, last);
+    let is_malformed_secret = last.args.len() > 1 && known.is_some_and(|(directive, _)| directive.secret);
+    let may_be_secret = is_malformed_secret || may_hold_secret(&last.key());
     if may_be_secret {
-        secrets.places.extend(last.args.iter().map(|arg| at(*source, arg.span)));
+        secrets.places.extend(last.args.iter().map(|arg| source_span(*source, arg.span)));
     }
     let Some((directive, facts)) = known else {
-        // It is probably misspelled, and must not get into the spec.
+        // Probably a misspelled password directive: keep its value out of the spec.
         let is_name = last.key().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
         if may_be_secret || !is_name {
             return None;
         }
-        let items = last.args.iter().map(|arg| line_node(&arg_text(arg), at(*source, arg.span)));
+        let items = last.args.iter().map(|arg| string_node(&arg_text(arg), source_span(*source, arg.span)));
         let mut items: Vec<Node> = items.collect();
-        let one = items.len() == 1;
-        return if one { items.pop() } else { Some(Node { value: Raw::List(items), span: whole }) };
+        return if items.len() == 1 {
+            items.pop()
+        } else {
+            Some(Node { value: Raw::List(items), span: last_span })
+        };
     };
     if directive.secret {
         let [password] = last.args.as_slice() else { return None };
         return Some(match password.value.as_slice() {
-            b"" => line_node("", whole),
-            password => secrets.reference(password, &secret_name(directive.name), whole),
+            b"" => string_node("", last_span),
+            password => secrets.reference(password, &password_variable(directive.name), last_span),
         });
     }
-    let is_one = !takes_list(facts);
-    if is_one && lines.iter().any(|(_, line)| line.args.len() != 1) {
+    let takes_one_arg = !takes_list(facts);
+    if takes_one_arg && lines.iter().any(|(_, line)| line.args.len() != 1) {
         return None;
     }
-    let node = |(source, line): &Located<'_>| {
+    let node = |(source, line): &SourceLine<'_>| {
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
         let text = line_text(facts, &args);
         let number = text.parse::<i64>().ok().filter(|number| number.to_string() == text);
@@ -187,10 +196,10 @@ fn value(lines: &[Located<'_>], known: Option<(&Directive, &Facts)>, secrets: &m
     if facts.repeat == Repeat::LastWins || lines.len() == 1 {
         return lines.last().map(node);
     }
-    Some(Node { value: Raw::List(lines.iter().map(node).collect()), span: whole })
+    Some(Node { value: Raw::List(lines.iter().map(node).collect()), span: last_span })
 }
 
-pub(super) fn line_node(text: &str, span: Span) -> Node {
+pub(super) fn string_node(text: &str, span: Span) -> Node {
     Node { value: Raw::Text(text.to_owned()), span }
 }
 
@@ -198,10 +207,12 @@ fn arg_text(arg: &text::conf::Arg) -> String {
     arg.lossy().into_owned()
 }
 
-/// The name of the variable for a password.
-pub(super) fn secret_name(of: &str) -> String {
-    let name: String =
-        of.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' }).collect();
+/// The name of the environment variable that replaces a password.
+pub(super) fn password_variable(user_or_directive: &str) -> String {
+    let name: String = user_or_directive
+        .chars()
+        .map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' })
+        .collect();
     match name.as_str() {
         "REQUIREPASS" | "MASTERAUTH" | "PRIMARYAUTH" | "AUTH_PASS" | "DEFAULT" => "REDIS_PASSWORD".to_owned(),
         _ => format!("{name}_PASSWORD"),

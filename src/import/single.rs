@@ -1,8 +1,8 @@
-//! The spec of one server: what its files say, and the few things around it that a spec must have.
+//! Wraps one server's settings in a minimal spec, so that the rules for specs can check them.
 
 use super::secrets::Secrets;
-use super::sentinel::watched;
-use super::server::{Server, server};
+use super::sentinel::read_sentinel;
+use super::server::{ServerTables, read_server};
 use super::{Files, Kind, memcached};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{Engine, Modules, Target, Version};
@@ -11,13 +11,13 @@ use crate::servers::text::conf::Directive;
 use crate::spec::raw::{Node, Raw, Table};
 use crate::spec::secrets::may_hold_secret;
 
-/// The name of the host that the server runs on: its file does not have it.
+/// Placeholder host name: a configuration file does not say where it runs.
 const HOST: &str = "server";
 
-/// Something that a server refuses, and that no spec could have.
+/// A syntax error that the spec tables cannot represent.
 pub type Problem = (Span, text::Problem);
 
-/// The spec for the files of one server of this version.
+/// Builds the root table of the spec, and records the passwords in `secrets`.
 pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Vec<Problem>) {
     let start = files.start();
     let text = |text: &str| Raw::Text(text.to_owned());
@@ -38,13 +38,13 @@ pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Ve
         hosts.set(name, Raw::Table(host), start);
     };
     host(HOST, HOST, start);
-    let mut own = Table::default();
-    own.set("version", text(&target.versions.to_string()), start);
-    own.set("hosts", list(HOST), start);
+    let mut record = Table::default();
+    record.set("version", text(&target.versions.to_string()), start);
+    record.set("hosts", list(HOST), start);
     if target.build.modules != Modules::NONE {
         let mut build = Table::default();
         build.set("modules", Raw::Bool(true), start);
-        own.set("build", Raw::Table(build), start);
+        record.set("build", Raw::Table(build), start);
     }
     let lines: Vec<_> = files.lines().collect();
     for (source, line) in &lines {
@@ -52,25 +52,29 @@ pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Ve
     }
     match files.kind {
         Kind::Server | Kind::Users => {
-            let Server { config, users } = server(files, target, secrets);
+            let ServerTables { config, users } = read_server(files, target, secrets);
             // Since 8.8, an ACL file can have comments (8.6.2 refuses them, 8.10.2 does not).
-            let comments = target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
+            let allows_comments =
+                target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
             problems.extend(files.users.iter().flat_map(|(source, file)| {
-                let errors =
-                    file.errors().filter(|error| !comments || error.problem != text::Problem::AclComment);
-                errors.map(|error| (super::at(*source, error.span), error.problem)).collect::<Vec<_>>()
+                let errors = file
+                    .errors()
+                    .filter(|error| !allows_comments || error.problem != text::Problem::AclComment);
+                errors
+                    .map(|error| (super::source_span(*source, error.span), error.problem))
+                    .collect::<Vec<_>>()
             }));
-            own.set("topology", text("standalone"), start);
-            own.set("config", Raw::Table(config), start);
+            record.set("topology", text("standalone"), start);
+            record.set("config", Raw::Table(config), start);
             if !users.entries.is_empty() {
-                own.set("users", Raw::Table(users), start);
+                record.set("users", Raw::Table(users), start);
             }
-            root.set(target.engine.name(), named(&files.name(), own), start);
+            root.set(target.engine.name(), named(&files.name(), record), start);
         }
         Kind::Sentinel => {
-            let Server { mut config, .. } = server(files, target, secrets);
+            let ServerTables { mut config, .. } = read_server(files, target, secrets);
             let mut deployments = Table::default();
-            for (name, watched) in watched(&lines, target, &mut config, secrets) {
+            for (name, watched) in read_sentinel(&lines, target, &mut config, secrets) {
                 let (Some((address, _)), Some(quorum)) = (watched.primary, watched.quorum) else { continue };
                 host(&name, &address.value, address.span);
                 let mut sentinel = watched.settings;
@@ -83,16 +87,16 @@ pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Ve
                 deployment.set("sentinel", Raw::Table(sentinel), start);
                 deployments.set(&name, Raw::Table(deployment), start);
             }
-            own.set("engine", text(target.engine.name()), start);
-            own.set("config", Raw::Table(config), start);
-            root.set("sentinels", named(&files.name(), own), start);
+            record.set("engine", text(target.engine.name()), start);
+            record.set("config", Raw::Table(config), start);
+            root.set("sentinels", named(&files.name(), record), start);
             root.set(target.engine.name(), Raw::Table(deployments), start);
         }
         Kind::Memcached => {
-            let (options, refused) = memcached::options(start.source, files.text());
-            problems.extend(refused);
-            own.set("config", Raw::Table(options), start);
-            root.set("memcached", named(&files.name(), own), start);
+            let (options, rejected) = memcached::read_options(start.source, files.text());
+            problems.extend(rejected);
+            record.set("config", Raw::Table(options), start);
+            root.set("memcached", named(&files.name(), record), start);
         }
     }
     root.set("hosts", Raw::Table(hosts), start);
@@ -108,6 +112,6 @@ fn hide(source: SourceId, line: &Directive, secrets: &mut Secrets) {
     };
     let args = if name == "masteruser" { args.get(1..).unwrap_or_default() } else { args };
     if name == "masteruser" || may_hold_secret(&name) {
-        secrets.places.extend(args.iter().map(|arg| super::at(source, arg.span)));
+        secrets.places.extend(args.iter().map(|arg| super::source_span(source, arg.span)));
     }
 }

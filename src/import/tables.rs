@@ -4,12 +4,12 @@ use crate::diagnostic::Span;
 use crate::spec::raw::{Node, Raw, Table};
 
 /// Sets an entry in nested tables, which are created if needed.
-pub(crate) fn put(table: &mut Table, path: &[&str], value: Raw) {
-    put_at(table, path, value, Span::default());
+pub(crate) fn set_path(table: &mut Table, path: &[&str], value: Raw) {
+    set_path_with_span(table, path, value, Span::default());
 }
 
-/// The same for a value that has a place.
-pub(crate) fn put_at(table: &mut Table, path: &[&str], value: Raw, span: Span) {
+/// Like [`set_path`], for a value that comes from a file.
+pub(crate) fn set_path_with_span(table: &mut Table, path: &[&str], value: Raw, span: Span) {
     match path {
         [] => {}
         [key] => table.set(key, value, span),
@@ -18,20 +18,19 @@ pub(crate) fn put_at(table: &mut Table, path: &[&str], value: Raw, span: Span) {
                 table.set(key, Raw::Table(Table::default()), Span::default());
             }
             if let Some(Raw::Table(inner)) = table.entries.get_mut(*key).map(|entry| &mut entry.value.value) {
-                put_at(inner, rest, value, span);
+                set_path_with_span(inner, rest, value, span);
             }
         }
     }
 }
 
-/// A table with one entry.
-pub(super) fn table_of(key: &str, value: Raw) -> Raw {
+pub(super) fn single_entry_table(key: &str, value: Raw) -> Raw {
     let mut table = Table::default();
     table.set(key, value, Span::default());
     Raw::Table(table)
 }
 
-/// A text without a place.
+/// A string that has no source location.
 pub(super) fn text_node(text: &str) -> Node {
     Node { value: Raw::Text(text.to_owned()), span: Span::default() }
 }

@@ -93,17 +93,18 @@ impl Compiled {
             |finding: &Diagnostic| finding.span().filter(|_| finding.rule == builtin::LITERAL_SECRET);
         let mut spans: Vec<Span> = self.findings.iter().chain(more.iter()).filter_map(secret).collect();
         spans.extend(&self.passwords);
-        // The model does not know all secrets: they may follow a misspelled key, have the wrong type, or be next to a
-        // syntax error. Templates are not in TOML or JSON, and need their own search.
         let templates = self.model.as_ref().map_or(&[][..], |model| &model.own.folder.files);
-        let words = render::template_words();
+        let syntax_errors = self.findings.iter().filter(|finding| finding.rule == builtin::SYNTAX);
+        let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
         for (id, source) in self.sources.with_ids() {
-            let places = if templates.iter().any(|file| file.source == id) {
-                secrets::in_template(&source.text, &|word| words.contains(word))
-            } else {
-                secrets::written(&source.text)
-            };
-            spans.extend(places.into_iter().map(|range| Sources::span(id, range)));
+            let is_template = templates.iter().any(|file| file.source == id);
+            if self.existing.is_some() {
+                spans.extend(secrets::in_conf(id, source));
+            } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
+                spans.push(Sources::span(id, 0..source.text.len()));
+            } else if !is_template {
+                spans.extend(secrets::in_layer(id, source));
+            }
         }
         spans
     }

@@ -10,7 +10,7 @@ use crate::pipeline::Compiled;
 use crate::pipeline::existing::as_directives;
 use crate::pipeline::fix::{Outcome, is_template, kind};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported};
-use crate::spec::edits::{declared, root_table};
+use crate::spec::parse::{is_json, root_key_occurrences};
 
 /// A deployment or a set of sentinels.
 struct Group<'m> {
@@ -85,8 +85,8 @@ pub fn edits(
         ));
     }
     let moved: Vec<&&Group<'_>> = chosen.iter().filter(|group| group.engine != engine).collect();
-    let sets = moved.iter().filter(|group| group.is_sentinels);
-    for span in sets.flat_map(|set| declared(&compiled.sources, &["sentinels", set.own, "engine"])) {
+    let sets = model.sentinels.iter().filter(|set| moved.iter().any(|group| group.span == set.version_span));
+    for span in sets.filter_map(|set| Some(set.spec.engine?.span)) {
         edits.push(Edit::Replace { span, text: format!("\"{engine}\"") });
     }
     let moved: Vec<&&&Group<'_>> = moved.iter().filter(|group| !group.is_sentinels).collect();
@@ -96,7 +96,8 @@ pub fn edits(
         let all_move =
             all.iter().all(|group| group.is_sentinels || group.engine != table || moves(group.own));
         for (id, source) in compiled.sources.with_ids().filter(|(id, _)| !is_template(compiled, *id)) {
-            for (span, own) in root_table(id, &compiled.sources, table.name()) {
+            let key = if is_json(source) { format!("\"{engine}\"") } else { engine.to_string() };
+            for (span, own) in root_key_occurrences(id, source, table.name()) {
                 match own {
                     Some(own) if !moves(&own) => {}
                     None if !all_move => {
@@ -105,7 +106,7 @@ pub fn edits(
                             source.name
                         ));
                     }
-                    _ => edits.push(Edit::Replace { span, text: engine.name().to_owned() }),
+                    _ => edits.push(Edit::Replace { span, text: key.clone() }),
                 }
             }
         }

@@ -49,7 +49,6 @@ pub(crate) use endpoint::{link_port, meeting, port_setting, text_setting};
 pub use error::{Problem, RenderError};
 pub use manifest::{Manifest, Versions, versions};
 pub use reference::markdown as templates_markdown;
-pub(crate) use reference::template_words;
 pub(crate) use secret::password_hash;
 pub use secret::{Secret, SecretSource};
 pub(crate) use server_conf::file_name as conf_file;

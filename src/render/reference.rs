@@ -1,6 +1,5 @@
 //! What there is to read about templates: the part of docs/templates.md that follows from declarations.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::data::{RECORDS, Record};
@@ -19,12 +18,6 @@ pub fn markdown() -> String {
         section(&mut out, record);
     }
     out
-}
-
-/// The names that templates are given: of their data and of our filters.
-pub(crate) fn template_words() -> BTreeSet<&'static str> {
-    let fields = RECORDS.iter().flat_map(|record| record.fields.iter().map(|field| field.name));
-    fields.chain(FILTERS.iter().map(|filter| filter.name)).collect()
 }
 
 fn section(out: &mut String, record: &Record) {

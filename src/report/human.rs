@@ -163,7 +163,12 @@ impl<'a> Writer<'a> {
             }
         }
         for (id, marks) in by_source(finding) {
-            group = group.element(self.snippet(id, &marks, &mut headers));
+            group = if self.redaction.hides_file(self.sources, id) {
+                let location = self.sources.locate(marks[0].span).to_string();
+                group.element(Origin::path(headers.add(self.safe_line(&location))))
+            } else {
+                group.element(self.snippet(id, &marks, &mut headers))
+            };
         }
         for help in self.help(finding) {
             group = group.element(Severity::HELP.message(help));

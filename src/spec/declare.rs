@@ -12,7 +12,7 @@ macro_rules! record {
         pub struct $name:ident {
             $(
                 $(#[doc = $field_doc:literal])+
-                $(#[validate(range(min = $min:literal, max = $max:literal, message = $wants:literal))])?
+                $(#[validate(range(min = $min:literal, max = $max:literal, message = $expected:literal))])?
                 $field:ident: $mode:ident $ty:ty,
             )*
         }
@@ -25,7 +25,7 @@ macro_rules! record {
         pub struct $name {
             $(
                 $(#[doc = $field_doc])+
-                $(#[validate(range(min = $min, max = $max, message = $wants))])?
+                $(#[validate(range(min = $min, max = $max, message = $expected))])?
                 pub $field: Option<$crate::diagnostic::At<$ty>>,
             )*
             $($(
@@ -75,15 +75,15 @@ macro_rules! record {
                 node: &$crate::spec::raw::Node,
                 decoder: &mut $crate::spec::decode::Decoder<'_>,
             ) -> Option<Self> {
-                // Some records need no field.
+                // Only required fields mutate it.
                 #[allow(unused_mut)]
-                let mut fields = $crate::spec::decode::Fields::open(node, Self::RECORD, Self::NAMES, decoder)?;
+                let mut fields = $crate::spec::decode::RecordDecoder::open(node, Self::RECORD, Self::NAMES, decoder)?;
                 let record = $name {
                     $($field: fields.$mode($crate::spec::declare::kebab!($field), decoder),)*
                     $($($map: fields.map($crate::spec::declare::kebab!($map), decoder),)*)?
                 };
                 fields.report_missing(decoder);
-                fields.bounds(validator::Validate::validate(&record), decoder);
+                fields.report_validation_errors(validator::Validate::validate(&record), decoder);
                 Some(record)
             }
         }
@@ -130,7 +130,7 @@ macro_rules! choice {
     (
         $(#[doc = $doc:literal])+
         $what:literal
-        pub enum $name:ident { $($(#[doc = $word_doc:literal])+ $variant:ident = $word:literal,)+ }
+        pub enum $name:ident { $($(#[doc = $word_doc:literal])+ $variant:ident = $keyword:literal,)+ }
     ) => {
         $(#[doc = $doc])+
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -138,11 +138,11 @@ macro_rules! choice {
 
         impl $name {
             /// The words, in reading order.
-            pub const WORDS: &'static [&'static str] = &[$($word,)+];
+            pub const WORDS: &'static [&'static str] = &[$($keyword,)+];
 
             /// The word as written in specs.
             pub const fn name(self) -> &'static str {
-                match self { $($name::$variant => $word,)+ }
+                match self { $($name::$variant => $keyword,)+ }
             }
         }
 
@@ -151,7 +151,7 @@ macro_rules! choice {
                 const WORDS: &$crate::spec::shape::Words = &$crate::spec::shape::Words {
                     what: $what,
                     doc: concat!($($doc, "\n"),+),
-                    words: &[$(($word, concat!($($word_doc, "\n"),+)),)+],
+                    words: &[$(($keyword, concat!($($word_doc, "\n"),+)),)+],
                 };
                 $crate::spec::shape::Shape::Words(WORDS)
             }
@@ -164,8 +164,8 @@ macro_rules! choice {
                 node: &$crate::spec::raw::Node,
                 decoder: &mut $crate::spec::decode::Decoder<'_>,
             ) -> Option<Self> {
-                match $crate::spec::decode::word(node, $what, Self::WORDS, decoder)? {
-                    $($word => Some($name::$variant),)+
+                match $crate::spec::decode::decode_choice(node, $what, Self::WORDS, decoder)? {
+                    $($keyword => Some($name::$variant),)+
                     _ => None,
                 }
             }

@@ -2,12 +2,10 @@
 
 use std::path::Path;
 
-use super::decode::{Decode, Decoder};
+use super::decode_file;
 use super::load::{self, Layers, ReadText, help, normal};
-use super::raw::{Node, Raw};
 use super::records::{FactsSpec, Spec};
-use super::toml_layer;
-use crate::diagnostic::{Diagnostic, Diagnostics, Sources, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 
 /// Reads the fact files into the layers. Paths are relative to the layer that names them.
 pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
@@ -25,12 +23,7 @@ pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findi
                 );
             }
             Ok(id) => {
-                let text = &layers.sources.get(id).text;
-                let span = Sources::span(id, 0..text.len()).start_only();
-                let table = toml_layer::read(id, text, findings);
-                let lossy = findings.len() > before;
-                let node = Node { value: Raw::Table(table), span };
-                layers.facts.extend(FactsSpec::decode(&node, &mut Decoder { findings, lossy }));
+                layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, findings))
             }
         }
         layers.facts_lost |= findings.len() > before;

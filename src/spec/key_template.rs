@@ -5,29 +5,26 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::decode::{Decode, Decoder, invalid, wrong_type};
+use super::names::is_key_parameter;
 use super::raw::{Node, Raw};
 use super::shape::{Describe, Form, Scalar, Shape};
 
-/// What values have besides letters and digits. Clients percent-encode everything else.
-const IN_VALUES: &str = "_.-~%";
-/// What fixed text can have besides letters, digits and `_.-`. `#` is kept for helper keys.
+/// Punctuation allowed in parameter values. Clients percent-encode everything else but letters and digits.
+const VALUE_PUNCTUATION: &str = "_.-~%";
+/// Punctuation allowed in fixed text, besides `_.-`. `#` is reserved for the client's helper keys.
 const SEPARATORS: &str = ":/=@+,|";
-const LONGEST: usize = 200;
+const MAX_LENGTH: usize = 200;
 
 /// Fixed text and parameters. The braces of a hash tag are part of the text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyTemplate(pub Vec<KeyPart>);
 
-/// A part of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyPart {
     /// Fixed text.
     Text(String),
-    /// A parameter.
     Parameter {
-        /// Its name.
         name: String,
-        /// Whether it is a whole number.
         is_int: bool,
     },
 }
@@ -60,7 +57,7 @@ impl KeyTemplate {
         self.fill(|_, is_int| if is_int { "*[0-9]" } else { "*" })
     }
 
-    /// What decides about the slot in a cluster, if not the whole key.
+    /// The part of the key that determines its cluster slot. `None` if the whole key does.
     pub fn hash_tag(&self) -> Option<String> {
         let key = self.fill(|name, _| format!("<{name}>"));
         Some(key.split_once('{')?.1.split_once('}')?.0.to_owned())
@@ -68,55 +65,62 @@ impl KeyTemplate {
 
     /// The shortest key that both templates can make, if there is one.
     pub fn common_key(&self, other: &KeyTemplate) -> Option<String> {
-        Self::shortest(&self.steps(), &other.steps())
+        Self::shortest_common_match(&self.char_classes(), &other.char_classes())
     }
 
     /// A key of another template that this one's pattern matches.
     pub fn reached_key(&self, other: &KeyTemplate) -> Option<String> {
-        let pattern = self.steps().into_iter().flat_map(|step| match step {
-            Step::Word => vec![Step::Any],
-            Step::Digits => vec![Step::Any, Step::Digits],
+        let pattern = self.char_classes().into_iter().flat_map(|class| match class {
+            CharClass::Word => vec![CharClass::Any],
+            CharClass::Digits => vec![CharClass::Any, CharClass::Digits],
             fixed => vec![fixed],
         });
-        Self::shortest(&pattern.collect::<Vec<_>>(), &other.steps())
+        Self::shortest_common_match(&pattern.collect::<Vec<_>>(), &other.char_classes())
     }
 
-    fn shortest(own: &[Step], other: &[Step]) -> Option<String> {
+    /// Breadth-first search over pairs of positions in the two patterns.
+    fn shortest_common_match(left: &[CharClass], right: &[CharClass]) -> Option<String> {
         let (mut queue, mut seen) = (VecDeque::from([(0, 0, String::new())]), BTreeSet::new());
         while let Some((a, b, key)) = queue.pop_front() {
-            let (Some(ours), Some(theirs)) = (own.get(a), other.get(b)) else {
-                if (a, b) == (own.len(), other.len()) {
+            let (Some(left_class), Some(right_class)) = (left.get(a), right.get(b)) else {
+                if (a, b) == (left.len(), right.len()) {
                     return Some(key);
                 }
                 continue;
             };
-            let fits = |c: &char| ours.accepts(*c) && theirs.accepts(*c);
-            let Some(c) = [ours.example(), theirs.example()].into_iter().find(fits) else { continue };
+            let fits = |c: &char| left_class.accepts(*c) && right_class.accepts(*c);
+            let Some(c) = [left_class.example(), right_class.example()].into_iter().find(fits) else {
+                continue;
+            };
             // A parameter can take more characters.
-            let next = |at: usize, step: &Step| at + usize::from(matches!(step, Step::Fixed(_)))..=at + 1;
-            for a in next(a, ours) {
+            let next = |index: usize, class: &CharClass| {
+                index + usize::from(matches!(class, CharClass::Fixed(_)))..=index + 1
+            };
+            for a in next(a, left_class) {
                 queue.extend(
-                    next(b, theirs).filter(|b| seen.insert((a, *b))).map(|b| (a, b, format!("{key}{c}"))),
+                    next(b, right_class)
+                        .filter(|b| seen.insert((a, *b)))
+                        .map(|b| (a, b, format!("{key}{c}"))),
                 );
             }
         }
         None
     }
 
-    fn steps(&self) -> Vec<Step> {
-        let steps = self.0.iter().flat_map(|part| match part {
-            KeyPart::Text(text) => text.chars().map(Step::Fixed).collect(),
-            KeyPart::Parameter { is_int: true, .. } => vec![Step::Digits],
-            KeyPart::Parameter { .. } => vec![Step::Word],
+    fn char_classes(&self) -> Vec<CharClass> {
+        let char_classes = self.0.iter().flat_map(|part| match part {
+            KeyPart::Text(text) => text.chars().map(CharClass::Fixed).collect(),
+            KeyPart::Parameter { is_int: true, .. } => vec![CharClass::Digits],
+            KeyPart::Parameter { .. } => vec![CharClass::Word],
         });
-        steps.collect()
+        char_classes.collect()
     }
 
-    fn push_text(&mut self, more: &str) {
+    fn push_text(&mut self, suffix: &str) {
         match self.0.last_mut() {
-            Some(KeyPart::Text(text)) => text.push_str(more),
-            _ if more.is_empty() => {}
-            _ => self.0.push(KeyPart::Text(more.to_owned())),
+            Some(KeyPart::Text(text)) => text.push_str(suffix),
+            _ if suffix.is_empty() => {}
+            _ => self.0.push(KeyPart::Text(suffix.to_owned())),
         }
     }
 
@@ -125,9 +129,7 @@ impl KeyTemplate {
             (name, kind @ ("int" | "str")) => (name, kind == "int"),
             _ => return Err("the type of a parameter is `int` or `str`"),
         };
-        if !name.starts_with(|c: char| c.is_ascii_alphabetic())
-            || name.contains(|c: char| !c.is_ascii_alphanumeric() && c != '_')
-        {
+        if !is_key_parameter(name) {
             return Err("the name of a parameter has letters, digits and `_`, such as `{user_id}`");
         }
         if self.parameters().any(|(other, _)| other == name) {
@@ -138,7 +140,7 @@ impl KeyTemplate {
             [] | [_] => {
                 return Err("begin with a fixed prefix, such as `user:`: the rights of users depend on it");
             }
-            [.., KeyPart::Text(text)] if text.chars().any(|c| !Step::Word.accepts(c)) => {}
+            [.., KeyPart::Text(text)] if text.chars().any(|c| !CharClass::Word.accepts(c)) => {}
             _ => return Err("put a `:` between two parameters, or different values make the same key"),
         }
         self.0.push(KeyPart::Parameter { name: name.to_owned(), is_int });
@@ -146,25 +148,26 @@ impl KeyTemplate {
     }
 }
 
-enum Step {
+/// One element of a pattern. `Fixed` matches one character; the others match one or more.
+enum CharClass {
     Fixed(char),
     Digits,
     Word,
     Any,
 }
 
-impl Step {
+impl CharClass {
     fn accepts(&self, c: char) -> bool {
         match self {
-            Step::Fixed(own) => c == *own,
-            Step::Any => true,
-            Step::Digits => c.is_ascii_digit(),
-            Step::Word => c.is_ascii_alphanumeric() || IN_VALUES.contains(c),
+            CharClass::Fixed(expected) => c == *expected,
+            CharClass::Any => true,
+            CharClass::Digits => c.is_ascii_digit(),
+            CharClass::Word => c.is_ascii_alphanumeric() || VALUE_PUNCTUATION.contains(c),
         }
     }
 
     fn example(&self) -> char {
-        if let Step::Fixed(c) = self { *c } else { '1' }
+        if let CharClass::Fixed(c) = self { *c } else { '1' }
     }
 }
 
@@ -179,7 +182,7 @@ impl FromStr for KeyTemplate {
                 .then_some(text)
                 .ok_or("use letters, digits, `_.-:/=@+,|`, and parameters such as `{id}`")
         }
-        if rest.is_empty() || rest.len() > LONGEST {
+        if rest.is_empty() || rest.len() > MAX_LENGTH {
             return Err("write 1 to 200 characters");
         }
         let mut key = KeyTemplate(Vec::new());
@@ -253,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_and_broken_keys_are_refused() {
+    fn ambiguous_and_invalid_keys_are_rejected() {
         for text in [
             "",
             "{id}",
@@ -274,14 +277,14 @@ mod tests {
     }
 
     #[test]
-    fn patterns_reach_further_than_keys() {
+    fn acl_patterns_can_match_keys_of_other_templates() {
         let other = key("user:{id:int}:doc:{name}");
         assert_eq!(key("user:{id}:profile").reached_key(&other).as_deref(), Some("user:1:doc:profile"));
         assert_eq!(key("user:{id:int}:profile").reached_key(&other), None);
     }
 
     #[test]
-    fn collisions_come_with_a_key() {
+    fn overlapping_templates_have_a_common_key() {
         for (a, b, common) in [
             ("user:{name}", "user:count", Some("user:count")),
             ("user:{id:int}", "user:count", None),

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use super::decode::unknown_key;
-use super::merge::{extract_unset, lay_over};
+use super::merge::{extract_unset, merge_into};
+use super::parse::parse;
 use super::raw::{Entry, Raw, Table};
 use super::scalars::{OneOrMany, literal_secret};
 use super::shape::{Describe, Field, Presence};
 use super::templates::TemplateFolder;
 use super::{FactsSpec, Spec};
-use super::{json_layer, toml_layer};
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Place, SourceId, Sources, Span, builtin, nearest};
 
 /// The key that names the layers below; every layer may have it.
@@ -25,7 +25,7 @@ pub const EXTENDS: Field = Field {
 };
 
 /// How many files a spec can have: layers and templates.
-const MAX_TEXTS: usize = 1000;
+const MAX_FILES: usize = 1000;
 /// How many bytes these files can have in total: several times what 10,000 nodes need.
 const MAX_BYTES: usize = 4 << 20;
 /// How many layers can extend each other in a row.
@@ -60,8 +60,8 @@ impl ReadText for NoFiles {
 
 /// Reads a text and adds it to the others, within the limits.
 pub(super) fn read(path: &Path, reader: &dyn ReadText, sources: &mut Sources) -> Result<SourceId, String> {
-    if sources.iter().len() == MAX_TEXTS {
-        return Err(format!("a spec has at most {MAX_TEXTS} layers and templates"));
+    if sources.iter().len() == MAX_FILES {
+        return Err(format!("a spec has at most {MAX_FILES} layers and templates"));
     }
     let text = reader.read(path)?;
     if sources.iter().map(|source| source.text.len()).sum::<usize>() + text.len() > MAX_BYTES {
@@ -80,35 +80,34 @@ pub(super) fn help(path: &Path, reader: &dyn ReadText) -> String {
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent traits")]
 pub struct Layers {
-    /// Every text that was read.
     pub sources: Sources,
-    /// The merged tree.
     pub root: Table,
-    /// The span of the whole main text.
+    /// The span of the whole main file.
     pub main: Option<Span>,
-    /// A text had syntax errors or could not be read, so a missing key proves nothing.
+    /// A layer could not be read, so a key that seems to be missing may be set there.
     pub lossy: bool,
-    /// The main text itself could not be read.
+    pub has_syntax_error: bool,
+    /// The main file itself could not be read.
     pub unreadable: bool,
-    /// The settings are those of existing servers: nothing follows from hosts, topology or users.
+    /// The tree was imported from existing servers, so no settings are derived from hosts, topology or users.
     pub existing: bool,
-    /// The spec's own templates; [`read_templates`](super::read_templates) puts them here.
+    /// The spec's custom templates; [`read_templates`](super::read_templates) puts them here.
     pub templates: TemplateFolder,
     /// The fact files that the spec names; [`read_facts`](super::read_facts) puts them here.
     pub facts: Vec<FactsSpec>,
-    /// Some of them could not be read completely.
+    /// A facts file was unreadable or had errors.
     pub facts_lost: bool,
 }
 
 /// Reads the layer at `path` and all layers that it extends.
 pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Diagnostics) -> Layers {
     let mut loader =
-        Loader { reader, findings, layers: Layers::default(), open: Vec::new(), done: BTreeSet::new() };
+        Loader { reader, findings, layers: Layers::default(), stack: Vec::new(), merged: BTreeSet::new() };
     match read(path, reader, &mut loader.layers.sources) {
-        Err(why) => {
+        Err(reason) => {
             loader.layers.unreadable = true;
             let name = path.to_string_lossy().into_owned();
-            let title = format!("cannot read `{name}`: {why}");
+            let title = format!("cannot read `{name}`: {reason}");
             let mut finding = Diagnostic::at(builtin::UNREADABLE_LAYER, Place::Named(name), title);
             finding.help.extend(reader.way_out(path).map(Into::into));
             loader.findings.push(finding);
@@ -116,7 +115,7 @@ pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Diagnostics) -> L
         Ok(id) => {
             let end = loader.layers.sources.get(id).text.len();
             loader.layers.main = Some(Sources::span(id, 0..end));
-            loader.layer(path, id);
+            loader.merge_layer(path, id);
         }
     }
     loader.layers
@@ -126,40 +125,40 @@ struct Loader<'a> {
     reader: &'a dyn ReadText,
     findings: &'a mut Diagnostics,
     layers: Layers,
-    /// The layers being read, outermost first, each with the place that extends the next one.
-    open: Vec<(PathBuf, Option<Span>)>,
+    /// The layers being read, outermost first, each with the span of its `extends` item.
+    stack: Vec<(PathBuf, Option<Span>)>,
     /// The layers already merged. Merging one a second time would undo the overrides of later layers.
-    done: BTreeSet<PathBuf>,
+    merged: BTreeSet<PathBuf>,
 }
 
 impl Loader<'_> {
     /// Merges what a layer extends, and then the layer itself.
-    fn layer(&mut self, path: &Path, id: SourceId) {
-        let text = self.layers.sources.get(id).text.clone();
-        let before = self.findings.len();
-        let mut table = if is_json(path) {
-            json_layer::read(id, &text, self.findings)
-        } else {
-            toml_layer::read(id, &text, self.findings)
+    fn merge_layer(&mut self, path: &Path, id: SourceId) {
+        let mut table = match parse(id, self.layers.sources.get(id)) {
+            Ok(table) => table,
+            Err(error) => {
+                self.layers.has_syntax_error = true;
+                self.merged.insert(normal(path));
+                return self.findings.push(*error);
+            }
         };
-        self.layers.lossy |= self.findings.len() > before;
         extract_unset(&mut table, self.findings);
 
-        self.open.push((normal(path), None));
-        for (base, span) in self.bases(&mut table) {
-            self.base(path, &base, span);
+        self.stack.push((normal(path), None));
+        for (base, span) in self.take_extended_paths(&mut table) {
+            self.load_base(path, &base, span);
         }
-        self.done.extend(self.open.pop().map(|(path, _)| path));
+        self.merged.extend(self.stack.pop().map(|(path, _)| path));
         let mut secrets = Vec::new();
-        lay_over(&mut self.layers.root, table, &mut secrets);
+        merge_into(&mut self.layers.root, table, &mut secrets);
         for span in secrets {
             self.findings.push(literal_secret(At::new("a password that a later layer overrides", span)));
         }
     }
 
     /// Takes `extends` out of a layer.
-    fn bases(&mut self, table: &mut Table) -> Vec<(String, Span)> {
-        let Some(entry) = self.extends(table) else { return Vec::new() };
+    fn take_extended_paths(&mut self, table: &mut Table) -> Vec<(String, Span)> {
+        let Some(entry) = self.take_extends_entry(table) else { return Vec::new() };
         let items = match entry.value.value {
             Raw::List(items) => items,
             Raw::Text(_) => vec![entry.value],
@@ -173,10 +172,10 @@ impl Loader<'_> {
                 return Vec::new();
             }
         };
-        let mut bases = Vec::new();
+        let mut paths = Vec::new();
         for item in items {
             match item.value {
-                Raw::Text(path) => bases.push((path, item.span)),
+                Raw::Text(path) => paths.push((path, item.span)),
                 other => {
                     self.layers.lossy = true;
                     let title = format!("`extends` lists paths, but {} is not a path", other.what());
@@ -184,39 +183,39 @@ impl Loader<'_> {
                 }
             }
         }
-        bases
+        paths
     }
 
     /// The entry `extends`, even if it is misspelled: without its layers, the spec makes no sense.
-    fn extends(&mut self, table: &mut Table) -> Option<Entry> {
+    fn take_extends_entry(&mut self, table: &mut Table) -> Option<Entry> {
         if let Some(entry) = table.entries.remove(EXTENDS.key) {
             return Some(*entry);
         }
         let known = |key: &str| Spec::RECORD.fields.iter().any(|field| field.key == key);
-        let meant = |key: &&String| !known(key) && nearest(key, [EXTENDS.key].into_iter()).is_some();
-        let key = table.entries.keys().find(meant)?.clone();
+        let is_typo = |key: &&String| !known(key) && nearest(key, [EXTENDS.key].into_iter()).is_some();
+        let key = table.entries.keys().find(is_typo)?.clone();
         let entry = table.entries.remove(&key)?;
         self.findings.push(unknown_key(&key, entry.key, "a spec", &[EXTENDS.key]));
         Some(*entry)
     }
 
-    fn base(&mut self, from: &Path, base: &str, span: Span) {
+    fn load_base(&mut self, from: &Path, base: &str, span: Span) {
         let path = normal(&from.parent().unwrap_or(Path::new("")).join(base));
-        if let Some(start) = self.open.iter().position(|(open, _)| *open == path) {
-            return self.cycle(start, &path, span);
+        if let Some(start) = self.stack.iter().position(|(ancestor, _)| *ancestor == path) {
+            return self.report_cycle(start, &path, span);
         }
-        if self.done.contains(&path) {
+        if self.merged.contains(&path) {
             return;
         }
-        let text = if self.open.len() < MAX_DEPTH {
+        let text = if self.stack.len() < MAX_DEPTH {
             read(&path, self.reader, &mut self.layers.sources)
         } else {
             Err(format!("at most {MAX_DEPTH} layers extend each other in a row"))
         };
         match text {
-            Err(why) => {
+            Err(reason) => {
                 self.layers.lossy = true;
-                let title = format!("cannot read the layer `{base}`: {why}");
+                let title = format!("cannot read the layer `{base}`: {reason}");
                 self.findings.push(
                     Diagnostic::new(builtin::UNREADABLE_LAYER, span, title)
                         .help(help(&path, self.reader))
@@ -224,31 +223,26 @@ impl Loader<'_> {
                 );
             }
             Ok(id) => {
-                if let Some(last) = self.open.last_mut() {
+                if let Some(last) = self.stack.last_mut() {
                     last.1 = Some(span);
                 }
-                self.layer(&path, id);
+                self.merge_layer(&path, id);
             }
         }
     }
 
-    fn cycle(&mut self, start: usize, path: &Path, span: Span) {
+    fn report_cycle(&mut self, start: usize, path: &Path, span: Span) {
         self.layers.lossy = true;
         let title = format!("`{}` extends itself", path.display());
         let mut finding =
             Diagnostic::new(builtin::CYCLIC_EXTENDS, span, title).label("this closes the cycle");
-        for (layer, place) in &self.open[start..] {
-            if let Some(place) = place.filter(|place| *place != span) {
-                finding = finding.related(place, format!("`{}` extends this", layer.display()));
+        for (layer, extends_span) in &self.stack[start..] {
+            if let Some(extends_span) = extends_span.filter(|extends_span| *extends_span != span) {
+                finding = finding.related(extends_span, format!("`{}` extends this", layer.display()));
             }
         }
         self.findings.push(finding.help("move what both need into a separate layer"));
     }
-}
-
-/// Whether a layer is JSON, by its file extension.
-pub(super) fn is_json(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
 }
 
 /// The path without `.` and, as far as possible without reading the disk, without `..`.
@@ -268,22 +262,12 @@ pub(super) fn normal(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
-
-    struct Texts(BTreeMap<&'static str, &'static str>);
-
-    impl ReadText for Texts {
-        fn read(&self, path: &Path) -> Result<String, String> {
-            let text = path.to_str().and_then(|path| self.0.get(path));
-            text.map(|text| (*text).to_owned()).ok_or_else(|| "no such file".to_owned())
-        }
-    }
+    use crate::spec::MemoryFiles;
 
     fn loaded(texts: &[(&'static str, &'static str)]) -> (Layers, Diagnostics) {
         let mut findings = Diagnostics::default();
-        let reader = Texts(texts.iter().copied().collect());
+        let reader = MemoryFiles::new(texts);
         let layers = load(Path::new(texts[0].0), &reader, &mut findings);
         (layers, findings)
     }
@@ -380,7 +364,7 @@ mod tests {
 
         let mut findings = Diagnostics::default();
         let layers = load(Path::new("0"), &Endless, &mut findings);
-        assert_eq!(layers.sources.iter().len(), MAX_TEXTS);
+        assert_eq!(layers.sources.iter().len(), MAX_FILES);
         let reported = |part: &str| findings.iter().any(|finding| finding.title.contains(part));
         assert!(
             reported("at most 50 layers extend each other") && reported("at most 1000 layers and templates")
@@ -388,10 +372,13 @@ mod tests {
     }
 
     #[test]
-    fn every_syntax_error_is_reported_and_the_rest_is_read() {
-        let (layers, findings) = loaded(&[("a.toml", "x = \ny = 2\nz = [1,\nw = = 3\n")]);
-        assert!(layers.lossy);
-        assert!(findings.len() >= 2, "{findings:?}");
-        assert_eq!(integer(&layers.root, &["y"]), Some(2));
+    fn each_invalid_layer_is_one_error_and_nothing_is_decoded() {
+        let (layers, mut findings) = loaded(&[
+            ("a.toml", "extends = [\"b.toml\", \"c.json\", \"b.toml\"]"),
+            ("b.toml", "x = \ny = 2\nz = [1,\n"),
+            ("c.json", "{"),
+        ]);
+        assert!(crate::spec::decode(&layers, &mut findings).is_none());
+        assert_eq!(findings.iter().map(|finding| finding.rule.name).collect::<Vec<_>>(), ["syntax"; 2]);
     }
 }

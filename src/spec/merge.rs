@@ -1,7 +1,7 @@
-//! Lays one layer over another: tables merge deeply, everything else replaces, `unset` removes.
+//! Merges layers: tables merge recursively, other values are replaced, and `unset` removes entries.
 
 use super::raw::{Entry, Node, Raw, Table, Unset};
-use super::secrets::holds_secret;
+use super::secrets::literal_secrets;
 use super::shape::{Describe, Field, Presence};
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
 
@@ -17,7 +17,7 @@ pub const UNSET: Field = Field {
 /// Moves the `unset` lists of a new layer from the entries to [`Table::unset`].
 pub(super) fn extract_unset(table: &mut Table, findings: &mut Diagnostics) {
     if let Some(entry) = table.entries.remove(UNSET.key) {
-        take_list(table, *entry, findings);
+        read_unset_list(table, *entry, findings);
     }
     for entry in table.entries.values_mut() {
         if let Raw::Table(inner) = &mut entry.value.value {
@@ -26,7 +26,7 @@ pub(super) fn extract_unset(table: &mut Table, findings: &mut Diagnostics) {
     }
 }
 
-fn take_list(table: &mut Table, entry: Entry, findings: &mut Diagnostics) {
+fn read_unset_list(table: &mut Table, entry: Entry, findings: &mut Diagnostics) {
     let Raw::List(items) = entry.value.value else {
         let title = format!("`unset` is a list of names, not {}", entry.value.value.what());
         let finding = Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title);
@@ -50,64 +50,41 @@ fn take_list(table: &mut Table, entry: Entry, findings: &mut Diagnostics) {
     }
 }
 
-/// Merges `over` into `base`. Replaced values are not checked later, so their literal secrets are collected here.
-pub(super) fn lay_over(base: &mut Table, over: Table, secrets: &mut Vec<Span>) {
-    for mut unset in over.unset {
-        let taken = base.entries.remove(&unset.name.value);
-        secrets.extend(taken.iter().flat_map(|entry| literal_secrets(&unset.name.value, &entry.value)));
-        unset.used |= taken.is_some();
+/// Merges `overlay` into `base`. Replaced values are not checked later, so their literal secrets are collected here.
+pub(super) fn merge_into(base: &mut Table, overlay: Table, secrets: &mut Vec<Span>) {
+    for mut unset in overlay.unset {
+        let removed = base.entries.remove(&unset.name.value);
+        secrets.extend(removed.iter().flat_map(|entry| literal_secrets(&unset.name.value, &entry.value)));
+        unset.used |= removed.is_some();
         base.unset.retain(|earlier| earlier.name.value != unset.name.value);
         base.unset.push(unset);
     }
-    for (key, entry) in over.entries {
+    for (key, entry) in overlay.entries {
         base.unset.retain(|earlier| earlier.name.value != key);
         match base.entries.remove(&key) {
             None => {
                 base.entries.insert(key, entry);
             }
             Some(below) => {
-                let entry = merged(&key, *below, *entry, secrets);
+                let entry = merge_entry(&key, *below, *entry, secrets);
                 base.entries.insert(key, Box::new(entry));
             }
         }
     }
 }
 
-fn merged(name: &str, below: Entry, over: Entry, secrets: &mut Vec<Span>) -> Entry {
+fn merge_entry(name: &str, below: Entry, overlay: Entry, secrets: &mut Vec<Span>) -> Entry {
     let Entry { key: below_key, value: mut below_value, mut overrode } = below;
-    match (&mut below_value.value, over.value.value) {
+    match (&mut below_value.value, overlay.value.value) {
         (Raw::Table(base), Raw::Table(table)) => {
-            lay_over(base, table, secrets);
-            Entry { key: over.key, value: below_value, overrode }
+            merge_into(base, table, secrets);
+            Entry { key: overlay.key, value: below_value, overrode }
         }
         (_, replacement) => {
             secrets.extend(literal_secrets(name, &below_value));
             overrode.push(below_key);
-            let value = Node { value: replacement, span: over.value.span };
-            Entry { key: over.key, value, overrode }
+            let value = Node { value: replacement, span: overlay.value.span };
+            Entry { key: overlay.key, value, overrode }
         }
-    }
-}
-
-/// The places of literal secrets in a value and everything below it, each with its key.
-pub(crate) fn literal_secrets(name: &str, value: &Node) -> Vec<Span> {
-    match &value.value {
-        Raw::Table(table) => {
-            let entries = table.entries.iter();
-            entries.flat_map(|(name, entry)| literal_secrets(name, &entry.value)).collect()
-        }
-        Raw::List(items) => items.iter().flat_map(|item| literal_secrets(name, item)).collect(),
-        Raw::Text(text) if is_literal_secret(name, text) => vec![value.span],
-        _ => Vec::new(),
-    }
-}
-
-fn is_literal_secret(name: &str, text: &str) -> bool {
-    match name {
-        // ACL rules: `>password` adds a password, `<password` removes one.
-        "user" | "rules" => {
-            text.split_whitespace().any(|rule| rule.trim_start_matches('(').starts_with(['>', '<']))
-        }
-        _ => !text.is_empty() && holds_secret(name),
     }
 }

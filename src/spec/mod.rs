@@ -1,16 +1,17 @@
-//! The spec as written: layers are read and merged into an untyped tree, then decoded into plain records in which
-//! every value knows its place. Resolving names and knowing servers is up to `model`.
+//! The spec language: layers are parsed and merged into an untyped tree, then decoded into records in which every value
+//! has a span. Resolving names and validating server settings is left to `model`.
 
 mod declare;
 mod decode;
 pub mod edits;
 mod facts;
-mod json_layer;
-mod json_places;
+mod host_paths;
 mod key_template;
 mod load;
+mod memory_files;
 mod merge;
-mod on_hosts;
+mod names;
+pub(crate) mod parse;
 pub mod raw;
 mod records;
 mod scalars;
@@ -18,30 +19,32 @@ mod secret_file;
 pub(crate) mod secrets;
 pub mod shape;
 mod templates;
-mod toml_layer;
-mod toml_statements;
-mod write;
 
-pub use decode::{Decode, Decoder, NAME_PATTERN, Named, NamedEntry};
+pub use decode::{Decode, Decoder, Named, NamedEntry};
 pub use facts::read_facts;
+pub use host_paths::{DataDir, HostPath};
 pub use key_template::{KeyPart, KeyTemplate};
 pub use load::{EXTENDS, Layers, NoFiles, ReadText, load};
+pub(crate) use memory_files::MemoryFiles;
 pub use merge::UNSET;
-pub(crate) use merge::literal_secrets;
-pub use on_hosts::{Account, DataDir, HostPath};
+pub(crate) use names::is_env_var;
+pub use names::{Account, NAME_PATTERN, Name};
 pub use records::*;
 pub use scalars::{
     ArtifactPath, Date, FileMode, Format, OneOrMany, Port, SecretRef, SecretTable, Size, UserPassword,
     UserPasswordTable, literal_secret,
 };
+pub(crate) use secrets::literal_secrets;
 pub use templates::{TemplateFile, TemplateFolder, read_templates};
-pub use write::write;
 
 use crate::diagnostic::{Diagnostics, SourceId, Sources};
 use raw::{Node, Raw};
 
-/// Decodes merged layers. `None` if there is nothing to decode.
+/// Decodes merged layers. Returns `None` if the main file is unreadable or a layer has a syntax error.
 pub fn decode(layers: &Layers, findings: &mut Diagnostics) -> Option<Spec> {
+    if layers.has_syntax_error {
+        return None;
+    }
     let node = Node { value: Raw::Table(layers.root.clone()), span: layers.main?.start_only() };
     let mut decoder = Decoder { findings, lossy: layers.lossy };
     Spec::decode(&node, &mut decoder)
@@ -49,10 +52,13 @@ pub fn decode(layers: &Layers, findings: &mut Diagnostics) -> Option<Spec> {
 
 /// Decodes a baseline: a single TOML text without layers.
 pub fn read_baseline(id: SourceId, text: &str, findings: &mut Diagnostics) -> Option<BaselineSpec> {
-    let table = toml_layer::read(id, text, findings);
-    let lossy = !findings.is_empty();
+    decode_file(id, text, findings)
+}
+
+fn decode_file<T: Decode>(id: SourceId, toml: &str, findings: &mut Diagnostics) -> Option<T> {
+    let table = parse::parse_toml(id, toml).map_err(|error| findings.push(*error)).ok()?;
     let node = Node { value: Raw::Table(table), span: Sources::span(id, 0..0) };
-    BaselineSpec::decode(&node, &mut Decoder { findings, lossy })
+    T::decode(&node, &mut Decoder { findings, lossy: false })
 }
 
 #[cfg(test)]
@@ -63,17 +69,9 @@ mod tests {
     use super::*;
     use crate::testing::diagnose;
 
-    struct One(&'static str);
-
-    impl ReadText for One {
-        fn read(&self, _: &Path) -> Result<String, String> {
-            Ok(self.0.to_owned())
-        }
-    }
-
     fn read(text: &'static str) -> (Option<Spec>, Vec<(&'static Rule, String, String)>) {
         let mut findings = Diagnostics::default();
-        let layers = load(Path::new("a.toml"), &One(text), &mut findings);
+        let layers = load(Path::new("a.toml"), &MemoryFiles::new(&[("a.toml", text)]), &mut findings);
         let spec = decode(&layers, &mut findings);
         findings.sort();
         let list = findings.iter().map(|finding| {

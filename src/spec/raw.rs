@@ -1,17 +1,14 @@
-//! The untyped tree of a layer or of merged layers: every value has its place, and every entry the places of the
-//! values that it overrode.
+//! The untyped tree of a layer, or of merged layers. Every value has a span, and every entry remembers the entries that
+//! it overrode.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::diagnostic::{At, Span};
 
-/// A value as it was written, with its place.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Node {
-    /// The value.
     pub value: Raw,
-    /// Its place in the spec.
     pub span: Span,
 }
 
@@ -20,19 +17,13 @@ pub struct Node {
 pub enum Raw {
     /// JSON's `null`; no field accepts it.
     Null,
-    /// `true` or `false`.
     Bool(bool),
-    /// A whole number.
     Integer(i64),
-    /// A number with a fraction or an exponent.
     Float(f64),
-    /// A text.
     Text(String),
     /// A TOML date or time, as written.
     Datetime(String),
-    /// A list.
     List(Vec<Node>),
-    /// A table.
     Table(Table),
 }
 
@@ -74,29 +65,24 @@ pub struct Table {
 }
 
 impl Table {
-    /// The value of a key.
     pub fn get(&self, key: &str) -> Option<&Node> {
         self.entries.get(key).map(|entry| &entry.value)
     }
 
-    /// Sets a key at the place of its value.
+    /// Uses `span` for both the key and the value.
     pub fn set(&mut self, key: &str, value: Raw, span: Span) {
         self.set_at(key, span, value, span);
     }
 
-    /// Sets a key that has its own place.
     pub fn set_at(&mut self, key: &str, key_span: Span, value: Raw, span: Span) {
         let entry = Entry { key: key_span, value: Node { value, span }, overrode: Vec::new() };
         self.entries.insert(key.to_owned(), Box::new(entry));
     }
 }
 
-/// A key with its value.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Entry {
-    /// The place of the key.
     pub key: Span,
-    /// The value.
     pub value: Node,
     /// Where earlier layers set the same key, oldest first.
     pub overrode: Vec<Span>,
@@ -105,8 +91,7 @@ pub struct Entry {
 /// One name of an `unset` list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unset {
-    /// The name.
     pub name: At<String>,
-    /// An earlier layer had set it.
+    /// Whether it removed an entry of an earlier layer.
     pub used: bool,
 }

@@ -1,8 +1,9 @@
-//! The plain field types of the language: how each is written, and what it means.
+//! Scalar field types: their decoding and their description for the schema.
 
 use std::fmt;
 
 use super::decode::{Decode, Decoder, invalid, record, wrong_type};
+use super::names::is_env_var;
 use super::raw::{Node, Raw};
 use super::secret_file::SecretFile;
 use super::shape::{Describe, Form, Scalar, Shape};
@@ -72,13 +73,13 @@ impl Describe for String {
     }
 }
 
-/// The version of the language: there is one.
+/// The version of the spec language.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Format(pub i64);
 
 impl Format {
     /// The only version of the language.
-    const KNOWN: i64 = 1;
+    const CURRENT: i64 = 1;
 }
 
 impl Decode for Format {
@@ -87,7 +88,7 @@ impl Decode for Format {
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let number = i64::decode(node, decoder)?;
-        if number != Self::KNOWN {
+        if number != Self::CURRENT {
             decoder.findings.push(
                 Diagnostic::new(
                     builtin::UNSUPPORTED_FORMAT,
@@ -106,7 +107,7 @@ impl Describe for Format {
         const FORMAT: &Scalar = &Scalar {
             name: "format",
             doc: "The version of the language: 1.",
-            forms: &[Form::Integer(Format::KNOWN, Format::KNOWN)],
+            forms: &[Form::Integer(Format::CURRENT, Format::CURRENT)],
         };
         Shape::Scalar(FORMAT)
     }
@@ -157,9 +158,9 @@ impl Decode for Size {
             },
             Raw::Text(text) => match parse_size(text) {
                 Ok(bytes) => Some(Size(bytes)),
-                Err(why) => {
+                Err(reason) => {
                     let title = format!("`{}` is not a size", text.escape_debug());
-                    invalid(node.span, title, &why.to_string(), decoder)
+                    invalid(node.span, title, &reason.to_string(), decoder)
                 }
             },
             _ => wrong_type(node, Self::WANTS, decoder),
@@ -186,9 +187,9 @@ impl Decode for VersionRange {
         match &node.value {
             Raw::Text(text) => match text.parse() {
                 Ok(range) => Some(range),
-                Err(why) => {
+                Err(reason) => {
                     let title = format!("`{}` is not a version", text.escape_debug());
-                    invalid(node.span, title, &why.to_string(), decoder)
+                    invalid(node.span, title, &reason.to_string(), decoder)
                 }
             },
             Raw::Float(_) => {
@@ -224,18 +225,19 @@ record! {
 }
 
 /// Where to find a secret. A spec never contains the secret itself.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum SecretRef {
     /// In an environment variable.
+    #[strum(to_string = "env:{0}")]
     Env(String),
     /// In a file. One final newline is ignored.
+    #[strum(to_string = "file:{0}")]
     File(String),
 }
 
 /// Where to find a password of an ACL user, or its SHA-256: servers only need the hash.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UserPassword {
-    /// Where it is.
     pub secret: SecretRef,
     /// Whether the secret is the SHA-256 of the password, as 64 hexadecimal digits.
     pub hashed: bool,
@@ -244,15 +246,6 @@ pub struct UserPassword {
 impl From<SecretRef> for UserPassword {
     fn from(secret: SecretRef) -> Self {
         UserPassword { secret, hashed: false }
-    }
-}
-
-impl fmt::Display for SecretRef {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SecretRef::Env(name) => write!(f, "env:{name}"),
-            SecretRef::File(path) => write!(f, "file:{path}"),
-        }
     }
 }
 
@@ -284,8 +277,8 @@ impl Decode for SecretRef {
             let help = "refer to the password itself: the server needs it here, not its hash";
             return invalid(entry.key, "`hashed` is only for passwords of ACL users", help, decoder);
         }
-        if let Some((key, value)) = under_another_key(node) {
-            decoder.findings.push(if means_the_secret_itself(&key.value) {
+        if let Some((key, value)) = unknown_reference_entry(node) {
+            decoder.findings.push(if implies_literal_secret(&key.value) {
                 literal_secret(At::new("a password", value))
             } else {
                 unknown_reference(&key)
@@ -294,12 +287,12 @@ impl Decode for SecretRef {
         }
         let SecretTable { env, file } = SecretTable::decode(node, decoder)?;
         match (env, file) {
-            (Some(name), None) if is_variable(&name) && has_special_meaning(&name) => {
+            (Some(name), None) if is_env_var(&name) && is_reserved_variable(&name) => {
                 let title =
                     format!("the variable `{}` has a special meaning for shells or servers", name.value);
                 invalid(name.span, title, "use a variable with another name for the secret", decoder)
             }
-            (Some(name), None) if is_variable(&name) => Some(SecretRef::Env(name.value)),
+            (Some(name), None) if is_env_var(&name) => Some(SecretRef::Env(name.value)),
             (Some(name), None) => {
                 // Do not show it: it may be the password itself.
                 let title = "this is not a valid name for an environment variable";
@@ -361,7 +354,7 @@ impl Describe for UserPassword {
 }
 
 /// A string under an unknown key that is not a typo, with that key.
-fn under_another_key(node: &Node) -> Option<(At<String>, Span)> {
+fn unknown_reference_entry(node: &Node) -> Option<(At<String>, Span)> {
     let Raw::Table(table) = &node.value else { return None };
     let is_unknown = |key: &str| nearest(key, ["env", "file"].into_iter()).is_none();
     let (key, entry) = table.entries.iter().find(|(key, _)| is_unknown(key))?;
@@ -370,7 +363,7 @@ fn under_another_key(node: &Node) -> Option<(At<String>, Span)> {
 }
 
 /// Whether a key such as `value` shows that the secret itself was written there instead of a reference.
-fn means_the_secret_itself(key: &str) -> bool {
+fn implies_literal_secret(key: &str) -> bool {
     const WORDS: [&str; 7] = ["value", "text", "plain", "literal", "pass", "pw", "secret"];
     WORDS.iter().any(|word| key.to_ascii_lowercase().contains(word))
 }
@@ -386,21 +379,14 @@ fn unknown_reference(key: &At<String>) -> Diagnostic {
     .note("if this is the secret itself, change it: specs are checked in and shown in reviews")
 }
 
-/// Whether a text is a valid name for an environment variable.
-pub(super) fn is_variable(name: &str) -> bool {
-    !name.is_empty()
-        && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
-        && !name.starts_with(|c: char| c.is_ascii_digit())
-}
-
 /// Whether a variable has a special meaning when start.sh runs: for shells, the programs that they call, systemd, or
 /// start.sh itself.
-fn has_special_meaning(name: &str) -> bool {
-    const SPECIAL: &str = "PATH IFS ENV HOME PWD OLDPWD LANG LANGUAGE TMPDIR OPTIND OPTARG OPTERR PPID PS1 PS2 PS3 PS4 LINENO \
+fn is_reserved_variable(name: &str) -> bool {
+    const RESERVED: &str = "PATH IFS ENV HOME PWD OLDPWD LANG LANGUAGE TMPDIR OPTIND OPTARG OPTERR PPID PS1 PS2 PS3 PS4 LINENO \
                           UID EUID GROUPS SHELLOPTS BASHOPTS BASHPID BASH FUNCNEST RANDOM SECONDS POSIXLY_CORRECT \
                           NOTIFY_SOCKET _";
     const PREFIXES: [&str; 5] = ["LC_", "LD_", "BASH_", "cachewright_", "CACHEWRIGHT_"];
-    SPECIAL.split_ascii_whitespace().any(|special| special == name)
+    RESERVED.split_ascii_whitespace().any(|reserved| reserved == name)
         || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
@@ -443,7 +429,6 @@ impl<T: Describe> Describe for OneOrMany<T> {
 /// A date: a local date in TOML, a string in JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Date {
-    /// The year.
     pub year: u16,
     /// The month, 1 to 12.
     pub month: u8,
@@ -484,16 +469,17 @@ impl Describe for Date {
     }
 }
 
-/// A relative path that cannot leave its folder.
+/// A relative path that cannot leave its directory.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ArtifactPath(pub String);
 
 impl ArtifactPath {
+    /// Safely below the 255 bytes that file systems allow.
+    const MAX_COMPONENT_BYTES: usize = 200;
     /// The syntax as a regular expression; the length of parts is checked when decoding.
     const PATTERN: &'static str = r"^[^./\\:\u0000-\u001f\u007f-\u009f][^/\\:\u0000-\u001f\u007f-\u009f]*(/[^./\\:\u0000-\u001f\u007f-\u009f][^/\\:\u0000-\u001f\u007f-\u009f]*)*$";
 
-    /// Why a text is not such a path.
-    fn problem(text: &str) -> Option<&'static str> {
+    fn rejection_reason(text: &str) -> Option<&'static str> {
         if text.starts_with('/') {
             return Some("it is an absolute path");
         }
@@ -505,7 +491,9 @@ impl ArtifactPath {
                 part if part.contains(|c: char| c.is_control() || matches!(c, '\\' | ':')) => {
                     return Some("it contains `\\`, `:` or a control character");
                 }
-                part if part.len() > 200 => return Some("a part of it is longer than 200 bytes"),
+                part if part.len() > Self::MAX_COMPONENT_BYTES => {
+                    return Some("a part of it is longer than 200 bytes");
+                }
                 _ => {}
             }
         }
@@ -518,10 +506,10 @@ impl Decode for ArtifactPath {
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
-        match ArtifactPath::problem(text) {
+        match ArtifactPath::rejection_reason(text) {
             None => Some(ArtifactPath(text.clone())),
-            Some(why) => {
-                let title = format!("`{}` cannot be the path of a file: {why}", text.escape_debug());
+            Some(reason) => {
+                let title = format!("`{}` cannot be the path of a file: {reason}", text.escape_debug());
                 let help =
                     "write a file name, or a path below the folder such as \"monitoring/targets.json\"";
                 invalid(node.span, title, help, decoder)
@@ -557,8 +545,8 @@ impl Decode for FileMode {
             }
             _ => return wrong_type(node, Self::WANTS, decoder),
         };
-        let digits = text.len() == 3 || text.len() == 4 && text.starts_with('0');
-        let mode = u32::from_str_radix(text, 8).ok().filter(|_| digits && !text.starts_with('+'));
+        let has_three_digits = text.len() == 3 || text.len() == 4 && text.starts_with('0');
+        let mode = u32::from_str_radix(text, 8).ok().filter(|_| has_three_digits && !text.starts_with('+'));
         match mode {
             Some(mode) if mode & 0o600 == 0o600 && mode & 0o022 == 0 => Some(FileMode(mode)),
             Some(_) => {
@@ -595,14 +583,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variables_with_a_special_meaning_are_refused() {
-        for special in
+    fn reserved_variables_are_rejected() {
+        for reserved in
             ["PATH", "IFS", "LC_ALL", "PS4", "_", "BASH_ENV", "CACHEWRIGHT_SECRETS", "cachewright_secret_1"]
         {
-            assert!(has_special_meaning(special), "{special}");
+            assert!(is_reserved_variable(reserved), "{reserved}");
         }
-        for free in ["REDIS_PASSWORD", "data", "value", "PSK", "BASHIR_PASSWORD", "PATHS", "secret_1"] {
-            assert!(!has_special_meaning(free), "{free}");
+        for allowed in ["REDIS_PASSWORD", "data", "value", "PSK", "BASHIR_PASSWORD", "PATHS", "secret_1"] {
+            assert!(!is_reserved_variable(allowed), "{allowed}");
         }
     }
 }

@@ -5,7 +5,7 @@ use super::raw::{Node, Raw};
 use super::shape::{Describe, Form, Scalar, Shape};
 use crate::diagnostic::{Diagnostic, builtin};
 
-/// The absolute path of a file that contains a secret. A relative path would depend on the current folder, and only
+/// The absolute path of a file that contains a secret. A relative path would depend on the working directory, and only
 /// shells expand `~`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretFile(pub String);
@@ -46,10 +46,12 @@ impl Describe for SecretFile {
 
 /// Whether a text was meant as a path: `pw.txt`, `~/pw`, `../pw`.
 fn looks_like_a_path(text: &str) -> bool {
-    let has_ending = text.rsplit_once('.').is_some_and(|(name, ending)| {
-        !name.is_empty() && (1..=4).contains(&ending.len()) && ending.bytes().all(|b| b.is_ascii_lowercase())
+    let has_extension = text.rsplit_once('.').is_some_and(|(name, extension)| {
+        !name.is_empty()
+            && (1..=4).contains(&extension.len())
+            && extension.bytes().all(|b| b.is_ascii_lowercase())
     });
-    has_ending
+    has_extension
         || text.is_empty()
         || text == "/"
         || ["~/", "./", "../"].iter().any(|start| text.starts_with(start))

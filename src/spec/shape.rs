@@ -3,7 +3,6 @@
 
 /// A type that describes its syntax.
 pub trait Describe {
-    /// Its syntax.
     fn shape() -> Shape;
 
     /// The syntax of a table of such values by name.
@@ -12,10 +11,9 @@ pub trait Describe {
     }
 }
 
-/// What can be written in one place.
+/// The syntax of a value.
 #[derive(Debug, Clone)]
 pub enum Shape {
-    /// A single value.
     Scalar(&'static Scalar),
     /// One of a list of words.
     Words(&'static Words),
@@ -25,13 +23,12 @@ pub enum Shape {
     OneKey(&'static Record),
     /// A table with the keys of a record and Sentinel's settings for one watched primary.
     WithSentinelSettings(&'static Record),
-    /// A list.
     List(Box<Shape>),
     /// A table whose keys are names that the user chose.
     Names(Box<Shape>),
     /// A table whose keys are names of lints.
     Lints(Box<Shape>),
-    /// A table of the server's own settings.
+    /// A table of server settings.
     Config,
     /// A table of kernel settings; dots in their names can be written as TOML tables.
     KernelSettings,
@@ -44,7 +41,6 @@ pub enum Shape {
 pub struct Scalar {
     /// Its name in the reference, without an article: `size`.
     pub name: &'static str,
-    /// What it is.
     pub doc: &'static str,
     /// How it may be written.
     pub forms: &'static [Form],
@@ -53,22 +49,19 @@ pub struct Scalar {
 /// A way to write a single value.
 #[derive(Debug, Clone, Copy)]
 pub enum Form {
-    /// `true` or `false`.
     Bool,
     /// A whole number within bounds, both included.
     Integer(i64, i64),
     /// A string that is not empty, with an optional pattern.
     Text(Option<&'static str>),
-    /// A date.
     Date,
 }
 
 /// A list of words to choose from.
 #[derive(Debug)]
 pub struct Words {
-    /// What a word stands for, with an article: `a topology`.
+    /// Its name in messages, with an article: `a topology`.
     pub what: &'static str,
-    /// What it is about.
     pub doc: &'static str,
     /// Each word with its documentation.
     pub words: &'static [(&'static str, &'static str)],
@@ -77,9 +70,8 @@ pub struct Words {
 /// A record of the language.
 #[derive(Debug)]
 pub struct Record {
-    /// What it is, with an article: `a deployment`.
+    /// Its name in messages, with an article: `a deployment`.
     pub what: &'static str,
-    /// What it is about.
     pub doc: &'static str,
     /// Its keys, in reading order.
     pub fields: &'static [Field],
@@ -90,22 +82,19 @@ pub struct Record {
 pub struct Field {
     /// The key as written in specs.
     pub key: &'static str,
-    /// What it is about, in Markdown.
+    /// Markdown.
     pub doc: &'static str,
     /// Whether one of the spec's layers must have it.
     pub presence: Presence,
     /// The bounds of a number, if they are narrower than those of its type.
     pub bounds: Option<(i64, i64)>,
-    /// Its syntax.
     pub shape: fn() -> Shape,
 }
 
 /// Whether a key must exist in the merged layers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// It must exist.
     Required,
-    /// It can be missing.
     Optional,
 }
 
@@ -120,7 +109,7 @@ impl Presence {
     }
 }
 
-/// Documentation as readable text: joins the lines of a doc comment.
+/// Joins the lines of a doc comment into one paragraph.
 pub fn prose(doc: &str) -> String {
     doc.lines().map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned()
 }

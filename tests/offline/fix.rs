@@ -105,7 +105,7 @@ fn json_has_fixed_and_remaining_findings() {
 }
 
 #[test]
-fn layers_are_fixed_and_links_followed() {
+fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
     let spec = "extends = [\"../base/base.toml\", \"hosts.json\"]\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\n\
                 hosts = [\"a\"]\n";
     let base = "format = 1\nname = \"x\"\nredis.s.config = { slave-priority = 1 } # c\n";
@@ -116,7 +116,8 @@ fn layers_are_fixed_and_links_followed() {
     let run = fix(folder.path(), &["prod/x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
     assert_eq!(read(&folder, "base/real.toml"), base.replace("slave", "replica"));
-    assert_eq!(read(&folder, "prod/hosts.json"), hosts.replace("slave", "replica"));
+    assert_eq!(read(&folder, "prod/hosts.json"), hosts);
+    assert!(text(&run.stdout).contains("warning[renamed-directive]"), "{run:?}");
     assert_eq!(read(&folder, "prod/x.toml"), spec);
     assert!(folder.path().join("base/base.toml").is_symlink());
     assert!(text(&run.stderr).contains("fixed base/base.toml:3: "), "{run:?}");

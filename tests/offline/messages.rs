@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use cachewright::diagnostic::{Rule, RuleGroup};
-use cachewright::pipeline::example::messages;
+use cachewright::report::rules::messages;
 
 #[test]
 fn messages_read_well() {

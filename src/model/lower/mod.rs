@@ -71,7 +71,7 @@ pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model 
     let integrations = spec.integrations.as_ref();
     Model {
         has_spec: !layers.existing,
-        name: spec.name.as_ref().map(|name| name.value.clone()).unwrap_or_default(),
+        name: spec.name.as_ref().map(|name| name.value.0.clone()).unwrap_or_default(),
         hosts: lowering.hosts,
         deployments,
         sentinels,

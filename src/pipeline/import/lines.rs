@@ -1,4 +1,4 @@
-//! What became of each line of the imported files.
+//! Reports how `import` handled each input line.
 
 use std::collections::BTreeSet;
 
@@ -7,59 +7,49 @@ use crate::import::{Files, Kind, PLACES};
 use crate::servers::text::Span as TextSpan;
 use crate::servers::text::conf::Directive;
 
-/// What became of a line of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineReport {
-    /// The file and the line.
+    /// `FILE:LINE`.
     pub place: String,
     /// The setting, without its value.
     pub name: String,
-    /// What became of it.
     pub outcome: Outcome,
 }
 
-/// What can become of a line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[allow(missing_docs, reason = "`text` describes them")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum Outcome {
+    #[strum(to_string = "in the spec")]
     Used,
+    #[strum(to_string = "a secret: the spec refers to it")]
     Secret,
+    #[strum(to_string = "follows from hosts and topology")]
     Derived,
-    Same,
+    #[strum(to_string = "left out: the spec gives the same value")]
+    Redundant,
+    #[strum(to_string = "left out: a later line replaces it")]
     Replaced,
+    #[strum(to_string = "left out: Sentinel writes it itself")]
     Generated,
+    #[strum(to_string = "left out: this version does not know it")]
     Unknown,
+    #[strum(to_string = "left out: servers or rules refuse it")]
     Refused,
-    Differs,
-    OfWrapper,
+    #[strum(to_string = "left out: another sentinel has another value, and the spec has that one")]
+    Conflicting,
+    #[strum(to_string = "left out: only Debian's start script reads it")]
+    WrapperOnly,
 }
 
 impl Outcome {
-    /// For people.
-    pub const fn text(self) -> &'static str {
-        match self {
-            Outcome::Used => "in the spec",
-            Outcome::Secret => "a secret: the spec refers to it",
-            Outcome::Derived => "follows from hosts and topology",
-            Outcome::Same => "left out: the spec gives the same value",
-            Outcome::Replaced => "left out: a later line replaces it",
-            Outcome::Generated => "left out: Sentinel writes it itself",
-            Outcome::Unknown => "left out: this version does not know it",
-            Outcome::Refused => "left out: servers or rules refuse it",
-            Outcome::Differs => "left out: another sentinel has another value, and the spec has that one",
-            Outcome::OfWrapper => "left out: only Debian's start script reads it",
-        }
-    }
-
     /// Whether the spec lacks something that the line asked for.
     pub const fn is_lost(self) -> bool {
-        matches!(self, Outcome::Unknown | Outcome::Refused | Outcome::Differs | Outcome::OfWrapper)
+        matches!(self, Outcome::Unknown | Outcome::Refused | Outcome::Conflicting | Outcome::WrapperOnly)
     }
 }
 
-/// The places that decide about outcomes.
-pub(super) struct Places<'a> {
-    pub(super) all: &'a [Files],
+/// Classifies lines by the spans that ended up in the spec, in secrets or in errors.
+pub(super) struct LineClassifier<'a> {
+    pub(super) servers: &'a [Files],
     pub(super) used: BTreeSet<Span>,
     pub(super) secrets: &'a [Span],
     /// The errors in the files.
@@ -68,44 +58,50 @@ pub(super) struct Places<'a> {
     pub(super) removed: Vec<Span>,
 }
 
-impl Places<'_> {
+impl LineClassifier<'_> {
     pub(super) fn report(&self, files: &Files) -> Vec<LineReport> {
-        let one = |source, span: TextSpan, name: String, outcome| {
+        let line_report = |source, span: TextSpan, name: String, outcome| {
             let place = files.sources.locate(Span { source, start: span.start, end: span.end });
             LineReport { place: format!("{}:{}", place.file, place.at.line), name, outcome }
         };
         let lines: Vec<_> = files.lines().collect();
-        let mut all = Vec::new();
-        for (at, (source, line)) in lines.iter().enumerate() {
-            let is_replaced = || lines[at + 1..].iter().any(|(_, later)| name(later) == name(line));
+        let mut reports = Vec::new();
+        for (index, (source, line)) in lines.iter().enumerate() {
+            let is_replaced =
+                || lines[index + 1..].iter().any(|(_, later)| directive_name(later) == directive_name(line));
             let outcome = match self.outcome(files.kind, *source, line) {
-                Outcome::Same if !line.is("sentinel") && is_replaced() => Outcome::Replaced,
+                Outcome::Redundant if !line.is("sentinel") && is_replaced() => Outcome::Replaced,
                 outcome => outcome,
             };
             // A single unknown word may be a password that slipped onto its own line.
             let is_hidden = outcome == Outcome::Unknown && line.args.is_empty();
-            all.push(one(
+            reports.push(line_report(
                 *source,
                 line.name.span,
-                if is_hidden { "…".to_owned() } else { name(line) },
+                if is_hidden { "…".to_owned() } else { directive_name(line) },
                 outcome,
             ));
         }
         for (source, doc) in &files.docs {
-            all.extend(doc.errors().map(|error| one(*source, error.span, "…".to_owned(), Outcome::Refused)));
+            reports.extend(
+                doc.errors().map(|error| line_report(*source, error.span, "…".to_owned(), Outcome::Refused)),
+            );
         }
         if let Some((source, file)) = files.users.as_ref().filter(|_| files.kind != Kind::Users) {
-            all.extend(
-                file.users().map(|(_, user)| one(*source, user.name.span, "user".to_owned(), Outcome::Used)),
+            reports.extend(
+                file.users()
+                    .map(|(_, user)| line_report(*source, user.name.span, "user".to_owned(), Outcome::Used)),
             );
-            all.extend(file.errors().map(|error| one(*source, error.span, "…".to_owned(), Outcome::Refused)));
+            reports.extend(
+                file.errors().map(|error| line_report(*source, error.span, "…".to_owned(), Outcome::Refused)),
+            );
         }
-        all
+        reports
     }
 
     fn outcome(&self, kind: Kind, source: SourceId, line: &Directive) -> Outcome {
         let within = |span: &Span| is_within(*span, source, line);
-        let (name, is_used) = (name(line), self.used.iter().any(within));
+        let (name, is_used) = (directive_name(line), self.used.iter().any(within));
         let error = self.errors.iter().find(|(_, span)| within(span)).map(|(code, _)| *code);
         let is_removed = self.removed.iter().any(within);
         match (error.filter(|_| is_removed || !is_used), name.strip_prefix("sentinel ")) {
@@ -117,23 +113,27 @@ impl Places<'_> {
             (error, _) if error.is_some() || is_removed => Outcome::Refused,
             _ if self.secrets.iter().any(within) => Outcome::Secret,
             _ if is_used => Outcome::Used,
-            (_, Some(own)) if own.starts_with("known-") || own.ends_with("epoch") || own == "myid" => {
+            (_, Some(subcommand))
+                if subcommand.starts_with("known-")
+                    || subcommand.ends_with("epoch")
+                    || subcommand == "myid" =>
+            {
                 Outcome::Generated
             }
             (_, Some("monitor")) => Outcome::Derived,
-            (_, Some(_)) if !self.has_used_twin(line) => Outcome::Differs,
+            (_, Some(_)) if !self.has_imported_duplicate(line) => Outcome::Conflicting,
             _ if PLACES.contains(&name.as_str()) => Outcome::Derived,
-            _ if kind == Kind::Memcached && name == "logfile" => Outcome::OfWrapper,
-            _ => Outcome::Same,
+            _ if kind == Kind::Memcached && name == "logfile" => Outcome::WrapperOnly,
+            _ => Outcome::Redundant,
         }
     }
 
     /// Whether the spec has the same line from another file.
-    fn has_used_twin(&self, line: &Directive) -> bool {
+    fn has_imported_duplicate(&self, line: &Directive) -> bool {
         let words = |line: &Directive| line.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>();
-        let mut twins =
-            self.all.iter().flat_map(Files::lines).filter(|(_, other)| words(other) == words(line));
-        twins.any(|(source, other)| self.used.iter().any(|span| is_within(*span, source, other)))
+        let mut duplicates =
+            self.servers.iter().flat_map(Files::lines).filter(|(_, other)| words(other) == words(line));
+        duplicates.any(|(source, other)| self.used.iter().any(|span| is_within(*span, source, other)))
     }
 }
 
@@ -144,10 +144,10 @@ fn is_within(span: Span, source: SourceId, line: &Directive) -> bool {
         && span.start < span.end
 }
 
-/// The name of a line, without a value that is joined to it. The case of memcached's options matters.
-fn name(line: &Directive) -> String {
+/// The directive name, without an attached `=value`. memcached options keep their case.
+fn directive_name(line: &Directive) -> String {
     let name = match line.args.first().filter(|_| line.is("sentinel")) {
-        Some(own) => format!("sentinel {}", own.lossy().to_lowercase()),
+        Some(subcommand) => format!("sentinel {}", subcommand.lossy().to_lowercase()),
         None if line.name.value.starts_with(b"-") => line.name.lossy().into_owned(),
         None => line.key().into_owned(),
     };

@@ -33,7 +33,7 @@ fn servers_on_one_host_keep_their_ports_and_users() {
 }
 
 #[test]
-fn only_placeholders_have_no_password() {
+fn placeholders_are_not_treated_as_passwords() {
     let found = |password: &str| {
         let secrets = imported(&format!("requirepass {password}\n")).unwrap().secrets;
         secrets.variables().map(|(_, value)| value.to_vec()).next()
@@ -48,8 +48,8 @@ fn only_placeholders_have_no_password() {
 
 #[test]
 fn a_server_without_bind_still_listens_everywhere() {
-    let of = |text: &str| imported(text).unwrap().text.contains("override = \"* -::*\"");
-    assert!(of("maxmemory 1gb\n") && !of("bind 127.0.0.1\n"));
+    let binds_wildcard = |text: &str| imported(text).unwrap().text.contains("override = \"* -::*\"");
+    assert!(binds_wildcard("maxmemory 1gb\n") && !binds_wildcard("bind 127.0.0.1\n"));
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn lines_that_cannot_be_parsed_are_reported() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn any_lines_are_imported(lines in proptest::collection::vec(
+    fn arbitrary_lines_do_not_panic(lines in proptest::collection::vec(
         "(port|bind|save|dir|user|include|aclfile|replicaof|requirepass|cluster-enabled|rename-command|tls-port|\
          sentinel monitor|sentinel known-replica|sentinel auth-pass|-m|-o|-l|PORT=|x) ?[a-z0-9\"'#~*>@+. -]{0,12}",
         0..6,
@@ -88,10 +88,10 @@ fn a_broken_password_does_not_become_an_accepted_open_server() {
 }
 
 #[test]
-fn what_is_lost_or_guessed_has_a_note() {
-    let sentinel = |at, name, time| {
+fn dropped_and_guessed_values_get_a_note() {
+    let sentinel = |first_source, name, time| {
         let text = format!("sentinel monitor m 10.0.0.1 6379 2\nsentinel down-after-milliseconds m {time}\n");
-        Files::read_after(at, Kind::Sentinel, Path::new(name), text, &NoFiles)
+        Files::read_after(first_source, Kind::Sentinel, Path::new(name), text, &NoFiles)
     };
     let files = [sentinel(0, "a.conf", 5000), sentinel(1, "b.conf", 5000), sentinel(2, "c.conf", 9000)];
     let notes = import("x", &files, None, TODAY).unwrap().notes;

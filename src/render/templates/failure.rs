@@ -74,7 +74,7 @@ fn described(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value
     let detail = cause.detail().unwrap_or_default();
     let new = |title: String| Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
     // The engine quotes what it does not understand.
-    if !is_refusal(detail) && !is_none(detail) && secrets::is_near_secret(&file.text, &span.range()) {
+    if !is_refusal(detail) && !is_none(detail) && secrets::mentions_secret(&file.text) {
         return new(format!("`{name}` cannot be used, because of a line that names a secret"))
             .help("correct the line; it takes no secret, for those come from the spec's references")
             .note(format!("what is wrong with it is not quoted here: {}", cause.kind()));

@@ -3,7 +3,7 @@
 use crate::diagnostic::{At, Span};
 use crate::servers::catalog::Feature;
 use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
-use crate::spec::on_hosts::DataDir;
+use crate::spec::host_paths::DataDir;
 use crate::spec::raw::{Node, Raw, Unset};
 use crate::spec::scalars::{Date, SecretRef, Size};
 use crate::spec::shape::{Describe, Shape};
@@ -112,7 +112,6 @@ pub struct Config {
 pub struct ConfigEntry {
     /// The directive's or option's name.
     pub name: At<String>,
-    /// The value.
     pub value: Node,
     /// Where lower layers set the same name, oldest first.
     pub overrode: Vec<Span>,
@@ -175,7 +174,6 @@ choice! {
 }
 
 impl Module {
-    /// The matching build feature.
     pub const fn feature(self) -> Feature {
         match self {
             Module::Search => Feature::Search,

@@ -7,7 +7,7 @@ use super::service::ServiceSpec;
 use crate::diagnostic::At;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
-use crate::spec::on_hosts::{DataDir, HostPath};
+use crate::spec::host_paths::{DataDir, HostPath};
 use crate::spec::raw::{Node, Raw};
 use crate::spec::scalars::{OneOrMany, Port, Size, UserPassword};
 use crate::spec::shape::{Describe, Form, Scalar, Shape};
@@ -169,18 +169,18 @@ impl Decode for SentinelUse {
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let Raw::Table(table) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
-        let own = || WatchSpec::RECORD.fields.iter().map(|field| field.key);
-        let is_key = |name: &str| own().any(|key| key == name);
+        let record_keys = || WatchSpec::RECORD.fields.iter().map(|field| field.key);
+        let is_key = |name: &str| record_keys().any(|key| key == name);
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
         // missing one.
-        let is_own = |name: &str| {
-            let near = crate::diagnostic::nearest(name, own());
+        let is_record_field = |name: &str| {
+            let near = crate::diagnostic::nearest(name, record_keys());
             is_key(name) || near.is_some_and(|near| table.get(near).is_none())
         };
-        let split = |own: bool| {
+        let split = |record_fields: bool| {
             let mut part = table.clone();
-            part.entries.retain(|key, _| is_own(key) == own);
-            part.unset.retain(|unset| is_key(&unset.name.value) == own);
+            part.entries.retain(|key, _| is_record_field(key) == record_fields);
+            part.unset.retain(|unset| is_key(&unset.name.value) == record_fields);
             Node { value: Raw::Table(part), span: node.span }
         };
         let WatchSpec { set, quorum, master_name } = WatchSpec::decode(&split(true), decoder)?;

@@ -5,7 +5,7 @@ use super::service::ServiceSpec;
 use crate::diagnostic::At;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::record;
-use crate::spec::on_hosts::HostPath;
+use crate::spec::host_paths::HostPath;
 use crate::spec::scalars::Port;
 
 record! {

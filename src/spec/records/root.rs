@@ -9,6 +9,7 @@ use super::memcached::MemcachedSpec;
 use super::sentinels::SentinelsSpec;
 use crate::diagnostic::At;
 use crate::spec::decode::record;
+use crate::spec::names::Name;
 use crate::spec::scalars::Format;
 
 record! {
@@ -18,7 +19,7 @@ record! {
         /// The version of the language: 1.
         format: required Format,
         /// What the spec describes, in one word. Rendered files mention it.
-        name: required String,
+        name: required Name,
         /// A folder with templates, relative to this file. Declare the files that they render under `artifacts`.
         templates: optional String,
         /// Files with facts about servers that this cachewright does not know, such as a newer release or your own

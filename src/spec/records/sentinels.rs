@@ -5,7 +5,7 @@ use super::service::ServiceSpec;
 use crate::diagnostic::At;
 use crate::servers::catalog::{Engine, VersionRange};
 use crate::spec::decode::{choice, record};
-use crate::spec::on_hosts::{DataDir, HostPath};
+use crate::spec::host_paths::{DataDir, HostPath};
 use crate::spec::scalars::Port;
 
 record! {

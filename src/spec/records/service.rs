@@ -1,7 +1,7 @@
 //! How servers run on their hosts: as which user, and with which program.
 
 use crate::spec::decode::record;
-use crate::spec::on_hosts::{Account, HostPath};
+use crate::spec::{Account, HostPath};
 
 record! {
     /// How a server is started on its host.

@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
 use cachewright::diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
-use cachewright::pipeline::example::{level, messages};
+use cachewright::report::rules::{level, messages};
 
 use super::GeneratedFile;
 use crate::repo_path;

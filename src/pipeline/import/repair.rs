@@ -4,35 +4,46 @@ use std::fmt::Write as _;
 
 use super::compile_table;
 use crate::diagnostic::{Diagnostic, Sources, Span};
-use crate::import::{Fleet, put};
+use crate::import::{Fleet, set_path};
 use crate::spec::Date;
 use crate::spec::raw::{Raw, Table};
 
-/// Removes what servers refuse and returns its places, and allows what rules warn about: the servers run with it. A server
-/// that is only open because the line with its password is broken stays a finding.
-pub(super) fn settle(fleet: &mut Fleet, sources: &Sources, lost_password: bool, today: Date) -> Vec<Span> {
-    let stays = |code| {
+/// Rounds for errors that only appear once others are gone. Each node adds one more round.
+const BASE_ROUNDS: usize = 8;
+
+/// Removes the settings that cause errors and returns their spans. Allows the lints that fire, since the servers
+/// already run that way. If a password line was lost, the lints about open servers stay on.
+pub(super) fn make_valid(
+    fleet: &mut Fleet,
+    sources: &Sources,
+    lost_password: bool,
+    today: Date,
+) -> Vec<Span> {
+    let must_report = |code| {
         lost_password
             && [crate::check::rules::open_server::RULE, crate::check::rules::open_user::RULE].contains(&code)
     };
-    let mut refused = Vec::new();
+    let mut removed = Vec::new();
     // Errors hide each other, and a finding that several deployments share is reported for one at a time.
-    for _ in 0..8 + fleet.nodes.len() {
+    for _ in 0..BASE_ROUNDS + fleet.nodes.len() {
         let (before, compiled) = (fleet.root.clone(), compile_table(&fleet.root, sources, today));
         let (lints, errors): (Vec<_>, Vec<_>) =
             compiled.findings.iter().partition(|finding| finding.rule.is_lint());
-        refused.extend(errors.iter().filter_map(|finding| refuse(fleet, finding)));
+        removed.extend(errors.iter().filter_map(|finding| comment_out(fleet, finding)));
         if fleet.root == before {
-            lints.iter().filter(|finding| !stays(finding.rule)).for_each(|finding| allow(fleet, finding));
+            lints
+                .iter()
+                .filter(|finding| !must_report(finding.rule))
+                .for_each(|finding| allow_lint(fleet, finding));
         }
         if fleet.root == before {
             break;
         }
     }
-    refused
+    removed
 }
 
-fn allow(fleet: &mut Fleet, finding: &Diagnostic) {
+fn allow_lint(fleet: &mut Fleet, finding: &Diagnostic) {
     let mut path = vec!["lints", finding.rule.name];
     let owner = finding.owner.as_ref().map(|owner| owner.name().clone()).unwrap_or_default();
     let family = ["redis", "valkey", "memcached", "sentinels"].into_iter().find(|family| {
@@ -44,14 +55,14 @@ fn allow(fleet: &mut Fleet, finding: &Diagnostic) {
     let mut level = Table::default();
     level.set("level", Raw::Text("allow".to_owned()), Span::default());
     level.set("reason", Raw::Text("imported".to_owned()), Span::default());
-    put(&mut fleet.root, &path, Raw::Table(level));
+    set_path(&mut fleet.root, &path, Raw::Table(level));
 }
 
-/// Turns the entry at the place of an error into a comment, and returns its place.
-fn refuse(fleet: &mut Fleet, finding: &Diagnostic) -> Option<Span> {
+/// Replaces the entry that caused an error with a comment, and returns the error's span.
+fn comment_out(fleet: &mut Fleet, finding: &Diagnostic) -> Option<Span> {
     let span = finding.span().filter(|span| span.start < span.end)?;
     let mut path = Vec::new();
-    if !take(&mut fleet.root, span, &mut path) {
+    if !remove_entry(&mut fleet.root, span, &mut path) {
         return None;
     }
     let (name, parent) =
@@ -65,8 +76,8 @@ fn refuse(fleet: &mut Fleet, finding: &Diagnostic) -> Option<Span> {
     Some(span)
 }
 
-/// Removes the entry with this place, and returns whether there was one.
-fn take(table: &mut Table, span: Span, path: &mut Vec<String>) -> bool {
+/// Removes the entry at `span` and appends its keys to `path`. Returns whether it was found.
+fn remove_entry(table: &mut Table, span: Span, path: &mut Vec<String>) -> bool {
     let within =
         |outer: Span| outer.source == span.source && outer.start <= span.start && span.end <= outer.end;
     let direct = table.entries.iter().find(|(_, entry)| {
@@ -83,7 +94,7 @@ fn take(table: &mut Table, span: Span, path: &mut Vec<String>) -> bool {
     for (key, entry) in &mut table.entries {
         if let Raw::Table(inner) = &mut entry.value.value {
             path.push(key.clone());
-            if take(inner, span, path) {
+            if remove_entry(inner, span, path) {
                 return true;
             }
             path.pop();

@@ -1,0 +1,114 @@
+//! Formats an imported spec: keys in the order of the language reference, short tables inline, long ones as sections.
+
+use std::collections::BTreeMap;
+
+use toml_edit::{DocumentMut, Item, Key, Value};
+
+use crate::spec::raw::{Raw, Table};
+use crate::spec::{MemcachedSpec, RedisSpec, SentinelsSpec, Spec, WatchSpec};
+
+/// A table that would make a longer line becomes a section.
+const MAX_INLINE_WIDTH: usize = 100;
+
+/// `comments` are keyed by the dotted path of the entry that they precede: `redis.sessions.shards`.
+pub(super) fn to_toml(root: &Table, comments: &BTreeMap<String, String>) -> String {
+    DocumentMut::from(to_section(&[], root, comments)).to_string()
+}
+
+fn to_section(path: &[&str], table: &Table, comments: &BTreeMap<String, String>) -> toml_edit::Table {
+    let mut section = toml_edit::Table::new();
+    section.set_implicit(!table.entries.is_empty());
+    for (name, raw) in sorted_entries(path, table) {
+        let path = [path, &[name]].concat();
+        let lines = comments.get(&path.join(".")).into_iter().flat_map(|comment| comment.lines());
+        let comment: String = lines.flat_map(|line| ["# ", line, "\n"]).collect();
+        let mut key = Key::new(name);
+        let item = match raw {
+            Raw::Table(table) if !is_inline(&path, table) => {
+                let mut child = to_section(&path, table, comments);
+                child.decor_mut().set_prefix(format!("\n{comment}"));
+                Item::Table(child)
+            }
+            _ => {
+                key.leaf_decor_mut().set_prefix(comment);
+                Item::Value(to_value(&path, raw))
+            }
+        };
+        section.insert_formatted(&key, item);
+    }
+    section
+}
+
+fn is_inline(path: &[&str], table: &Table) -> bool {
+    // `{ env = … }` and `{ override = … }` read as single values.
+    let is_nested =
+        |raw: &Raw| matches!(raw, Raw::Table(table) if table.get("env").or(table.get("override")).is_none());
+    match path {
+        ["hosts", _] => true,
+        [] | [_] | ["redis" | "valkey" | "memcached" | "sentinels", _] => false,
+        [.., key] => {
+            !table.entries.values().any(|entry| is_nested(&entry.value.value))
+                && format!("{key} = {}", to_inline_table(path, table)).chars().count() <= MAX_INLINE_WIDTH
+        }
+    }
+}
+
+fn to_value(path: &[&str], raw: &Raw) -> Value {
+    match raw {
+        Raw::Null => "".into(),
+        Raw::Bool(flag) => (*flag).into(),
+        Raw::Integer(number) => (*number).into(),
+        Raw::Float(number) => (*number).into(),
+        Raw::Text(text) | Raw::Datetime(text) => text.into(),
+        Raw::List(items) => items.iter().map(|item| to_value(path, &item.value)).collect(),
+        Raw::Table(table) => to_inline_table(path, table),
+    }
+}
+
+fn to_inline_table(path: &[&str], table: &Table) -> Value {
+    let entries = sorted_entries(path, table).into_iter();
+    entries.map(|(key, raw)| (key, to_value(&[path, &[key]].concat(), raw))).collect()
+}
+
+/// Record fields in declaration order, then all other keys by name.
+fn sorted_entries<'t>(path: &[&str], table: &'t Table) -> Vec<(&'t str, &'t Raw)> {
+    let fields = match path {
+        [] => Spec::RECORD.fields,
+        ["redis" | "valkey", _] => RedisSpec::RECORD.fields,
+        ["redis" | "valkey", _, "sentinel"] => WatchSpec::RECORD.fields,
+        ["sentinels", _] => SentinelsSpec::RECORD.fields,
+        ["memcached", _] => MemcachedSpec::RECORD.fields,
+        _ => &[],
+    };
+    let mut entries: Vec<_> =
+        table.entries.iter().map(|(key, entry)| (key.as_str(), &entry.value.value)).collect();
+    entries.sort_by_key(|(key, _)| fields.iter().position(|field| field.key == *key).unwrap_or(usize::MAX));
+    entries
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagnostic::SourceId;
+    use crate::spec::parse::parse_toml;
+
+    fn read(text: &str) -> Table {
+        parse_toml(SourceId::default(), text).unwrap()
+    }
+
+    #[test]
+    fn short_tables_are_lines_and_deployments_are_sections() {
+        let text = "format = 1\nname = \"x\"\n\n[hosts]\na = { address = \"10.0.0.1\" }\n\n\
+                    [redis.s]\nversion = \"7.2\"\n# two of them\nhosts = [\"a\", \"a\"]\n\
+                    config = { \"a b\" = \"c\", hz = 20 }\n";
+        let comments = BTreeMap::from([("redis.s.hosts".to_owned(), "two of them".to_owned())]);
+        assert_eq!(to_toml(&read(text), &comments), text);
+    }
+
+    #[test]
+    fn long_tables_are_sections() {
+        let config = (10..20).fold(String::new(), |text, n| text + &format!("setting-{n} = {n}\n"));
+        let text = format!("\n[redis.s]\nversion = \"7.2\"\n\n[redis.s.config]\n{config}");
+        assert_eq!(to_toml(&read(&text), &BTreeMap::new()), text);
+    }
+}

@@ -1,0 +1,126 @@
+//! Paths on hosts, limited to what every rendered file can contain.
+
+use super::decode::{Decode, Decoder, invalid, wrong_type};
+use super::names::is_plain_path;
+use super::raw::{Node, Raw};
+use super::shape::{Describe, Form, Scalar, Shape};
+
+/// An absolute path on a host that needs no quotes in any rendered file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HostPath(pub String);
+
+impl HostPath {
+    fn is_valid(text: &str) -> bool {
+        is_plain_path(text) && !text.split('/').any(|part| part == "..")
+    }
+}
+
+impl Decode for HostPath {
+    const WANTS: &'static str = "an absolute path such as \"/opt/redis/bin/redis-server\"";
+
+    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        if HostPath::is_valid(text) {
+            return Some(HostPath(text.clone()));
+        }
+        let title = format!("`{}` cannot be written to every rendered file", text.escape_debug());
+        let help = "write an absolute path of letters, digits and `-_.+@:/`, without `..`";
+        invalid(node.span, title, help, decoder)
+    }
+}
+
+/// A server's data directory. It must be absolute, because the server changes its working directory. It must not be a
+/// system directory, because it is given to the server's user with mode 0700.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DataDir(pub String);
+
+/// Not allowed as data directories, although their subdirectories are.
+const SYSTEM_DIRS: [&str; 19] = [
+    "/", "/bin", "/boot", "/dev", "/etc", "/home", "/lib", "/lib64", "/proc", "/root", "/run", "/sbin",
+    "/sys", "/tmp", "/usr", "/var", "/var/lib", "/var/log", "/var/tmp",
+];
+
+impl DataDir {
+    fn rejection_reason(text: &str) -> Option<&'static str> {
+        let parts: Vec<&str> = text.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
+        if !text.starts_with('/') {
+            return Some("not an absolute path");
+        }
+        if parts.contains(&"..") {
+            return Some("a path with `..`");
+        }
+        SYSTEM_DIRS.contains(&format!("/{}", parts.join("/")).as_str()).then_some("a system folder")
+    }
+}
+
+impl Decode for DataDir {
+    const WANTS: &'static str = "an absolute path such as \"/srv/redis\"";
+
+    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Some(problem) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
+        let title = format!("`{}` cannot be a data folder: it is {problem}", text.escape_debug());
+        let help = "write the absolute path of a folder that only this server uses, such as \"/srv/redis\"";
+        invalid(node.span, title, help, decoder)
+    }
+}
+
+impl Describe for DataDir {
+    fn shape() -> Shape {
+        const DIR: &Scalar = &Scalar {
+            name: "data folder",
+            doc: "An absolute path without `..` to a folder that only this server uses, not `/`, `/etc`, `/var` or another system folder.",
+            forms: &[Form::Text(Some("^/.*[^/.]"))],
+        };
+        Shape::Scalar(DIR)
+    }
+}
+
+impl Describe for HostPath {
+    fn shape() -> Shape {
+        const PATH: &Scalar = &Scalar {
+            name: "path on hosts",
+            doc: "An absolute path of letters, digits and `-_.+@:/`, without `..`.",
+            forms: &[Form::Text(Some("^/[A-Za-z0-9_.+@:/-]+$"))],
+        };
+        Shape::Scalar(PATH)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn data_dirs_are_absolute_and_not_system_dirs() {
+        for good in ["/srv/redis", "/data", "/srv", "/srv/redis data/50%", "/var/lib/redis", "/etc/..a"] {
+            assert_eq!(DataDir::rejection_reason(good), None, "{good}");
+        }
+        for bad in [
+            "",
+            "data",
+            "./data",
+            "/",
+            "//",
+            "/./",
+            "/etc/",
+            "/usr/.",
+            "/var",
+            "/home",
+            "/tmp",
+            "/srv/../etc",
+        ] {
+            assert!(DataDir::rejection_reason(bad).is_some(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn host_paths_are_absolute_and_need_no_quoting() {
+        for good in ["/usr/bin/redis-server", "/opt/redis-7.2.6/bin/redis-server", "/etc/cachewright/..a"] {
+            assert!(HostPath::is_valid(good), "{good}");
+        }
+        for bad in ["", "redis-server", "/", "/usr/../bin/x", "/a b", "/a$b", "/a%b", "/a\n", "/ä"] {
+            assert!(!HostPath::is_valid(bad), "{bad}");
+        }
+    }
+}
