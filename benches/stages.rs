@@ -6,13 +6,12 @@
 
 mod fleet;
 
-use std::hint::black_box;
 use std::path::Path;
 
 use cachewright::check::{self, Checked};
 use cachewright::diagnostic::Diagnostics;
 use cachewright::model;
-use cachewright::render::{RenderOptions, emit_to};
+use cachewright::render::{RenderOptions, emit};
 use cachewright::spec::{self, ReadText};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
@@ -57,16 +56,7 @@ fn fleet_of(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize) {
     });
     let checked = Checked::new(lowered, &findings).unwrap();
     group.bench_with_input(BenchmarkId::new("emit", nodes), &checked, |bencher, checked| {
-        bencher.iter_batched(
-            || (),
-            |()| {
-                emit_to(checked, &RenderOptions::default(), |artifact| {
-                    black_box(artifact);
-                    Ok::<(), ()>(())
-                })
-            },
-            BatchSize::PerIteration,
-        );
+        bencher.iter_batched(|| (), |()| emit(checked, &RenderOptions::default()), BatchSize::PerIteration);
     });
     group.finish();
 }

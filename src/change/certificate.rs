@@ -18,7 +18,7 @@ pub const SOON: i64 = 14;
 pub(super) fn compare(
     spec: &At<TlsSpec>,
     served: &Served,
-    copy: impl Fn(&str) -> Option<Vec<u8>>,
+    read_copy: impl Fn(&str) -> Option<Vec<u8>>,
     has_config: bool,
     now: OffsetDateTime,
 ) -> Option<Change> {
@@ -33,9 +33,9 @@ pub(super) fn compare(
     let reload = |path: &str| {
         if has_config { Action::command(["CONFIG", "SET", "tls-cert-file", path]) } else { Action::Restart }
     };
-    let filed = path.and_then(|path| copy(&path.value)).and_then(|pem| first(&pem));
-    if let (Some(path), Some(filed)) = (path, filed.filter(|filed| *filed != served.der)) {
-        let wanted = valid_until(&filed).map_or(Side::Unknown, text);
+    let on_disk = path.and_then(|path| read_copy(&path.value)).and_then(|pem| first_certificate(&pem));
+    if let (Some(path), Some(on_disk)) = (path, on_disk.filter(|on_disk| *on_disk != served.der)) {
+        let wanted = valid_until(&on_disk).map_or(Side::Unknown, text);
         let note = format!(
             "it uses another certificate than the one in {}: it has not reloaded the file",
             path.value
@@ -43,7 +43,7 @@ pub(super) fn compare(
         let difference = Change::new(Subject::Certificate, Class::Changed, wanted, text(until));
         return Some(difference.action(reload(&path.value)).at(Some(path.span)).note(note));
     }
-    let days = days(now.date(), until.date());
+    let days = days_between(now.date(), until.date());
     if days >= SOON {
         return None;
     }
@@ -58,7 +58,7 @@ pub(super) fn compare(
     Some(difference.action(action).at(path.map(|path| path.span)).note(note))
 }
 
-fn days(from: Date, to: Date) -> i64 {
+fn days_between(from: Date, to: Date) -> i64 {
     (to - from).whole_days()
 }
 
@@ -69,7 +69,7 @@ pub fn valid_until(der: &[u8]) -> Option<OffsetDateTime> {
 }
 
 /// The first certificate in a PEM file, which is the server's own.
-fn first(pem: &[u8]) -> Option<Vec<u8>> {
+fn first_certificate(pem: &[u8]) -> Option<Vec<u8>> {
     let certificate = CertificateDer::from_pem_slice(pem).ok()?;
     Some(certificate.as_ref().to_vec())
 }

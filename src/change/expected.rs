@@ -12,17 +12,18 @@ use crate::servers::text::acl::{AclRule, Sensitive, write_acl_line};
 use super::group::roles;
 use super::memcached;
 use super::secrets::Secrets;
-use super::sentinel::{LOGLEVEL, is, loglevel, value};
+use super::sentinel::{LOGLEVEL, has_name, loglevel, value_or_default};
 use super::users::{Declared, channels_open, wanted};
 
-/// The expected state of a node, in the terms of the node that it is compared with: both must be of the same version.
+/// The expected state of `node`. It is reported with the engine and version of `compared_with`, so that only settings
+/// and users differ.
 pub(super) fn expected(
     model: &Model,
     node: &AnyNode<'_>,
-    with: &AnyNode<'_>,
+    compared_with: &AnyNode<'_>,
     secrets: &Secrets<'_>,
 ) -> State {
-    let target = match with {
+    let target = match compared_with {
         AnyNode::Server(deployment, _) => deployment.target,
         AnyNode::Sentinel(set, _) => set.target,
         AnyNode::Memcached(deployment, _) => deployment.target,
@@ -31,7 +32,7 @@ pub(super) fn expected(
     let identity = Identity { engine: target.engine, version: target.versions.last, fork: None, sentinel };
     match node {
         AnyNode::Server(deployment, node) => {
-            let channels = with.setting("acl-pubsub-default");
+            let channels = compared_with.setting("acl-pubsub-default");
             State::Server(Box::new(server(deployment, node, target, identity, channels, secrets)))
         }
         AnyNode::Sentinel(set, node) => {
@@ -80,7 +81,7 @@ fn server(
     ServerState {
         info: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect()),
-        users: Ok(lines(&users, identity.version, channels.as_ref(), secrets)),
+        users: Ok(acl_list(&users, identity.version, channels.as_ref(), secrets)),
         cluster_nodes: None,
         cluster_state: None,
         served: None,
@@ -89,7 +90,7 @@ fn server(
 }
 
 /// Users as `ACL LIST` prints them, with an explicit rule for channels if there is one.
-fn lines(
+fn acl_list(
     users: &Declared<'_>,
     version: Version,
     channels: Option<&AclRule>,
@@ -114,29 +115,37 @@ fn sentinel(
     secrets: &Secrets<'_>,
 ) -> SentinelState {
     let version = identity.version;
-    let known = || directives(set.target).iter().filter_map(|one| Some((one, one.at(version)?)));
+    let known =
+        || directives(set.target).iter().filter_map(|directive| Some((directive, directive.at(version)?)));
     let globals = set.globals(sentinel);
     let mut settings: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
-    for (directive, facts) in known().filter(|(one, facts)| one.scope == Scope::Global && facts.config_set) {
-        let declared = globals.iter().find(|setting| is(directive, &setting.name)).copied();
+    for (directive, facts) in
+        known().filter(|(directive, facts)| directive.scope == Scope::Global && facts.config_set)
+    {
+        let declared = globals.iter().find(|setting| has_name(directive, &setting.name)).copied();
         let secret = declared.and_then(Setting::secret).and_then(|reference| secrets.get(reference));
-        let text = secret.map_or_else(|| value(declared, facts).as_bytes().to_vec(), |secret| secret.0);
+        let text =
+            secret.map_or_else(|| value_or_default(declared, facts).as_bytes().to_vec(), |secret| secret.0);
         settings.insert(facts.name, text);
     }
     settings.extend(loglevel(set, sentinel, version).map(|level| (LOGLEVEL, level.into_bytes())));
     let mut watched = BTreeMap::new();
     for (deployment, primary, watch) in model.watches(set) {
         let Some(primary) = deployment.nodes.get(primary) else { continue };
-        let (host, port) = roles::place(model, deployment, primary);
+        let (host, port) = roles::monitored_address(model, deployment, primary);
         let mut fields = BTreeMap::from([
             ("ip".to_owned(), host),
             ("port".to_owned(), port.to_string()),
             ("flags".to_owned(), "master".to_owned()),
             ("quorum".to_owned(), watch.quorum.value.to_string()),
         ]);
-        for (directive, facts) in known().filter(|(one, facts)| one.scope == Scope::Primary && facts.shown) {
-            let declared = watch.settings.list().find(|setting| is(directive, &setting.name));
-            fields.entry(facts.name.to_owned()).or_insert_with(|| value(declared, facts).to_owned());
+        for (directive, facts) in
+            known().filter(|(directive, facts)| directive.scope == Scope::Primary && facts.shown)
+        {
+            let declared = watch.settings.list().find(|setting| has_name(directive, &setting.name));
+            fields
+                .entry(facts.name.to_owned())
+                .or_insert_with(|| value_or_default(declared, facts).to_owned());
         }
         watched.insert(watch.master_name.clone(), fields);
     }
@@ -147,7 +156,7 @@ fn sentinel(
         watched: Ok(watched),
         around: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect::<Settings>()),
-        users: Ok(if has_users { lines(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),
+        users: Ok(if has_users { acl_list(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),
         served: None,
         identity,
     }

@@ -20,7 +20,7 @@ use super::types::{Action, Change, Class, Side, Standing, Subject};
 pub type Copies<'a> = &'a dyn Fn(&str, &str) -> Option<Vec<u8>>;
 
 /// The start of the first line of a working file, followed by the SHA-256 of the rendered file.
-const MARK: &str = "# Working file, made by start.sh of the SHA-256 ";
+const CHECKSUM_PREFIX: &str = "# Working file, made by start.sh of the SHA-256 ";
 
 /// Adds to each difference of a server's settings where it comes from, and reports differences that are only in its
 /// files.
@@ -35,8 +35,8 @@ pub(super) fn add(
         let (AnyNode::Server(deployment, node), State::Server(answers)) = (node, state) else { continue };
         let Ok(differences) = &mut report.outcome else { continue };
         let host = &model.host(node.host).name.value;
-        let Some(paths) = Paths::of(deployment, node) else { continue };
-        let files = Files::read(deployment, answers, |path| copies(host, path), &paths);
+        let Some(paths) = ConfPaths::new(deployment, node) else { continue };
+        let files = HostFiles::read(deployment, answers, |path| copies(host, path), &paths);
         // The spec has settings for another engine.
         if answers.identity.engine != deployment.target.engine {
             continue;
@@ -52,57 +52,56 @@ pub(super) fn add(
         if files.rendered.is_none() {
             continue;
         }
-        let server = Server { deployment, node, answers, files, secrets };
+        let server = FileComparison { deployment, node, answers, files, secrets };
         server.compare(differences);
     }
 }
 
 /// Where the files of a server are on its host.
-struct Paths {
+struct ConfPaths {
     rendered: String,
     working: String,
 }
 
-impl Paths {
-    fn of(deployment: &Deployment, node: &Node) -> Option<Self> {
+impl ConfPaths {
+    fn new(deployment: &Deployment, node: &Node) -> Option<Self> {
         let file = conf_file(deployment.target.engine);
         let dir = text_setting(deployment, node, "dir")?;
-        Some(Paths {
+        Some(ConfPaths {
             rendered: format!("{}/{}/{file}", deployment.service.install_dir, node.id),
             working: format!("{}/{file}", dir.trim_end_matches('/')),
         })
     }
 }
 
-/// The files of a server.
-struct Files {
-    rendered: Option<Loaded>,
-    working: Option<Loaded>,
+struct HostFiles {
+    rendered: Option<ConfValues>,
+    working: Option<ConfValues>,
     /// Whether the working file was made from this rendered file, or `None` if unknown.
     current: Option<bool>,
 }
 
 /// The values in a file, by directive.
-struct Loaded(BTreeMap<&'static str, Value>);
+struct ConfValues(BTreeMap<&'static str, Value>);
 
-impl Files {
+impl HostFiles {
     fn read(
         deployment: &Deployment,
         answers: &ServerState,
-        copy: impl Fn(&str) -> Option<Vec<u8>>,
-        paths: &Paths,
+        read_copy: impl Fn(&str) -> Option<Vec<u8>>,
+        paths: &ConfPaths,
     ) -> Self {
         let target =
             Target { versions: VersionRange::exactly(answers.identity.version), ..deployment.target };
         let load = |bytes: &[u8]| {
-            Loaded(judge_conf(&ConfDoc::parse(bytes), &target, ConfReader::Server).settings.values)
+            ConfValues(judge_conf(&ConfDoc::parse(bytes), &target, ConfReader::Server).settings.values)
         };
-        let (rendered, working) = (copy(&paths.rendered), copy(&paths.working));
+        let (rendered, working) = (read_copy(&paths.rendered), read_copy(&paths.working));
         let current = match (&rendered, &working) {
             (Some(rendered), Some(working)) => is_current(rendered, working),
             _ => None,
         };
-        Files { rendered: rendered.as_deref().map(load), working: working.as_deref().map(load), current }
+        HostFiles { rendered: rendered.as_deref().map(load), working: working.as_deref().map(load), current }
     }
 }
 
@@ -111,26 +110,26 @@ impl Files {
 fn is_current(rendered: &[u8], working: &[u8]) -> Option<bool> {
     let end = working.iter().position(|byte| *byte == b'\n')?;
     let (first, rest) = (std::str::from_utf8(&working[..end]).ok()?, &working[end + 1..]);
-    let sum = first.strip_prefix(MARK)?.trim_end();
-    if sum == sha256_hex(rendered) || rest.starts_with(rendered) {
+    let checksum = first.strip_prefix(CHECKSUM_PREFIX)?.trim_end();
+    if checksum == sha256_hex(rendered) || rest.starts_with(rendered) {
         return Some(true);
     }
-    let adds_secrets = working.windows(ADDED.len()).any(|text| text == ADDED);
+    let adds_secrets = working.windows(SECRETS_COMMENT.len()).any(|text| text == SECRETS_COMMENT);
     (!adds_secrets).then_some(false)
 }
 
 /// The comment above the secrets that `start.sh` adds. Servers keep it when they rewrite the file.
-const ADDED: &[u8] = b"# Secrets, added by start.sh";
+const SECRETS_COMMENT: &[u8] = b"# Secrets, added by start.sh";
 
-struct Server<'s> {
+struct FileComparison<'s> {
     deployment: &'s Deployment,
     node: &'s Node,
     answers: &'s ServerState,
-    files: Files,
+    files: HostFiles,
     secrets: &'s Secrets<'s>,
 }
 
-impl Server<'_> {
+impl FileComparison<'_> {
     fn compare(&self, differences: &mut Vec<Change>) {
         let Ok(printed) = &self.answers.settings else { return };
         for row in readable(self.deployment, self.node, self.answers.identity.version) {
@@ -139,46 +138,47 @@ impl Server<'_> {
             }
             let live = row.facts.names().find_map(|name| printed.get(name));
             let Some(live) = live else { continue };
-            let known =
-                differences.iter_mut().find(|one| one.subject == Subject::Setting(row.facts.name.to_owned()));
-            let Some((standing, next)) = self.standing(&row, live) else { continue };
+            let known = differences
+                .iter_mut()
+                .find(|change| change.subject == Subject::Setting(row.facts.name.to_owned()));
+            let Some((source, in_file)) = self.drift_source(&row, live) else { continue };
             match known {
-                Some(difference) => difference.standing = Some(standing),
-                None => differences.extend(at_restart(&row, standing, next)),
+                Some(difference) => difference.standing = Some(source),
+                None => differences.extend(at_restart(&row, source, in_file)),
             }
         }
         // CONFIG REWRITE would also save the settings that differ.
-        let others_differ = differences.iter().any(|one| {
-            matches!(one.subject, Subject::Setting(_))
-                && matches!(one.class, Class::Changed | Class::NotInSpec)
+        let others_differ = differences.iter().any(|change| {
+            matches!(change.subject, Subject::Setting(_))
+                && matches!(change.class, Class::Changed | Class::NotInSpec)
         });
         let rewrite = Some(Action::command(["CONFIG", "REWRITE"]));
-        for difference in differences.iter_mut().filter(|one| others_differ && one.action == rewrite) {
+        for difference in differences.iter_mut().filter(|change| others_differ && change.action == rewrite) {
             let advice = "run CONFIG REWRITE once the server's other settings match the spec";
             difference.action = Some(Action::ByHand(advice.to_owned()));
         }
     }
 
     /// The first of rendered file, working file and server that differs from the spec, and the value in the file.
-    fn standing(&self, row: &Row<'_>, live: &[u8]) -> Option<(Standing, Side)> {
+    fn drift_source(&self, row: &Row<'_>, live: &[u8]) -> Option<(Standing, Side)> {
         if row.directive.secret {
-            return self.standing_of_secret(row, live);
+            return self.secret_drift_source(row, live);
         }
         let (Expected::Value(wanted) | Expected::Local(_, Some(wanted))) = &row.expected else { return None };
         let shown = |value: &Value| Side::Text(value.to_string());
         let wanted = self.canonical(row, wanted);
-        let rendered = self.files.rendered.as_ref().map(|file| self.of(row, file));
+        let rendered = self.files.rendered.as_ref().map(|file| self.value_in(row, file));
         if let Some(rendered) = rendered.flatten().filter(|rendered| *rendered != wanted) {
             return Some((Standing::NotRolledOut, shown(&rendered)));
         }
-        let working = self.of(row, self.files.working.as_ref()?)?;
+        let working = self.value_in(row, self.files.working.as_ref()?)?;
         if working != wanted {
-            let standing = match self.files.current {
+            let source = match self.files.current {
                 Some(true) => Standing::Rewritten,
                 Some(false) => Standing::Pending,
                 None => Standing::PendingOrRewritten,
             };
-            return Some((standing, shown(&working)));
+            return Some((source, shown(&working)));
         }
         let (engine, version) = (self.answers.identity.engine, self.answers.identity.version);
         let live = observed(row.directive, engine, version, live)?;
@@ -186,22 +186,22 @@ impl Server<'_> {
     }
 
     /// The same for a secret, which only the working file contains.
-    fn standing_of_secret(&self, row: &Row<'_>, live: &[u8]) -> Option<(Standing, Side)> {
+    fn secret_drift_source(&self, row: &Row<'_>, live: &[u8]) -> Option<(Standing, Side)> {
         let working = self.files.working.as_ref()?;
-        let next = match working.0.get(row.facts.name) {
+        let in_file = match working.0.get(row.facts.name) {
             Some(Value::Text(text)) => text.as_slice(),
             Some(_) => return None,
             None => &[],
         };
-        let side = if next.is_empty() { Side::Absent } else { Side::Secret };
+        let side = if in_file.is_empty() { Side::Absent } else { Side::Secret };
         let wanted = match &row.expected {
             Expected::Secret(reference) => self.secret(reference)?,
             _ => Vec::new(),
         };
-        if next != wanted {
+        if in_file != wanted {
             return Some((Standing::PendingOrRewritten, side));
         }
-        (next != live).then_some((Standing::RunningOnly, side))
+        (in_file != live).then_some((Standing::RunningOnly, side))
     }
 
     fn secret(&self, reference: &SecretRef) -> Option<Vec<u8>> {
@@ -209,7 +209,7 @@ impl Server<'_> {
     }
 
     /// The value after a start with this file: the one in the file, or the default.
-    fn of(&self, row: &Row<'_>, file: &Loaded) -> Option<Value> {
+    fn value_in(&self, row: &Row<'_>, file: &ConfValues) -> Option<Value> {
         if let Some(value) = file.0.get(row.facts.name) {
             return Some(self.canonical(row, value));
         }
@@ -231,7 +231,7 @@ impl Server<'_> {
 }
 
 /// A difference that is only in the files: the running server matches the spec.
-fn at_restart(row: &Row<'_>, standing: Standing, next: Side) -> Option<Change> {
+fn at_restart(row: &Row<'_>, source: Standing, in_file: Side) -> Option<Change> {
     let subject = Subject::Setting(row.facts.name.to_owned());
     let wanted = match &row.expected {
         _ if row.directive.secret => Side::Secret,
@@ -239,7 +239,7 @@ fn at_restart(row: &Row<'_>, standing: Standing, next: Side) -> Option<Change> {
         Expected::Secret(_) => Side::Secret,
         Expected::Local(_, None) => return None,
     };
-    let action = match standing {
+    let action = match source {
         Standing::NotRolledOut => Action::ByHand("roll out the rendered files".to_owned()),
         Standing::Pending => {
             Action::ByHand("nothing to do: the next start creates a new working file".to_owned())
@@ -249,10 +249,10 @@ fn at_restart(row: &Row<'_>, standing: Standing, next: Side) -> Option<Change> {
         }
     };
     // The next start fixes this, so it is not drift.
-    let class = if standing == Standing::Pending { Class::Moved } else { Class::AtRestart };
+    let class = if source == Standing::Pending { Class::Moved } else { Class::AtRestart };
     let span = row.setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));
-    let mut difference = Change::new(subject, class, wanted, next).action(action).at(span);
-    difference.standing = Some(standing);
+    let mut difference = Change::new(subject, class, wanted, in_file).action(action).at(span);
+    difference.standing = Some(source);
     Some(difference)
 }
 
@@ -263,7 +263,7 @@ mod tests {
     #[test]
     fn start_sh_writes_the_marks_that_are_read_here() {
         let script = include_str!("../../templates/start.sh.j2");
-        assert!(script.contains(&format!("\"{MARK}$sum\"")));
-        assert!(script.contains(&format!("{}\\n", String::from_utf8_lossy(ADDED))));
+        assert!(script.contains(&format!("\"{CHECKSUM_PREFIX}$sum\"")));
+        assert!(script.contains(&format!("{}\\n", String::from_utf8_lossy(SECRETS_COMMENT))));
     }
 }

@@ -14,9 +14,22 @@ struct Hazard {
 
 /// Why a setting must not be changed from its live value to the wanted one without a check.
 pub(super) fn hazard(setting: &str, live: &str, wanted: &str) -> Option<&'static str> {
-    let of_setting = HAZARDS.iter().filter(|hazard| hazard.settings.contains(&setting));
-    let mut unsafe_ones = of_setting.filter(|hazard| !(hazard.is_safe)(live, wanted));
-    unsafe_ones.next().map(|hazard| hazard.warning)
+    let candidates = HAZARDS.iter().filter(|hazard| hazard.settings.contains(&setting));
+    let mut applicable = candidates.filter(|hazard| !(hazard.is_safe)(live, wanted));
+    applicable.next().map(|hazard| hazard.warning)
+}
+
+/// The settings that decide which data a server loads at startup.
+pub(super) const DATA_SETTINGS: [&str; 6] =
+    ["appendonly", "appenddirname", "appendfilename", "databases", "dbfilename", "dir"];
+
+/// With `appendonly yes`, a server ignores its RDB file at startup.
+pub(super) const ENABLE_AOF_FIRST: &str = "run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO \
+                         persistence is 0: a server that restarts without that file starts without data";
+
+/// Like [`hazard`], for a change that takes effect through a restart.
+pub(super) fn restart_hazard(setting: &str, old: &str, new: &str) -> Option<&'static str> {
+    if (setting, new) == ("appendonly", "yes") { Some(ENABLE_AOF_FIRST) } else { hazard(setting, old, new) }
 }
 
 fn never(_: &str, _: &str) -> bool {
@@ -31,7 +44,7 @@ fn to_no(_: &str, wanted: &str) -> bool {
     wanted == "no"
 }
 
-fn to_something(_: &str, wanted: &str) -> bool {
+fn to_non_empty(_: &str, wanted: &str) -> bool {
     !wanted.is_empty()
 }
 
@@ -46,7 +59,7 @@ pub(super) fn rises(live: &str, wanted: &str) -> bool {
 
 /// Whether the limit of open files allows this many clients, even if it was rendered for fewer. Servers do not report
 /// the limit.
-fn fits_least_files(clients: &str) -> bool {
+fn fits_min_file_limit(clients: &str) -> bool {
     clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FILES <= Service::LEAST_FILES)
 }
 
@@ -93,7 +106,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["maxclients"],
-        is_safe: |live, wanted| !rises(live, wanted) || fits_least_files(wanted),
+        is_safe: |live, wanted| !rises(live, wanted) || fits_min_file_limit(wanted),
         warning: "the server refuses this if its limit of open files is too low: `Max open files` in /proc/PID/limits must \
                   be 32 more. If it is lower, roll out the rendered unit, which raises it, and restart the server instead",
     },
@@ -147,7 +160,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["save"],
-        is_safe: to_something,
+        is_safe: to_non_empty,
         warning: "no RDB file is written any more, not even when the server stops; make sure that `aof_enabled` is 1 in INFO \
                   persistence, or that the data may be lost",
     },
@@ -250,7 +263,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["masterauth", "masteruser", "primaryauth", "primaryuser"],
-        is_safe: to_something,
+        is_safe: to_non_empty,
         warning: "a primary that asks for a login then refuses this server; see its ACL LIST",
     },
     Hazard {

@@ -13,37 +13,37 @@ use super::server;
 use super::types::{Action, Change, Class, Command, Side, Subject};
 
 /// Rows of `stats` with the same values as rows of `stats settings`, which is unsafe in old versions.
-const SHARED: [(&str, &str); 3] =
+const STATS_FALLBACK: [(&str, &str); 3] =
     [("limit_maxbytes", "maxbytes"), ("max_connections", "maxconns"), ("threads", "num_threads")];
 
 /// Also changes other defaults (`NO_MODERN` in memcached.c).
-const OLD_DEFAULTS: &str = "no_modern";
+const NO_MODERN: &str = "no_modern";
 
 /// If not set, these depend on the size of the storage (`storage_check_config` in storage.c).
-const OF_STORAGE: [&str; 2] = ["ext_compact_under", "ext_drop_under"];
+const STORAGE_DEPENDENT: [&str; 2] = ["ext_compact_under", "ext_drop_under"];
 
 /// The row that shows whether short-lived items have a separate segment, and the option that creates one.
-const TEMPORARY: &str = "temp_lru";
+const TEMP_LRU: &str = "temp_lru";
 const TEMPORARY_TTL: &str = "temporary_ttl";
 
 /// All differences of a memcached.
 pub(super) fn compare(deployment: &Memcached, node: &Node, answers: &MemcachedState) -> Vec<Change> {
     let mut differences = Vec::new();
     differences.extend(server::version(&answers.identity, &deployment.target, deployment.version_span));
-    let one = One { node, answers };
+    let comparison = MemcachedComparison { node, answers };
     let expected = expected(node, answers.identity.version);
     match &answers.settings {
         Some(rows) => {
-            differences.extend(expected.values().filter_map(|row| one.difference(row, rows)));
-            differences.extend(one.at_runtime_only(rows));
+            differences.extend(expected.values().filter_map(|row| comparison.difference(row, rows)));
+            differences.extend(comparison.runtime_only_changes(rows));
         }
         None => {
-            let rows: BTreeMap<String, String> = SHARED
+            let rows: BTreeMap<String, String> = STATS_FALLBACK
                 .iter()
                 .filter_map(|(stat, row)| Some(((*row).to_owned(), answers.stats.get(*stat)?.clone())))
                 .collect();
             let known = expected.values().filter(|row| rows.contains_key(row.name));
-            differences.extend(known.filter_map(|row| one.difference(row, &rows)));
+            differences.extend(known.filter_map(|row| comparison.difference(row, &rows)));
             let why = "only conn-limit, memory-limit and threads are compared: before 1.6.40, `stats settings` crashes a \
             memcached that was started with -N. If none was, pass --without-napi-ids";
             differences.push(Change::unreadable(Subject::Setting("*".to_owned()), why));
@@ -53,7 +53,7 @@ pub(super) fn compare(deployment: &Memcached, node: &Node, answers: &MemcachedSt
 }
 
 /// An expected row of `stats settings`.
-pub(super) struct Row {
+pub(super) struct ExpectedStat {
     name: &'static str,
     option: &'static MemcachedOption,
     facts: &'static OptionFacts,
@@ -64,8 +64,8 @@ pub(super) struct Row {
 }
 
 /// All rows whose value is known, by name.
-pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, Row> {
-    let mut rows: BTreeMap<&'static str, Row> = BTreeMap::new();
+pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, ExpectedStat> {
+    let mut rows: BTreeMap<&'static str, ExpectedStat> = BTreeMap::new();
     for (name, value) in node.own.given() {
         let Some((option, facts)) = option(name).and_then(|option| Some((option, option.at(version)?)))
         else {
@@ -79,35 +79,44 @@ pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, 
             Some(row) if stat.format == StatFormat::Joined => {
                 row.printed = format!("{},{printed}", row.printed);
             }
-            _ => drop(rows.insert(stat.name, Row { name: stat.name, option, facts, printed, declared })),
+            _ => drop(
+                rows.insert(stat.name, ExpectedStat { name: stat.name, option, facts, printed, declared }),
+            ),
         }
     }
-    if node.own.get(OLD_DEFAULTS).is_some() {
+    if node.own.get(NO_MODERN).is_some() {
         return rows;
     }
     let has_storage = node.own.get("ext_path").is_some();
     for option in options() {
         let Some(facts) = option.at(version).filter(|facts| facts.negates.is_none()) else { continue };
-        let (Some(stat), false) = (facts.stat, has_storage && OF_STORAGE.contains(&option.name)) else {
+        let (Some(stat), false) = (facts.stat, has_storage && STORAGE_DEPENDENT.contains(&option.name))
+        else {
             continue;
         };
         if option.name == TEMPORARY_TTL {
             continue;
         }
         if let Some(printed) = printed_option(facts, None) {
-            rows.entry(stat.name).or_insert(Row { name: stat.name, option, facts, printed, declared: None });
+            rows.entry(stat.name).or_insert(ExpectedStat {
+                name: stat.name,
+                option,
+                facts,
+                printed,
+                declared: None,
+            });
         }
     }
     rows
 }
 
-struct One<'s> {
+struct MemcachedComparison<'s> {
     node: &'s Node,
     answers: &'s MemcachedState,
 }
 
-impl One<'_> {
-    fn difference(&self, row: &Row, rows: &BTreeMap<String, String>) -> Option<Change> {
+impl MemcachedComparison<'_> {
+    fn difference(&self, row: &ExpectedStat, rows: &BTreeMap<String, String>) -> Option<Change> {
         let subject = Subject::Setting(row.option.name.to_owned());
         let span = row.declared.as_ref().and_then(|_| {
             let given = self.node.own.get(row.option.name)?;
@@ -134,21 +143,21 @@ impl One<'_> {
     }
 
     /// Whether `lru temp_ttl -1` turned the option off. This does not change the option's own row.
-    fn is_turned_off(row: &Row, rows: &BTreeMap<String, String>) -> bool {
-        let is_off = rows.get(TEMPORARY).is_some_and(|live| live == "no");
+    fn is_turned_off(row: &ExpectedStat, rows: &BTreeMap<String, String>) -> bool {
+        let is_off = rows.get(TEMP_LRU).is_some_and(|live| live == "no");
         row.option.name == TEMPORARY_TTL && row.declared.is_some() && is_off
     }
 
     /// Changes that only commands can make: a separate segment for short-lived items, the kind of LRU lists, and
     /// statistics by prefix (`process_lru_command`, `process_stats_detail`).
-    fn at_runtime_only(&self, rows: &BTreeMap<String, String>) -> Vec<Change> {
+    fn runtime_only_changes(&self, rows: &BTreeMap<String, String>) -> Vec<Change> {
         let has = |name: &str| self.node.own.get(name).is_some();
         let row = |name: &str| rows.get(name).map(String::as_str);
         let mut found = Vec::new();
-        if !has(TEMPORARY_TTL) && row(TEMPORARY) == Some("yes") {
+        if !has(TEMPORARY_TTL) && row(TEMP_LRU) == Some("yes") {
             found.push((TEMPORARY_TTL, "off", row(TEMPORARY_TTL).unwrap_or("on"), "lru temp_ttl -1"));
         }
-        if let (false, Some("no")) = (has(OLD_DEFAULTS) || has("no_lru_maintainer"), row("lru_segmented")) {
+        if let (false, Some("no")) = (has(NO_MODERN) || has("no_lru_maintainer"), row("lru_segmented")) {
             found.push(("lru_segmented", "yes", "no", "lru mode segmented"));
         }
         // `-D` turns them on.
@@ -164,7 +173,7 @@ impl One<'_> {
     }
 
     /// The command that sets an option at runtime, or else a restart.
-    fn action(&self, row: &Row, live: &str, wanted: &str) -> Action {
+    fn action(&self, row: &ExpectedStat, live: &str, wanted: &str) -> Action {
         let Some(command) = row.facts.runtime else { return Action::Restart };
         if command == "cache_memlimit" && !rises(live, &row.printed) {
             let risk = "if more memory is in use, items are evicted; compare `bytes` in `stats`".to_owned();

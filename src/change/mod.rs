@@ -1,4 +1,4 @@
-//! Compares a checked model with the states of running servers (drift), or with another model (diff). Nothing here asks
+//! Compares a checked model with the states of running servers (drift), or with another model (diff). Nothing here queries
 //! servers or prints.
 
 mod baseline;
@@ -9,6 +9,7 @@ mod files;
 mod group;
 mod hazards;
 mod memcached;
+pub mod output;
 mod plan;
 pub(crate) mod rules;
 mod secrets;
@@ -40,7 +41,6 @@ use crate::render::SecretSource;
 /// The result of the comparison for one node.
 #[derive(Debug, Clone)]
 pub struct NodeReport<'m> {
-    /// The node.
     pub node: AnyNode<'m>,
     /// The differences, or why the node could not be checked.
     pub outcome: Result<Vec<Change>, live::Error>,
@@ -105,14 +105,14 @@ fn compare_one(
     let unexpected = |identity: &Identity| Err(live::Error::UnknownServer(identity.to_string()));
     match (node, state) {
         (_, State::Unknown(error)) => Err(error.clone()),
-        (AnyNode::Server(deployment, one), State::Server(answers)) if !answers.identity.sentinel => {
-            Ok(server::compare(deployment, one, answers, secrets))
+        (AnyNode::Server(deployment, node), State::Server(answers)) if !answers.identity.sentinel => {
+            Ok(server::compare(deployment, node, answers, secrets))
         }
-        (AnyNode::Sentinel(set, one), State::Sentinel(answers)) if answers.identity.sentinel => {
-            Ok(sentinel::compare(model, set, one, answers, secrets))
+        (AnyNode::Sentinel(set, node), State::Sentinel(answers)) if answers.identity.sentinel => {
+            Ok(sentinel::compare(model, set, node, answers, secrets))
         }
-        (AnyNode::Memcached(deployment, one), State::Memcached(answers)) => {
-            Ok(memcached::compare(deployment, one, answers))
+        (AnyNode::Memcached(deployment, node), State::Memcached(answers)) => {
+            Ok(memcached::compare(deployment, node, answers))
         }
         (_, State::Server(answers)) => unexpected(&answers.identity),
         (_, State::Sentinel(answers)) => unexpected(&answers.identity),
@@ -123,21 +123,21 @@ fn compare_one(
 /// Replaces the states of nodes that turned out to be the same server with errors, because it is unclear which of them
 /// it is. Returns `None` if all are different.
 fn without_duplicates<'m>(states: &[(AnyNode<'m>, State)]) -> Option<Vec<(AnyNode<'m>, State)>> {
-    let mut runs: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    for (at, (_, state)) in states.iter().enumerate() {
-        if let Some(run) = state.fields().and_then(|fields| fields.get("run_id")) {
-            runs.entry(run).or_default().push(at);
+    let mut by_run_id: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, (_, state)) in states.iter().enumerate() {
+        if let Some(run_id) = state.fields().and_then(|fields| fields.get("run_id")) {
+            by_run_id.entry(run_id).or_default().push(index);
         }
     }
     let mut distinct: Option<Vec<(AnyNode<'m>, State)>> = None;
-    for places in runs.into_values().filter(|places| places.len() > 1) {
+    for indexes in by_run_id.into_values().filter(|indexes| indexes.len() > 1) {
         let all = distinct.get_or_insert_with(|| states.to_vec());
-        for at in &places {
-            let others = places.iter().filter(|other| *other != at).map(|other| states[*other].0.name());
+        for index in &indexes {
+            let others = indexes.iter().filter(|other| *other != index).map(|other| states[*other].0.name());
             let others: Vec<String> = others.collect();
             let why =
                 format!("it is the same server as {}: check the addresses and `--via`", others.join(", "));
-            all[*at].1 = State::Unknown(live::Error::UnknownServer(why));
+            all[*index].1 = State::Unknown(live::Error::UnknownServer(why));
         }
     }
     distinct

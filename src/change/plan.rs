@@ -1,6 +1,6 @@
 //! The order in which the changes of one server can be made, and how they affect each other.
 
-use super::hazards::rises;
+use super::hazards::{ENABLE_AOF_FIRST, rises};
 use super::types::{Action, Change, Class, Side, Subject};
 use crate::live::State;
 use crate::model::AnyNode;
@@ -17,38 +17,39 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &State
         match name.as_str() {
             // A server refuses more clients than its limit of open files allows. The unit raises that limit.
             "maxclients" if new_limit && rises(&live, &wanted) => change.action = Some(Action::Restart),
-            "appendonly" if restarts && wanted == "yes" => change.note = Some(LOG_FIRST.to_owned()),
-            "rename-command" => change.action = Some(Action::restart_after(RENAMED)),
+            "appendonly" if restarts && wanted == "yes" => change.note = Some(ENABLE_AOF_FIRST.to_owned()),
+            "rename-command" => change.action = Some(Action::restart_after(RENAME_COMMAND_RISK)),
             _ => {}
         }
     }
-    if let Some(risk) = lost_by_restart(node, state).filter(|_| restarts) {
+    if let Some(risk) = restart_data_loss(node, state).filter(|_| restarts) {
         let side = |text: &str| Side::Text(text.to_owned());
         let change =
             Change::new(Subject::Data, Class::Changed, side("lost at the restart"), side("in memory only"));
         changes.push(change.action(Action::restart_after(risk)));
     }
     changes.sort_by_key(|change| {
-        let is_last = matches!(&change.subject, Subject::Setting(name) if LAST.contains(&name.as_str()));
-        // New users come before what logs in as them, and old ones go last.
-        let user = match (&change.subject, &change.live, &change.wanted) {
+        let is_last =
+            matches!(&change.subject, Subject::Setting(name) if APPLY_LAST.contains(&name.as_str()));
+        // Create users before the settings that log in as them, and delete users last.
+        let user_rank = match (&change.subject, &change.live, &change.wanted) {
             (Subject::User(_), Side::Absent, _) | (Subject::Password(_), ..) => 0,
             (Subject::User(_), _, Side::Absent) => 2,
             _ => 1,
         };
-        (change.subject == Subject::Files, change.needs_restart(), user, is_last, change.subject.clone())
+        (change.subject == Subject::Files, change.needs_restart(), user_rank, is_last, change.subject.clone())
     });
 }
 
 /// Why a restart loses data, if it does.
-fn lost_by_restart(node: &AnyNode<'_>, state: &State) -> Option<&'static str> {
+fn restart_data_loss(node: &AnyNode<'_>, state: &State) -> Option<&'static str> {
     match state {
         State::Server(server) => {
             let settings = server.settings.as_ref().ok()?;
             let saves = settings.get("appendonly") == Some(b"yes")
                 || settings.get("save").is_none_or(|save| !save.is_empty());
-            let is_copied = matches!(node, AnyNode::Server(deployment, _) if deployment.has_replicas());
-            (!saves).then_some(if is_copied {
+            let has_replicas = matches!(node, AnyNode::Server(deployment, _) if deployment.has_replicas());
+            (!saves).then_some(if has_replicas {
                 "this server saves nothing. A primary comes back empty, and its replicas copy that: fail over first \
                  (docs/rollout.md)"
             } else {
@@ -62,12 +63,8 @@ fn lost_by_restart(node: &AnyNode<'_>, state: &State) -> Option<&'static str> {
 
 /// Settings that are refused before others are set. TLS needs its files first. `appendonly` starts a child process, and while
 /// that runs, it holds the sockets, so `bind` fails.
-const LAST: [&str; 4] = ["appendonly", "tls-cluster", "tls-port", "tls-replication"];
+const APPLY_LAST: [&str; 4] = ["appendonly", "tls-cluster", "tls-port", "tls-replication"];
 
-/// A server that starts with an empty log does not read its snapshot.
-const LOG_FIRST: &str = "run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO \
-                         persistence is 0: a server that restarts without that file starts without data";
-
-/// The log has commands by the names that they had (`loadSingleAppendOnlyFile`, aof.c).
-const RENAMED: &str = "a server does not start if its append-only file has a command that it no longer knows; with \
+/// The AOF contains commands under their old names (`loadSingleAppendOnlyFile`, aof.c).
+const RENAME_COMMAND_RISK: &str = "a server does not start if its append-only file has a command that it no longer knows; with \
                        `appendonly yes`, run BGREWRITEAOF right before the restart";

@@ -6,24 +6,22 @@ use std::sync::{Mutex, PoisonError};
 use crate::render::{Secret, SecretSource};
 use crate::spec::SecretRef;
 
-/// The secrets for one run.
 pub struct Secrets<'s> {
     source: &'s dyn SecretSource,
-    known: Mutex<BTreeMap<SecretRef, Option<Secret>>>,
+    cache: Mutex<BTreeMap<SecretRef, Option<Secret>>>,
 }
 
 impl<'s> Secrets<'s> {
-    /// Creates an empty cache for a source.
     pub fn new(source: &'s dyn SecretSource) -> Self {
-        Secrets { source, known: Mutex::new(BTreeMap::new()) }
+        Secrets { source, cache: Mutex::new(BTreeMap::new()) }
     }
 
     /// The value of a reference, or `None` if the variable or file is missing or empty.
     pub fn get(&self, reference: &SecretRef) -> Option<Secret> {
         // The map is valid even if another thread panicked.
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let look_up = || self.source.get(reference).filter(|secret| !secret.0.is_empty());
-        known.entry(reference.clone()).or_insert_with(look_up).clone()
+        cache.entry(reference.clone()).or_insert_with(look_up).clone()
     }
 }
 

@@ -9,9 +9,9 @@ use crate::servers::catalog::{Version, directive};
 use super::secrets::{Secrets, missing};
 use super::server;
 use super::types::{Action, Change, Class, Command, Side, Subject};
-use super::users::{self, word};
+use super::users::{self, quote_arg};
 
-/// The only directive that is not Sentinel's own and that a sentinel shows.
+/// The only server directive that `SENTINEL CONFIG GET` reports.
 pub(super) const LOGLEVEL: &str = "loglevel";
 
 /// All differences of a sentinel, except for those of the deployments that it should watch.
@@ -27,9 +27,9 @@ pub(super) fn compare(
     differences.extend(server::version(identity, &set.target, set.version_span));
     // The facts about the directives are for another engine.
     if identity.engine == set.target.engine {
-        let one = One { set, sentinel, identity, secrets };
-        one.settings(answers, &mut differences);
-        one.users(answers, &mut differences);
+        let comparison = SentinelComparison { set, sentinel, identity, secrets };
+        comparison.settings(answers, &mut differences);
+        comparison.users(answers, &mut differences);
     }
     unknown_primaries(model, set, answers, &mut differences);
     differences
@@ -60,22 +60,21 @@ fn unknown_primaries(
             Change::new(Subject::Watch(name.clone()), Class::NotInSpec, Side::Absent, live)
                 .action(Action::ByHand(format!(
                     "declare it, or run `SENTINEL REMOVE {}` if no client uses it",
-                    word(name)
+                    quote_arg(name)
                 )))
                 .at(Some(set.name.span)),
         );
     }
 }
 
-/// A sentinel, and what it is compared with.
-struct One<'s> {
+struct SentinelComparison<'s> {
     set: &'s SentinelSet,
     sentinel: &'s Sentinel,
     identity: &'s Identity,
     secrets: &'s Secrets<'s>,
 }
 
-impl One<'_> {
+impl SentinelComparison<'_> {
     /// Compares what `SENTINEL CONFIG GET` shows: some of its own directives, and `loglevel` in newer versions.
     fn settings(&self, answers: &SentinelState, differences: &mut Vec<Change>) {
         let traits = behaviour(self.identity.engine, self.identity.version);
@@ -96,14 +95,14 @@ impl One<'_> {
             if directive.scope != Scope::Global || !facts.config_set {
                 continue;
             }
-            let setting = declared.iter().find(|setting| is(directive, &setting.name)).copied();
-            differences.extend(self.own(directive, facts, setting, printed));
+            let setting = declared.iter().find(|setting| has_name(directive, &setting.name)).copied();
+            differences.extend(self.global_directive(directive, facts, setting, printed));
         }
         differences.extend(self.loglevel(printed));
     }
 
     /// Compares one of Sentinel's own directives.
-    fn own(
+    fn global_directive(
         &self,
         directive: &SentinelDirective,
         facts: &SentinelFacts,
@@ -124,7 +123,7 @@ impl One<'_> {
                 changed(facts.name, span, Side::Secret, side, "").action(action)
             });
         }
-        let wanted = value(setting, facts);
+        let wanted = value_or_default(setting, facts);
         if wanted.as_bytes() == live {
             return None;
         }
@@ -143,7 +142,6 @@ impl One<'_> {
         })
     }
 
-    /// Compares `loglevel`.
     fn loglevel(&self, printed: &Settings) -> Option<Change> {
         let live = printed.get(LOGLEVEL)?;
         let setting = self.set.setting(self.sentinel, LOGLEVEL);
@@ -158,9 +156,9 @@ impl One<'_> {
     fn users(&self, answers: &SentinelState, differences: &mut Vec<Change>) {
         let traits = behaviour(self.identity.engine, self.identity.version);
         let setting = |name| self.set.setting(self.sentinel, name);
-        let derived = !self.set.users.is_empty();
-        let by_hand = ["user", "aclfile"].iter().any(|name| setting(name).is_some());
-        if (by_hand && !derived) || !traits.is_some_and(|traits| traits.users) {
+        let has_declared_users = !self.set.users.is_empty();
+        let has_raw_users = ["user", "aclfile"].iter().any(|name| setting(name).is_some());
+        if (has_raw_users && !has_declared_users) || !traits.is_some_and(|traits| traits.users) {
             return;
         }
         match &answers.users {
@@ -177,7 +175,7 @@ impl One<'_> {
 }
 
 /// Whether a name in the spec is that of a directive, in any version.
-pub(super) fn is(directive: &SentinelDirective, name: &str) -> bool {
+pub(super) fn has_name(directive: &SentinelDirective, name: &str) -> bool {
     directive.names().any(|known| known == name)
 }
 
@@ -190,7 +188,7 @@ pub(super) fn loglevel(set: &SentinelSet, sentinel: &Sentinel, version: Version)
 }
 
 /// The declared value of a setting with one argument, or the default.
-pub(super) fn value<'v>(declared: Option<&'v Setting>, facts: &SentinelFacts) -> &'v str {
+pub(super) fn value_or_default<'v>(declared: Option<&'v Setting>, facts: &SentinelFacts) -> &'v str {
     declared.and_then(Setting::text).or(facts.default).unwrap_or_default()
 }
 

@@ -25,7 +25,8 @@ pub(super) fn compare(
     changes.extend(serving::compare(server));
     match &server.settings {
         Ok(printed) => {
-            settings::Server { deployment, node, identity, secrets }.compare(printed, &mut changes);
+            settings::SettingsComparison { deployment, node, identity, secrets }
+                .compare(printed, &mut changes);
         }
         Err(refusal) => {
             let subject = Subject::Setting("*".to_owned());
@@ -33,13 +34,14 @@ pub(super) fn compare(
         }
     }
     // If `requirepass` differs, the password of the default user does too. Report it only once.
-    let requirepass =
-        |one: &Change| one.class.is_drift() && one.subject == Subject::Setting(REQUIREPASS.to_owned());
-    let known = changes.iter().any(requirepass);
+    let requirepass = |change: &Change| {
+        change.class.is_drift() && change.subject == Subject::Setting(REQUIREPASS.to_owned())
+    };
+    let requirepass_differs = changes.iter().any(requirepass);
     match &server.users {
         Ok(lines) => {
             let declared = users::Declared::of_server(deployment, node, identity.engine);
-            users::compare(&declared, identity, &lines.0, secrets, known, &mut changes);
+            users::compare(&declared, identity, &lines.0, secrets, requirepass_differs, &mut changes);
         }
         Err(refusal) => {
             let subject = Subject::User("*".to_owned());

@@ -8,21 +8,24 @@ use super::types::{Action, Change, Class, Side, Subject};
 /// Why a server does not serve its clients.
 pub(super) fn compare(answers: &ServerState) -> Vec<Change> {
     let info = &answers.info;
-    let is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
-    if is("loading", "1") {
+    let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
+    if field_is("loading", "1") {
         let done = info.get("loading_loaded_perc").map_or("0", String::as_str);
         let why = format!("it is still loading its data ({done}% done): run `drift` again later");
         return vec![Change::unreadable(Subject::State, why)];
     }
-    refused_writes(answers).into_iter().map(|(error, why, fix)| refuses(error, why, &fix)).collect()
+    refused_writes(answers)
+        .into_iter()
+        .map(|(error, why, fix)| write_error_change(error, why, &fix))
+        .collect()
 }
 
 /// Each error with which a server refuses writes, with its reason and what to do.
 pub fn refused_writes(answers: &ServerState) -> Vec<(&'static str, String, String)> {
     let info = &answers.info;
-    let is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
+    let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
     // Replicas always accept writes from their primary.
-    if !is("role", "master") {
+    if !field_is("role", "master") {
         return Vec::new();
     }
     let setting = |name: &str| {
@@ -31,12 +34,12 @@ pub fn refused_writes(answers: &ServerState) -> Vec<(&'static str, String, Strin
     };
     let disk = || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
     let mut refusals = Vec::new();
-    let stops = setting("stop-writes-on-bgsave-error") == "yes" && !setting("save").is_empty();
-    if stops && is("rdb_last_bgsave_status", "err") {
+    let stops_writes = setting("stop-writes-on-bgsave-error") == "yes" && !setting("save").is_empty();
+    if stops_writes && field_is("rdb_last_bgsave_status", "err") {
         let fix = format!("{}; writes are accepted again after a successful `BGSAVE`", disk());
         refusals.push(("MISCONF", "its last snapshot failed".to_owned(), fix));
     }
-    if is("aof_enabled", "1") && is("aof_last_write_status", "err") {
+    if field_is("aof_enabled", "1") && field_is("aof_last_write_status", "err") {
         refusals.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk()));
     }
     let replicas = (number(info, "min_slaves_good_slaves"), setting("min-replicas-to-write").parse().ok());
@@ -49,7 +52,7 @@ pub fn refused_writes(answers: &ServerState) -> Vec<(&'static str, String, Strin
         let fix = fix.to_owned();
         refusals.push(("NOREPLICAS", why, fix));
     }
-    if is("maxmemory_policy", "noeviction") && is_full(info) {
+    if field_is("maxmemory_policy", "noeviction") && is_full(info) {
         let why = "its data fills `maxmemory`, and `maxmemory-policy` is noeviction".to_owned();
         let fix = "raise `maxmemory` if the host has the memory, or delete keys that are no longer needed"
             .to_owned();
@@ -59,7 +62,7 @@ pub fn refused_writes(answers: &ServerState) -> Vec<(&'static str, String, Strin
 }
 
 /// A server that refuses writes with an error.
-fn refuses(error: &str, why: String, fix: &str) -> Change {
+fn write_error_change(error: &str, why: String, fix: &str) -> Change {
     let fix = format!("{fix}{}", see_page(error));
     let [wanted, live] = ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(Side::Text);
     Change::new(Subject::State, Class::Changed, wanted, live).note(why).action(Action::ByHand(fix))
@@ -69,7 +72,7 @@ fn refuses(error: &str, why: String, fix: &str) -> Change {
 fn is_full(info: &Fields) -> bool {
     let limit = number(info, "maxmemory").filter(|limit| *limit > 0);
     let used = number(info, "used_memory").zip(number(info, "mem_not_counted_for_evict"));
-    limit.zip(used).is_some_and(|(limit, (used, free))| used.saturating_sub(free) > limit)
+    limit.zip(used).is_some_and(|(limit, (used, not_counted))| used.saturating_sub(not_counted) > limit)
 }
 
 fn number(info: &Fields, name: &str) -> Option<u64> {

@@ -11,18 +11,20 @@ use super::hazards::hazard;
 use super::secrets::{Secrets, missing};
 use super::types::{Action, Change, Class, Command, Side, Subject};
 
+/// The lowest default limit of open files, that of macOS.
+const MIN_USUAL_FILE_LIMIT: u64 = 256;
+
 /// The note for a server without a password.
 pub(super) const LETS_IN: &str = "anyone who reaches the port can use the server";
 
-/// A server, and what it is compared with.
-pub(super) struct Server<'s> {
+pub(super) struct SettingsComparison<'s> {
     pub(super) deployment: &'s Deployment,
     pub(super) node: &'s Node,
     pub(super) identity: &'s Identity,
     pub(super) secrets: &'s Secrets<'s>,
 }
 
-impl Server<'_> {
+impl SettingsComparison<'_> {
     /// Adds a change for each setting that differs. Settings that the catalogue does not know (of modules or patched
     /// builds) are not compared.
     pub(super) fn compare(&self, printed: &Settings, changes: &mut Vec<Change>) {
@@ -38,39 +40,39 @@ impl Server<'_> {
             if matches!(row.expected, Expected::Local(Surroundings::Role, _)) {
                 continue;
             }
-            changes.extend(match live(row.facts, printed) {
+            changes.extend(match live_value(row.facts, printed) {
                 Some(live) => self.difference(&row, live),
-                None => unlisted(&row),
+                None => unreported(&row),
             });
         }
     }
 
     fn difference(&self, row: &Row<'_>, live: &[u8]) -> Option<Change> {
-        let shown = |value: &Value| Side::Text(self.shown(row, value));
-        let plain = |value: &Value| {
-            let differs = !self.is(row, value, live);
+        let display = |value: &Value| Side::Text(self.display(row, value));
+        let compare_value = |value: &Value| {
+            let differs = !self.equals(row, value, live);
             differs.then(|| {
                 let action = action(row, live, value, self.identity.version);
-                found(row, shown(value), self.readable(row, live), action)
+                setting_change(row, display(value), self.live_side(row, live), action)
             })
         };
         match &row.expected {
             // Without a reference, a secret can only be unset.
             Expected::Value(value) if row.directive.secret => {
-                let differs = !self.is(row, value, live);
+                let differs = !self.equals(row, value, live);
                 let side = if live.is_empty() { Side::Absent } else { Side::Secret };
                 differs.then(|| {
                     // CONFIG SET would remove all passwords of the default user, and let everyone in.
                     let users = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
                     let action =
                         if users { Action::Restart } else { action(row, live, value, self.identity.version) };
-                    found(row, Side::Absent, side, action)
+                    setting_change(row, Side::Absent, side, action)
                 })
             }
-            Expected::Value(value) => plain(value),
+            Expected::Value(value) => compare_value(value),
             Expected::Secret(reference) => self.secret(row, reference, live),
             Expected::Local(Surroundings::Folder, Some(value)) => {
-                plain(value).map(|difference| match row.setting {
+                compare_value(value).map(|difference| match row.setting {
                     Some(_) => difference.note(
                         "servers report the folder with symbolic links resolved: if this is a link to it, declare the folder itself",
                     ),
@@ -78,15 +80,14 @@ impl Server<'_> {
                 })
             }
             Expected::Local(Surroundings::OpenFiles, Some(value)) => {
-                plain(value).map(|difference| lowered(value, live, difference))
+                compare_value(value).map(|difference| lowered_maxclients(value, live, difference))
             }
             // Names that the server chooses itself, and values that depend on the machine.
             Expected::Local(..) => None,
         }
     }
 
-    /// Whether the live value is this value.
-    fn is(&self, row: &Row<'_>, value: &Value, live: &[u8]) -> bool {
+    fn equals(&self, row: &Row<'_>, value: &Value, live: &[u8]) -> bool {
         let (engine, version) = (self.identity.engine, self.identity.version);
         let printed = value.printed(row.directive, version);
         if printed == live {
@@ -97,16 +98,16 @@ impl Server<'_> {
     }
 
     /// The live value, as people write it.
-    fn readable(&self, row: &Row<'_>, live: &[u8]) -> Side {
+    fn live_side(&self, row: &Row<'_>, live: &[u8]) -> Side {
         let value = observed(row.directive, self.identity.engine, self.identity.version, live);
         Side::Text(match value {
-            Some(value) => self.shown(row, &value),
+            Some(value) => self.display(row, &value),
             None => String::from_utf8_lossy(live).into_owned(),
         })
     }
 
     /// A value as people write it. Classes of events are shown as servers print them, with `A` for most of them.
-    fn shown(&self, row: &Row<'_>, value: &Value) -> String {
+    fn display(&self, row: &Row<'_>, value: &Value) -> String {
         match value {
             Value::Events(_) => {
                 let printed = value.printed(row.directive, self.identity.version);
@@ -129,40 +130,40 @@ impl Server<'_> {
                 let set = Command::new(["CONFIG", "SET", row.facts.name]).password("", reference);
                 // With declared users, the ACL file decides who gets in.
                 if row.directive.name == "requirepass" && !is_set && self.deployment.users.is_empty() {
-                    return Some(open(row, set));
+                    return Some(missing_requirepass(row, set));
                 }
-                let action = with_care(row, "", "a password", set);
+                let action = guarded_action(row, "", "a password", set);
                 let side = if is_set { Side::Secret } else { Side::Absent };
-                Some(found(row, Side::Secret, side, action))
+                Some(setting_change(row, Side::Secret, side, action))
             }
         }
     }
 }
 
 /// A server without the password that it should have; the command sets it.
-fn open(row: &Row<'_>, set: Command) -> Change {
+fn missing_requirepass(row: &Row<'_>, set: Command) -> Change {
     let action = Action::AfterCheck {
         risk: "clients that send no password can then no longer connect. See who is connected".to_owned(),
         user: Some("default".to_owned()),
         commands: vec![Command { without_login: true, ..set }],
     };
-    let difference = found(row, Side::Secret, Side::Absent, action).note(LETS_IN);
+    let difference = setting_change(row, Side::Secret, Side::Absent, action).note(LETS_IN);
     Change { lets_in: true, ..difference }
 }
 
-fn found(row: &Row<'_>, wanted: Side, live: Side, action: Action) -> Change {
+fn setting_change(row: &Row<'_>, wanted: Side, live: Side, action: Action) -> Change {
     let class = if row.setting.is_some() { Class::Changed } else { Class::NotInSpec };
     let subject = Subject::Setting(row.facts.name.to_owned());
     Change::new(subject, class, wanted, live).action(action).at(span(row))
 }
 
 /// The live value of a directive, under any of its names.
-fn live<'p>(facts: &Facts, printed: &'p Settings) -> Option<&'p [u8]> {
+fn live_value<'p>(facts: &Facts, printed: &'p Settings) -> Option<&'p [u8]> {
     facts.names().find_map(|name| printed.get(name))
 }
 
 /// A setting that the server does not show, although its version has it.
-fn unlisted(row: &Row<'_>) -> Option<Change> {
+fn unreported(row: &Row<'_>) -> Option<Change> {
     let setting = row.setting?;
     let subject = Subject::Setting(row.facts.name.to_owned());
     let wanted = match &setting.value {
@@ -177,11 +178,11 @@ fn unlisted(row: &Row<'_>) -> Option<Change> {
 /// `maxclients` is lowered at the start to what the limit of open files leaves: 32 below it (`CONFIG_MIN_RESERVED_FDS`
 /// and `adjustOpenFilesLimit`, server.c). Servers do not report this. It is assumed if the limit would be a usual one:
 /// a power of two or a multiple of 1000.
-fn lowered(wanted: &Value, live: &[u8], difference: Change) -> Change {
+fn lowered_maxclients(wanted: &Value, live: &[u8], difference: Change) -> Change {
     let live: Option<u32> = std::str::from_utf8(live).ok().and_then(|text| text.parse().ok());
     let (Value::Integer(wanted), Some(live)) = (wanted, live) else { return difference };
     let limit = u64::from(live) + Service::RESERVED_FILES;
-    let is_usual = limit >= 256 && (limit.is_power_of_two() || limit.is_multiple_of(1000));
+    let is_usual = limit >= MIN_USUAL_FILE_LIMIT && (limit.is_power_of_two() || limit.is_multiple_of(1000));
     if i128::from(live) < *wanted && is_usual {
         let note = format!(
             "the server lowered it at its start because it may open only {limit} files; raise this limit and restart the server"
@@ -199,15 +200,15 @@ fn action(row: &Row<'_>, live: &[u8], wanted: &Value, version: Version) -> Actio
     // CONFIG SET accepts sizes as people write them.
     let argument = if matches!(wanted, Value::Bytes(_)) { wanted.to_string() } else { printed.clone() };
     let command = Command::new(["CONFIG", "SET", row.facts.name, &argument]);
-    with_care(row, &String::from_utf8_lossy(live), &printed, command)
+    guarded_action(row, &String::from_utf8_lossy(live), &printed, command)
 }
 
 /// Settings that a running server turns off, but not on ("cannot be enabled at runtime", Redis 8.10.2).
-const ONLY_OFF: [&str; 1] = ["key-memory-histograms"];
+const DISABLE_ONLY: [&str; 1] = ["key-memory-histograms"];
 
 /// A command if the setting can be changed at runtime, and a check first if the change is not safe.
-fn with_care(row: &Row<'_>, live: &str, wanted: &str, command: Command) -> Action {
-    let is_refused = ONLY_OFF.contains(&row.facts.name) && wanted == "yes";
+fn guarded_action(row: &Row<'_>, live: &str, wanted: &str, command: Command) -> Action {
+    let is_refused = DISABLE_ONLY.contains(&row.facts.name) && wanted == "yes";
     let at_runtime = row.facts.runtime && !row.facts.protected && !is_refused;
     let commands = if at_runtime { vec![command] } else { Vec::new() };
     match hazard(row.directive.name, live, wanted) {

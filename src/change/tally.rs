@@ -23,15 +23,15 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Counts them. With `deny_moved`, expected changes count as drift.
+    /// With `deny_moved`, expected changes count as drift.
     pub fn of(reports: &[NodeReport<'_>], deny_moved: bool) -> Self {
         let mut tally = Tally { nodes: reports.len(), ..Tally::default() };
         for report in reports {
             tally.unobserved += usize::from(report.outcome.is_err());
             tally.accepted += report.accepted.len();
             let before = tally.drift;
-            for one in report.differences() {
-                match one.class {
+            for change in report.differences() {
+                match change.class {
                     class if class.counts(deny_moved) => tally.drift += 1,
                     Class::Unreadable => tally.unreadable += 1,
                     Class::Changed | Class::NotInSpec | Class::AtRestart | Class::Moved => tally.moved += 1,

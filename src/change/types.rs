@@ -6,7 +6,8 @@ use crate::diagnostic::Span;
 use crate::spec::SecretRef;
 
 /// What a difference is about. Reports are in this order.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Subject {
     /// Whether there is a server at all.
     Server,
@@ -26,9 +27,7 @@ pub enum Subject {
     Watch(String),
     /// The certificate that it uses.
     Certificate,
-    /// The topology of a deployment.
     Topology,
-    /// A setting.
     Setting(String),
     /// An ACL user.
     User(String),
@@ -36,7 +35,6 @@ pub enum Subject {
     Password(String),
     /// The default of a setting, which differs between versions.
     Default(String),
-    /// The data of a server.
     Data,
     /// A file that the server does not read itself.
     File(String),
@@ -45,30 +43,11 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// Its name in JSON.
-    pub const fn kind(&self) -> &'static str {
-        match self {
-            Subject::Password(_) => "password",
-            Subject::Default(_) => "default",
-            Subject::Data => "data",
-            Subject::Server => "server",
-            Subject::Topology => "topology",
-            Subject::File(_) => "file",
-            Subject::Version => "version",
-            Subject::State => "state",
-            Subject::Role => "role",
-            Subject::Cluster => "cluster",
-            Subject::Certificate => "certificate",
-            Subject::Files => "files",
-            Subject::Slots(_) => "slots",
-            Subject::UnknownNode(_) => "unknown-node",
-            Subject::Watch(_) => "watch",
-            Subject::Setting(_) => "setting",
-            Subject::User(_) => "user",
-        }
+    pub fn kind(&self) -> &'static str {
+        self.into()
     }
 
-    /// Its name, unless its kind is enough.
+    /// The name of the setting, user, file and so on. `None` if there is only one subject of this kind.
     pub fn name(&self) -> Option<&str> {
         match self {
             Subject::Server
@@ -118,7 +97,8 @@ impl fmt::Display for Subject {
 }
 
 /// The kind of a difference.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Class {
     /// The spec has another value.
     Changed,
@@ -133,19 +113,11 @@ pub enum Class {
 }
 
 impl Class {
-    /// Every class.
     pub const ALL: [Class; 5] =
         [Class::Changed, Class::NotInSpec, Class::AtRestart, Class::Moved, Class::Unreadable];
 
-    /// Its name in JSON.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Class::Changed => "changed",
-            Class::NotInSpec => "not-in-spec",
-            Class::AtRestart => "at-restart",
-            Class::Moved => "moved",
-            Class::Unreadable => "unreadable",
-        }
+    pub fn name(self) -> &'static str {
+        self.into()
     }
 
     /// Whether it always counts as drift.
@@ -160,31 +132,26 @@ impl Class {
 }
 
 /// Where a difference comes from: the first of rendered file, working file and running server that differs from the spec.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Standing {
     /// The rendered file on the host is old.
     NotRolledOut,
     /// The rendered file is right, and the next start uses it.
+    #[strum(serialize = "pending-restart")]
     Pending,
     /// The server saved its own value in the working file (`CONFIG REWRITE`), where it stays until the next changed
     /// roll-out.
     Rewritten,
-    /// One of these two; files with secrets do not show which.
+    /// `Pending` or `Rewritten`. The checksum of a file with secrets cannot be verified.
     PendingOrRewritten,
     /// Set only on the running server, and lost at the next restart.
     RunningOnly,
 }
 
 impl Standing {
-    /// Its name in JSON.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Standing::NotRolledOut => "not-rolled-out",
-            Standing::Pending => "pending-restart",
-            Standing::Rewritten => "rewritten",
-            Standing::PendingOrRewritten => "pending-or-rewritten",
-            Standing::RunningOnly => "running-only",
-        }
+    pub fn name(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -207,13 +174,10 @@ impl fmt::Display for Standing {
 /// One side of a difference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Side {
-    /// This text.
     Text(String),
     /// A secret, which is never shown.
     Secret,
-    /// It is not there.
     Absent,
-    /// Nothing is known.
     Unknown,
 }
 
@@ -261,7 +225,6 @@ impl Action {
     }
 }
 
-/// A command for a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Command {
     /// Its words, without quoting.
@@ -279,7 +242,6 @@ pub struct Command {
 pub struct PasswordWord {
     /// The start of the word.
     pub prefix: &'static str,
-    /// Where the password is.
     pub reference: SecretRef,
 }
 
@@ -307,9 +269,7 @@ impl Command {
 /// A difference between the spec and a running server, or between two specs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// What it is about.
     pub subject: Subject,
-    /// How it differs.
     pub class: Class,
     /// The value in the spec, or the default.
     pub wanted: Side,
@@ -317,18 +277,16 @@ pub struct Change {
     pub live: Side,
     /// How to fix it, or `None` if there is nothing to do.
     pub action: Option<Action>,
-    /// The place of the wanted value in the spec.
+    /// Where the spec sets the wanted value.
     pub span: Option<Span>,
-    /// More information.
     pub note: Option<String>,
     /// Where it comes from, if there are copies of the host's files.
     pub standing: Option<Standing>,
-    /// Whether it lets anyone in. Such a difference is reported first.
+    /// Whether it allows anonymous access. Such a difference is reported first.
     pub lets_in: bool,
 }
 
 impl Change {
-    /// A difference without further information.
     pub(super) fn new(subject: Subject, class: Class, wanted: Side, live: Side) -> Self {
         Change {
             subject,
@@ -343,7 +301,6 @@ impl Change {
         }
     }
 
-    /// Whether it needs a restart.
     pub fn needs_restart(&self) -> bool {
         match &self.action {
             Some(Action::Restart) => true,

@@ -18,29 +18,28 @@ use super::settings::LETS_IN;
 use super::types::{Action, Change, Class, Command, Side, Subject};
 
 /// The user of a connection that has not logged in.
-const DEFAULT: &str = "default";
+const DEFAULT_USER: &str = "default";
 
 /// How many commands to name if rights differ.
-const NAMED: usize = 5;
+const MAX_LISTED_COMMANDS: usize = 5;
 
 /// A user that the server should have.
-pub(super) struct Account {
+pub(super) struct ExpectedUser {
     pub(super) rules: Vec<AclRule>,
     span: Option<Span>,
     /// Why a password is not known on this machine.
     missing: Option<String>,
-    /// Its rules without passwords.
-    plain: Vec<AclRule>,
+    rules_without_passwords: Vec<AclRule>,
     /// Where its passwords are, with their hashes if this machine has them.
     passwords: Vec<(UserPassword, Option<String>)>,
 }
 
 /// The effect of a user's rules.
-struct State {
-    rights: Rights,
+struct EffectiveUser {
+    permissions: Rights,
     hashes: BTreeSet<String>,
     /// Whether payloads of RESTORE are not checked.
-    unchecked: bool,
+    skips_sanitizing: bool,
 }
 
 /// The users of a server or a sentinel in the spec.
@@ -91,21 +90,21 @@ pub(super) fn compare(
     requirepass_differs: bool,
     differences: &mut Vec<Change>,
 ) {
-    let server = Server {
+    let server = AclComparison {
         catalog: declared.catalog,
         version: identity.version,
         channels_open: channels_open(declared.channels, identity),
     };
     let mut wanted = wanted(declared, identity.version, secrets);
-    let (found, lost) = live(lines);
+    let (found, incomplete) = parse_acl_list(lines);
     for (name, live) in found {
-        let account = wanted.remove(&name);
+        let user = wanted.remove(&name);
         let subject = Subject::User(name.clone());
-        match (account, live) {
+        match (user, live) {
             (_, Err(why)) => differences.push(Change::unreadable(subject, why)),
-            (Some(account), Ok(live)) => {
-                let open = requirepass_differs && name == DEFAULT;
-                differences.extend(server.difference(subject, &account, &live, open));
+            (Some(user), Ok(live)) => {
+                let skip_passwords = requirepass_differs && name == DEFAULT_USER;
+                differences.extend(server.difference(subject, &user, &live, skip_passwords));
             }
             (None, Ok(live)) => {
                 let action = Action::AfterCheck {
@@ -114,7 +113,7 @@ pub(super) fn compare(
                     commands: vec![Command::new(["ACL", "DELUSER", name.as_str()])],
                     user: Some(name),
                 };
-                let live = Side::Text(shown(&live));
+                let live = Side::Text(display_rules(&live));
                 differences.push(
                     Change::new(subject, Class::NotInSpec, Side::Absent, live)
                         .action(action)
@@ -124,82 +123,90 @@ pub(super) fn compare(
         }
     }
     // A line that cannot be parsed may be for any user.
-    if let Some(why) = lost {
+    if let Some(why) = incomplete {
         differences.push(Change::unreadable(Subject::User("*".to_owned()), why));
         return;
     }
-    for (name, account) in wanted {
-        let action = Action::Commands(create(&name, &account));
-        let wanted = Side::Text(shown(&account.rules));
+    for (name, user) in wanted {
+        let action = Action::Commands(create(&name, &user));
+        let wanted = Side::Text(display_rules(&user.rules));
         differences.push(
             Change::new(Subject::User(name), Class::Changed, wanted, Side::Absent)
                 .action(action)
-                .at(account.span),
+                .at(user.span),
         );
     }
 }
 
-/// The server that has the users.
-struct Server {
+struct AclComparison {
     catalog: Catalog,
     version: Version,
     channels_open: bool,
 }
 
-impl Server {
+impl AclComparison {
     fn difference(
         &self,
         subject: Subject,
-        declared: &Account,
+        declared: &ExpectedUser,
         live: &[AclRule],
-        passwords_known: bool,
+        skip_passwords: bool,
     ) -> Vec<Change> {
         if declared.missing.is_none() && are_equal(&declared.rules, live) {
             return Vec::new();
         }
-        let (wanted, now) = (self.state(&declared.rules), self.state(live));
-        let same_passwords = wanted.hashes == now.hashes;
-        let rights = differences(&wanted, &now, passwords_known);
+        let (wanted, actual) = (self.state(&declared.rules), self.state(live));
+        let same_passwords = wanted.hashes == actual.hashes;
+        let permission_notes = differences(&wanted, &actual, skip_passwords);
         let name = subject.name().unwrap_or_default().to_owned();
         let unknown = declared
             .missing
             .as_ref()
-            .filter(|_| !passwords_known)
+            .filter(|_| !skip_passwords)
             .map(|why| Change::unreadable(subject.clone(), why.clone()).at(declared.span));
-        if !rights.is_empty() {
-            let mut notes = rights;
-            let differ = !passwords_known && declared.missing.is_none() && !same_passwords;
+        if !permission_notes.is_empty() {
+            let mut notes = permission_notes;
+            let differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
             notes.extend(differ.then(|| "its passwords differ".to_owned()));
-            let lets_in = name == DEFAULT && is_open(&now) && !is_open(&wanted);
+            let lets_in = name == DEFAULT_USER && is_open(&actual) && !is_open(&wanted);
             notes.extend(lets_in.then(|| LETS_IN.to_owned()));
-            let action = self.action(&name, declared, &wanted, &now);
+            let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
-            let at_once = differ && !now.rights.free && matches!(action, Action::AfterCheck { .. });
-            let missing = at_once.then(|| missing_passwords(&subject, declared, &wanted, &now)).flatten();
-            let [should, is] = [&declared.rules, live].map(|rules| Side::Text(shown(rules)));
-            let difference = Change::new(subject, Class::Changed, should, is)
+            let add_separately =
+                differ && !actual.permissions.free && matches!(action, Action::AfterCheck { .. });
+            let missing =
+                add_separately.then(|| missing_passwords(&subject, declared, &wanted, &actual)).flatten();
+            let [wanted_rules, live_rules] =
+                [&declared.rules, live].map(|rules| Side::Text(display_rules(rules)));
+            let difference = Change::new(subject, Class::Changed, wanted_rules, live_rules)
                 .action(action)
                 .at(declared.span)
                 .note(notes.join("; "));
             let difference = Change { lets_in, ..difference };
             return std::iter::once(difference).chain(missing).chain(unknown).collect();
         }
-        if declared.missing.is_some() || passwords_known || same_passwords {
+        if declared.missing.is_some() || skip_passwords || same_passwords {
             return unknown.into_iter().collect();
         }
-        let missing = missing_passwords(&subject, declared, &wanted, &now);
-        missing.into_iter().chain(other_passwords(&subject, declared, &wanted, &now)).collect()
+        let missing = missing_passwords(&subject, declared, &wanted, &actual);
+        missing.into_iter().chain(other_passwords(&subject, declared, &wanted, &actual)).collect()
     }
 
     /// How to give a user the rights in the spec.
-    fn action(&self, name: &str, declared: &Account, wanted: &State, now: &State) -> Action {
-        if wanted.rights.free && !now.rights.free {
+    fn action(
+        &self,
+        name: &str,
+        declared: &ExpectedUser,
+        wanted: &EffectiveUser,
+        actual: &EffectiveUser,
+    ) -> Action {
+        if wanted.permissions.free && !actual.permissions.free {
             let risk = "anyone who reaches the port then gets in without a password; check who can";
-            let commands = self.set(name, declared, wanted, now);
+            let commands = self.setuser_commands(name, declared, wanted, actual);
             return Action::AfterCheck { risk: risk.to_owned(), user: None, commands };
         }
-        let commands = self.set(name, declared, wanted, now);
-        if !may_disconnect(declared, wanted, now) {
+        let commands = self.setuser_commands(name, declared, wanted, actual);
+        if !may_disconnect(declared, wanted, actual) {
             return Action::Commands(commands);
         }
         let risk = "clients that use it may lose their login or rights. See who they are".to_owned();
@@ -207,11 +214,17 @@ impl Server {
     }
 
     /// The commands that give a user the rights in the spec and its missing passwords.
-    fn set(&self, name: &str, declared: &Account, wanted: &State, now: &State) -> Vec<Command> {
+    fn setuser_commands(
+        &self,
+        name: &str,
+        declared: &ExpectedUser,
+        wanted: &EffectiveUser,
+        actual: &EffectiveUser,
+    ) -> Vec<Command> {
         let is_since = |major, minor| self.version >= Version::new(major, minor, 0);
         let mut words = vec!["ACL", "SETUSER", name, "resetkeys"];
-        let has_more = declared.missing.is_none() && !now.hashes.is_subset(&wanted.hashes);
-        let resets = has_more || now.rights.free != wanted.rights.free;
+        let has_extra_passwords = declared.missing.is_none() && !actual.hashes.is_subset(&wanted.hashes);
+        let resets = has_extra_passwords || actual.permissions.free != wanted.permissions.free;
         words.extend(resets.then_some("resetpass"));
         // The state of a new user, as after `reset`.
         let channels = if self.channels_open { "allchannels" } else { "resetchannels" };
@@ -219,18 +232,18 @@ impl Server {
         words.extend(is_since(7, 0).then_some("clearselectors"));
         words.push("-@all");
         let resets = resets || declared.rules.contains(&AclRule::Reset);
-        let rights = with_rules(&words, declared);
+        let command = with_rules(&words, declared);
         if resets {
-            return with_all_passwords(rights, name, declared);
+            return with_all_passwords(command, name, declared);
         }
-        std::iter::once(rights).chain(add_missing_passwords(name, declared, &now.hashes)).collect()
+        std::iter::once(command).chain(add_missing_passwords(name, declared, &actual.hashes)).collect()
     }
 
-    fn state(&self, rules: &[AclRule]) -> State {
-        let mut state = State {
-            rights: rights(rules, self.catalog, self.version, self.channels_open),
+    fn state(&self, rules: &[AclRule]) -> EffectiveUser {
+        let mut state = EffectiveUser {
+            permissions: rights(rules, self.catalog, self.version, self.channels_open),
             hashes: BTreeSet::new(),
-            unchecked: false,
+            skips_sanitizing: false,
         };
         for rule in rules {
             match rule {
@@ -239,9 +252,9 @@ impl Server {
                 AclRule::AddPassword(password) => drop(state.hashes.insert(sha256_hex(&password.0))),
                 AclRule::RemovePassword(password) => drop(state.hashes.remove(&sha256_hex(&password.0))),
                 AclRule::NoPass | AclRule::ResetPass => state.hashes.clear(),
-                AclRule::Reset => (state.hashes, state.unchecked) = (BTreeSet::new(), false),
-                AclRule::SkipSanitizePayload => state.unchecked = true,
-                AclRule::SanitizePayload => state.unchecked = false,
+                AclRule::Reset => (state.hashes, state.skips_sanitizing) = (BTreeSet::new(), false),
+                AclRule::SkipSanitizePayload => state.skips_sanitizing = true,
+                AclRule::SanitizePayload => state.skips_sanitizing = false,
                 _ => {}
             }
         }
@@ -250,50 +263,54 @@ impl Server {
 }
 
 /// Whether the rules are equal, apart from `sanitize-payload`, which is the default and which only some versions show.
-fn are_equal(one: &[AclRule], other: &[AclRule]) -> bool {
+fn are_equal(rules: &[AclRule], other: &[AclRule]) -> bool {
     let matters = |rule: &&AclRule| **rule != AclRule::SanitizePayload;
-    !one.contains(&AclRule::SkipSanitizePayload)
-        && one.iter().filter(matters).eq(other.iter().filter(matters))
+    !rules.contains(&AclRule::SkipSanitizePayload)
+        && rules.iter().filter(matters).eq(other.iter().filter(matters))
 }
 
 /// How the live state of a user differs from the wanted one, apart from passwords.
-fn differences(wanted: &State, now: &State, passwords_known: bool) -> Vec<String> {
+fn differences(wanted: &EffectiveUser, actual: &EffectiveUser, skip_passwords: bool) -> Vec<String> {
     let mut notes = Vec::new();
-    if wanted.rights.enabled != now.rights.enabled {
-        notes.push(if now.rights.enabled { "it is on" } else { "it is off" }.to_owned());
+    if wanted.permissions.enabled != actual.permissions.enabled {
+        notes.push(if actual.permissions.enabled { "it is on" } else { "it is off" }.to_owned());
     }
-    if wanted.rights.free != now.rights.free && !passwords_known {
-        let note = if now.rights.free { "it accepts any password" } else { "it requires a password" };
+    if wanted.permissions.free != actual.permissions.free && !skip_passwords {
+        let note = if actual.permissions.free { "it accepts any password" } else { "it requires a password" };
         notes.push(note.to_owned());
     }
-    if wanted.unchecked != now.unchecked {
-        let note =
-            if now.unchecked { "RESTORE payloads are not checked" } else { "RESTORE payloads are checked" };
+    if wanted.skips_sanitizing != actual.skips_sanitizing {
+        let note = if actual.skips_sanitizing {
+            "RESTORE payloads are not checked"
+        } else {
+            "RESTORE payloads are checked"
+        };
         notes.push(note.to_owned());
     }
-    notes.extend(access_differences(&wanted.rights.root, &now.rights.root));
+    notes.extend(access_differences(&wanted.permissions.root, &actual.permissions.root));
     let same = |a: &Vec<Access>, b: &Vec<Access>| {
-        let within = |a: &[Access], b: &[Access]| a.iter().all(|one| b.iter().any(|two| one.is_same(two)));
+        let within =
+            |a: &[Access], b: &[Access]| a.iter().all(|left| b.iter().any(|right| left.is_same(right)));
         a.len() == b.len() && within(a, b) && within(b, a)
     };
-    if !same(&wanted.rights.selectors, &now.rights.selectors) {
+    if !same(&wanted.permissions.selectors, &actual.permissions.selectors) {
         notes.push("its selectors differ".to_owned());
     }
     notes
 }
 
-fn access_differences(wanted: &Access, now: &Access) -> Vec<String> {
-    if wanted.is_same(now) {
+fn access_differences(wanted: &Access, actual: &Access) -> Vec<String> {
+    if wanted.is_same(actual) {
         return Vec::new();
     }
-    let more: Vec<String> = wanted.lacks(now).collect();
-    let less: Vec<String> = now.lacks(wanted).collect();
+    let extra: Vec<String> = wanted.lacks(actual).collect();
+    let lacking: Vec<String> = actual.lacks(wanted).collect();
     let mut notes = Vec::new();
-    if !more.is_empty() {
-        notes.push(format!("it may also run {}", listed(&more)));
+    if !extra.is_empty() {
+        notes.push(format!("it may also run {}", listed(&extra)));
     }
-    if !less.is_empty() {
-        notes.push(format!("it may not run {}", listed(&less)));
+    if !lacking.is_empty() {
+        notes.push(format!("it may not run {}", listed(&lacking)));
     }
     if notes.is_empty() {
         notes.push("its keys, channels or databases differ".to_owned());
@@ -303,10 +320,10 @@ fn access_differences(wanted: &Access, now: &Access) -> Vec<String> {
 
 /// The first names, and how many more there are.
 pub(super) fn listed(names: &[String]) -> String {
-    let shown = &names[..names.len().min(NAMED)];
+    let shown = &names[..names.len().min(MAX_LISTED_COMMANDS)];
     match names.len() - shown.len() {
         0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
+        extra => format!("{} and {extra} more", shown.join(", ")),
     }
 }
 
@@ -315,14 +332,14 @@ pub(super) fn wanted(
     declared: &Declared<'_>,
     version: Version,
     secrets: &Secrets<'_>,
-) -> BTreeMap<String, Account> {
+) -> BTreeMap<String, ExpectedUser> {
     if declared.users.is_empty() {
-        return BTreeMap::from([(DEFAULT.to_owned(), built_in(declared, version, secrets))]);
+        return BTreeMap::from([(DEFAULT_USER.to_owned(), built_in_user(declared, version, secrets))]);
     }
-    declared.users.iter().map(|user| (user.name.value.clone(), account(user, secrets))).collect()
+    declared.users.iter().map(|user| (user.name.value.clone(), expected_user(user, secrets))).collect()
 }
 
-fn account(user: &User, secrets: &Secrets<'_>) -> Account {
+fn expected_user(user: &User, secrets: &Secrets<'_>) -> ExpectedUser {
     let mut rules: Vec<AclRule> = user.rules.iter().map(|rule| rule.value.clone()).collect();
     let mut why = None;
     let mut hashes = Vec::new();
@@ -338,16 +355,16 @@ fn account(user: &User, secrets: &Secrets<'_>) -> Account {
     if why.is_some() && hashes.is_empty() {
         hashes.push(AclRule::ResetPass);
     }
-    let plain = rules.clone();
-    let at = password_place(&rules);
-    rules.splice(at..at, hashes);
-    let passwords = user.passwords.iter().map(|password| known(&password.value, secrets)).collect();
-    Account { rules, span: Some(user.name.span), missing: why, plain, passwords }
+    let rules_without_passwords = rules.clone();
+    let index = password_place(&rules);
+    rules.splice(index..index, hashes);
+    let passwords = user.passwords.iter().map(|password| with_hash(&password.value, secrets)).collect();
+    ExpectedUser { rules, span: Some(user.name.span), missing: why, rules_without_passwords, passwords }
 }
 
 /// The default user of a server without declared users. It has all rights, and `requirepass` as its password if there
 /// is one.
-fn built_in(declared: &Declared<'_>, version: Version, secrets: &Secrets<'_>) -> Account {
+fn built_in_user(declared: &Declared<'_>, version: Version, secrets: &Secrets<'_>) -> ExpectedUser {
     let has_channels = version >= Version::new(6, 2, 0);
     let requirepass = declared.requirepass;
     let reference = requirepass.and_then(|setting| match &setting.value {
@@ -367,30 +384,36 @@ fn built_in(declared: &Declared<'_>, version: Version, secrets: &Secrets<'_>) ->
     // ACLs have channels since 6.2.
     all.extend(has_channels.then_some(AclRule::AllChannels));
     all.push(AclRule::AllCommands);
-    let open = reference.is_none().then_some(AclRule::NoPass);
-    let plain = [AclRule::On].into_iter().chain(open).chain(all.iter().cloned()).collect();
+    let nopass = reference.is_none().then_some(AclRule::NoPass);
+    let rules_without_passwords =
+        [AclRule::On].into_iter().chain(nopass).chain(all.iter().cloned()).collect();
     rules.extend(all);
     let span = requirepass.and_then(|setting| setting.value_span).unwrap_or(declared.span);
-    let passwords = reference.into_iter().map(|reference| known(&reference.into(), secrets)).collect();
-    Account { rules, span: Some(span), missing: why, plain, passwords }
+    let passwords = reference.into_iter().map(|reference| with_hash(&reference.into(), secrets)).collect();
+    ExpectedUser { rules, span: Some(span), missing: why, rules_without_passwords, passwords }
 }
 
 /// Where a password is, with its hash if this machine has it.
-fn known(password: &UserPassword, secrets: &Secrets<'_>) -> (UserPassword, Option<String>) {
+fn with_hash(password: &UserPassword, secrets: &Secrets<'_>) -> (UserPassword, Option<String>) {
     let secret = secrets.get(&password.secret);
     (password.clone(), secret.and_then(|secret| password_hash(password, &secret)))
 }
 
 /// Passwords in the spec that a user lacks. Adding them disconnects no one, whatever else differs.
-fn missing_passwords(subject: &Subject, declared: &Account, wanted: &State, now: &State) -> Option<Change> {
-    let count = wanted.hashes.difference(&now.hashes).count();
-    let live = if now.hashes.is_empty() { Side::Absent } else { Side::Secret };
+fn missing_passwords(
+    subject: &Subject,
+    declared: &ExpectedUser,
+    wanted: &EffectiveUser,
+    actual: &EffectiveUser,
+) -> Option<Change> {
+    let count = wanted.hashes.difference(&actual.hashes).count();
+    let live = if actual.hashes.is_empty() { Side::Absent } else { Side::Secret };
     let verb = if count == 1 { "is" } else { "are" };
     let name = subject.name().unwrap_or_default();
     (count > 0).then(|| {
         Change::new(subject.clone(), Class::Changed, Side::Secret, live)
             .note(format!("{} in the spec {verb} not accepted", counted(count, "password")))
-            .action(Action::Commands(add_missing_passwords(name, declared, &now.hashes)))
+            .action(Action::Commands(add_missing_passwords(name, declared, &actual.hashes)))
             .at(declared.span)
     })
 }
@@ -399,8 +422,13 @@ fn missing_passwords(subject: &Subject, declared: &Account, wanted: &State, now:
 pub(super) const OTHER_PASSWORD: &str = "other password";
 
 /// Passwords of a user that are not in the spec.
-fn other_passwords(subject: &Subject, declared: &Account, wanted: &State, now: &State) -> Option<Change> {
-    let count = now.hashes.difference(&wanted.hashes).count();
+fn other_passwords(
+    subject: &Subject,
+    declared: &ExpectedUser,
+    wanted: &EffectiveUser,
+    actual: &EffectiveUser,
+) -> Option<Change> {
+    let count = actual.hashes.difference(&wanted.hashes).count();
     let live = Side::Text(counted(count, OTHER_PASSWORD));
     let verb = if count == 1 { "is" } else { "are" };
     let name = subject.name().unwrap_or_default();
@@ -408,7 +436,7 @@ fn other_passwords(subject: &Subject, declared: &Account, wanted: &State, now: &
         let reset = Command::new(["ACL", "SETUSER", name, "resetpass"]);
         let commands = with_all_passwords(reset, name, declared);
         let risk = "clients with other passwords than in the spec can then no longer log in. Make sure that none of these uses one";
-        let action = if may_disconnect(declared, wanted, now) {
+        let action = if may_disconnect(declared, wanted, actual) {
             Action::AfterCheck { risk: risk.to_owned(), user: Some(name.to_owned()), commands }
         } else {
             Action::Commands(commands)
@@ -421,24 +449,24 @@ fn other_passwords(subject: &Subject, declared: &Account, wanted: &State, now: &
 }
 
 /// Whether anyone can log in and run commands.
-fn is_open(state: &State) -> bool {
-    state.rights.enabled && state.rights.free && !state.rights.root.has_no_commands()
+fn is_open(state: &EffectiveUser) -> bool {
+    state.permissions.enabled && state.permissions.free && !state.permissions.root.has_no_commands()
 }
 
 /// Whether clients could lose their login or rights.
-fn may_disconnect(declared: &Account, wanted: &State, now: &State) -> bool {
-    let (to, from) = (&wanted.rights, &now.rights);
-    let can_log_in = from.enabled && (from.free || !now.hashes.is_empty());
+fn may_disconnect(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &EffectiveUser) -> bool {
+    let (to, from) = (&wanted.permissions, &actual.permissions);
+    let can_log_in = from.enabled && (from.free || !actual.hashes.is_empty());
     let keeps_login = to.enabled
         && to.free == from.free
-        && (declared.missing.is_some() || now.hashes.is_subset(&wanted.hashes));
-    let keeps_rights = to.root.includes(&from.root) && from.selectors.is_empty();
-    can_log_in && !(keeps_login && keeps_rights)
+        && (declared.missing.is_some() || actual.hashes.is_subset(&wanted.hashes));
+    let keeps_permissions = to.root.includes(&from.root) && from.selectors.is_empty();
+    can_log_in && !(keeps_login && keeps_permissions)
 }
 
 /// The users of the server with their rules, or why these cannot be parsed; and why users may be missing in the list.
-#[expect(clippy::type_complexity, reason = "made and taken apart in this file")]
-fn live(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, String>)>, Option<String>) {
+#[expect(clippy::type_complexity, reason = "the only caller destructures it")]
+fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, String>)>, Option<String>) {
     let file = AclFile::parse(lines.join(&b'\n'));
     let broken = file.errors().count();
     let users: Vec<_> = file
@@ -453,8 +481,8 @@ fn live(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, String>)>, Opti
             (name, rules)
         })
         .collect();
-    let lost = users.is_empty() || users.len() != lines.len();
-    let why = lost.then(|| format!("{} of ACL LIST cannot be parsed", counted(broken.max(1), "line")));
+    let incomplete = users.is_empty() || users.len() != lines.len();
+    let why = incomplete.then(|| format!("{} of ACL LIST cannot be parsed", counted(broken.max(1), "line")));
     (users, why)
 }
 
@@ -467,8 +495,8 @@ pub(super) fn channels_open(set: Option<&Setting>, identity: &Identity) -> bool 
 }
 
 /// Rules as text, without passwords.
-fn shown(rules: &[AclRule]) -> String {
-    let words = rules.iter().filter(|rule| !is_password(rule)).filter_map(written);
+fn display_rules(rules: &[AclRule]) -> String {
+    let words = rules.iter().filter(|rule| !is_password(rule)).filter_map(rule_text);
     words.collect::<Vec<_>>().join(" ")
 }
 
@@ -484,51 +512,53 @@ fn is_password(rule: &AclRule) -> bool {
     )
 }
 
-fn written(rule: &AclRule) -> Option<String> {
+fn rule_text(rule: &AclRule) -> Option<String> {
     write_rule(rule).ok().map(|word| String::from_utf8_lossy(&word).into_owned())
 }
 
 /// The commands that create a user as in the spec.
-fn create(name: &str, declared: &Account) -> Vec<Command> {
+fn create(name: &str, declared: &ExpectedUser) -> Vec<Command> {
     with_all_passwords(with_rules(&["ACL", "SETUSER", name, "reset"], declared), name, declared)
 }
 
 /// Adds the passwords in the spec to a command that removes all passwords of a user. The first one is part of the same
 /// command, so that the user always has a password.
-fn with_all_passwords(command: Command, name: &str, declared: &Account) -> Vec<Command> {
+fn with_all_passwords(command: Command, name: &str, declared: &ExpectedUser) -> Vec<Command> {
     let references: Vec<&UserPassword> = declared.passwords.iter().map(|(reference, _)| reference).collect();
     let Some((first, others)) = references.split_first() else { return vec![command] };
     let needs = others.iter().map(|reference| reference.secret.clone()).collect();
-    let command = Command { needs, ..command.password(sign(first), &first.secret) };
+    let command = Command { needs, ..command.password(password_prefix(first), &first.secret) };
     let others = others.iter().map(|reference| add_password(name, reference));
     std::iter::once(command).chain(others).collect()
 }
 
 /// The commands that add the missing passwords of a user.
-fn add_missing_passwords(name: &str, declared: &Account, now: &BTreeSet<String>) -> Vec<Command> {
-    let lacks = |hash: &Option<String>| hash.as_ref().is_some_and(|hash| !now.contains(hash));
+fn add_missing_passwords(name: &str, declared: &ExpectedUser, actual: &BTreeSet<String>) -> Vec<Command> {
+    let lacks = |hash: &Option<String>| hash.as_ref().is_some_and(|hash| !actual.contains(hash));
     let lacking = declared.passwords.iter().filter(|(_, hash)| lacks(hash));
     lacking.map(|(reference, _)| add_password(name, reference)).collect()
 }
 
 fn add_password(name: &str, password: &UserPassword) -> Command {
-    Command::new(["ACL", "SETUSER", name]).password(sign(password), &password.secret)
+    Command::new(["ACL", "SETUSER", name]).password(password_prefix(password), &password.secret)
 }
 
 /// What comes before a password in ACL rules.
-fn sign(password: &UserPassword) -> &'static str {
+fn password_prefix(password: &UserPassword) -> &'static str {
     if password.hashed { "#" } else { ">" }
 }
 
 /// Adds a user's rules to a command, without passwords.
-fn with_rules(words: &[&str], declared: &Account) -> Command {
+fn with_rules(words: &[&str], declared: &ExpectedUser) -> Command {
     let mut command = Command::new(words.iter().copied());
-    command.words.extend(declared.plain.iter().filter(|rule| !is_password(rule)).filter_map(written));
+    command.words.extend(
+        declared.rules_without_passwords.iter().filter(|rule| !is_password(rule)).filter_map(rule_text),
+    );
     command
 }
 
 /// A name, quoted for redis-cli.
-pub(super) fn word(name: &str) -> String {
+pub(super) fn quote_arg(name: &str) -> String {
     crate::servers::text::conf::quote_conf(name.as_bytes())
         .map_or_else(|_| name.to_owned(), std::borrow::Cow::into_owned)
 }

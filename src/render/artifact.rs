@@ -1,6 +1,4 @@
-//! What rendering makes.
-
-use std::fmt;
+//! Rendered files and their metadata.
 
 use serde::{Serialize, Serializer};
 
@@ -12,94 +10,76 @@ use super::bytes::Bytes;
 /// One rendered file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Artifact {
-    /// Where it belongs below the output folder: relative, parts separated by `/`.
+    /// Relative to the output directory, with `/` as the separator.
     pub path: String,
-    /// The whole content. Files for people and shells end with a line break.
     pub bytes: Bytes,
-    /// How it meets a file that is already there.
     pub install: Install,
     /// Permissions on the server: 0o644, 0o640, 0o600 or 0o755.
     pub mode: u32,
-    /// The folder of its deployment or set of sentinels, the first part of the path; empty for the
-    /// manifest, which belongs to all.
+    /// The directory of its deployment or Sentinel set. Empty for files of the whole spec, such as the manifest.
     pub deployment: String,
     /// The node it is for; `None` if it is for all nodes of the deployment.
     pub node: Option<NodeId>,
-    /// The secrets that belong in it, in the order of their places.
+    /// The secrets that it needs, in file order.
     pub secrets: Vec<SecretSlot>,
 }
 
 impl Artifact {
-    /// The mode as `chmod` takes it, four digits.
+    /// The mode as four octal digits.
     pub fn mode_text(&self) -> String {
         format!("{:04o}", self.mode)
     }
 }
 
-/// Permissions of what anybody may read.
-pub(super) const PUBLIC: u32 = 0o644;
-/// Permissions of what the server's own group may read.
-pub(super) const GROUP: u32 = 0o640;
-/// Permissions of what holds secrets.
-pub(super) const PRIVATE: u32 = 0o600;
-/// Permissions of scripts.
-pub(super) const SCRIPT: u32 = 0o755;
+pub(super) const PUBLIC_MODE: u32 = 0o644;
+pub(super) const GROUP_MODE: u32 = 0o640;
+pub(super) const PRIVATE_MODE: u32 = 0o600;
+pub(super) const SCRIPT_MODE: u32 = 0o755;
 
-/// How a file meets one that is already in its place.
+/// What to do if the file already exists on the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Install {
-    /// It takes the other's place.
+    /// Overwrite it.
     Replace,
-    /// It is put there only where there is none.
+    /// Keep it.
     Seed,
-    /// It takes the other's place, and what the server itself wrote there is carried over.
+    /// Overwrite it, but keep the state that the server has saved in it.
     Merge,
 }
 
-/// A secret and the place in a file where it belongs.
+/// A secret that a file needs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretSlot {
-    /// Where the secret comes from.
     pub secret: SecretRef,
-    /// Where it belongs.
     pub place: SecretPlace,
-    /// Whether the rendered file holds it; else it is left out, and belongs in before the server starts.
+    /// Whether the rendered file contains the value. If not, `start.sh` adds it.
     pub filled: bool,
 }
 
-/// Where in a file a secret belongs.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+/// Where a secret goes. It is displayed as the words that precede the secret in the file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
 pub enum SecretPlace {
     /// The argument of a directive.
+    #[strum(to_string = "{0}")]
     Directive(String),
     /// A password of an ACL user.
+    #[strum(to_string = "user {0}")]
     User(String),
     /// The SHA-256 of a password of an ACL user.
+    #[strum(to_string = "user {0} #")]
     UserHash(String),
     /// The last argument of one of Sentinel's own settings, such as `auth-pass NAME` or `sentinel-pass`.
+    #[strum(to_string = "sentinel {0}")]
     Sentinel(String),
 }
 
 impl SecretPlace {
-    /// The place of a user's password.
-    pub(super) fn of_password(user: &str, password: &UserPassword) -> Self {
+    pub(super) fn for_password(user: &str, password: &UserPassword) -> Self {
         if password.hashed {
             SecretPlace::UserHash(user.to_owned())
         } else {
             SecretPlace::User(user.to_owned())
-        }
-    }
-}
-
-impl fmt::Display for SecretPlace {
-    /// The words before the secret in its file.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SecretPlace::Directive(name) => f.write_str(name),
-            SecretPlace::User(name) => write!(f, "user {name}"),
-            SecretPlace::UserHash(name) => write!(f, "user {name} #"),
-            SecretPlace::Sentinel(words) => write!(f, "sentinel {words}"),
         }
     }
 }

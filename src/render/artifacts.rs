@@ -1,4 +1,4 @@
-//! Files that the spec declares: rendered from own templates, for each node, each deployment, or once.
+//! Renders the `[artifacts]` of a spec from custom templates: for each node, for each deployment, or once.
 
 use minijinja::Value;
 use minijinja::value::Serde;
@@ -7,31 +7,33 @@ use crate::model::{Model, OwnArtifact};
 use crate::spec::{ArtifactEngine, Per};
 
 use super::artifact::Install;
-use super::data::{Architecture, Built, FORMAT, Host, PerArchitecture, PerDeployment, PerNode};
-use super::run::{Place, Run};
+use super::data::{Architecture, FORMAT, GroupData, Host, PerArchitecture, PerDeployment, PerNode};
+use super::renderer::{FileLocation, Renderer};
 
-/// Adds the artifacts whose folder is wanted; of one for everything, the first part of its path.
-pub(super) fn emit(run: &mut Run<'_>, wanted: impl Fn(&str) -> bool) {
-    let model = run.model;
+/// `wanted` selects deployments by directory, and global artifacts by the first component of their path.
+pub(super) fn emit(renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
+    let model = renderer.model;
     if model.own.artifacts.is_empty() {
         return;
     }
-    let top = |artifact: &OwnArtifact| {
+    let is_wanted_global = |artifact: &OwnArtifact| {
         artifact.per == Per::Architecture && wanted(artifact.path.split('/').next().unwrap_or_default())
     };
-    let everything = model.own.artifacts.iter().any(top);
-    let architecture = Architecture::of(model, |folder| everything || wanted(folder));
+    let needs_all = model.own.artifacts.iter().any(is_wanted_global);
+    let architecture = Architecture::new(model, |dir| needs_all || wanted(dir));
     for artifact in &model.own.artifacts {
         match artifact.per {
-            Per::Architecture if top(artifact) => for_everything(run, artifact, &architecture),
+            Per::Architecture if is_wanted_global(artifact) => {
+                for_architecture(renderer, artifact, &architecture)
+            }
             Per::Architecture | Per::User => {}
             Per::Node | Per::Deployment => {
-                let chosen = architecture.all().filter(|built| wanted(&built.folder));
-                for built in chosen.filter(|built| artifact.is_for(built.kind, &built.name)) {
+                let chosen = architecture.all().filter(|group| wanted(&group.folder));
+                for group in chosen.filter(|group| artifact.is_for(group.kind, &group.name)) {
                     if artifact.per == Per::Node {
-                        for_nodes(run, artifact, built);
+                        for_nodes(renderer, artifact, group);
                     } else {
-                        for_deployment(run, artifact, built);
+                        for_deployment(renderer, artifact, group);
                     }
                 }
             }
@@ -47,43 +49,43 @@ pub(super) fn servers(model: &Model) -> Vec<(ArtifactEngine, &str)> {
     redis.chain(memcached).chain(sentinels).collect()
 }
 
-fn for_everything(run: &mut Run<'_>, artifact: &OwnArtifact, architecture: &Architecture) {
-    let records = |list: &[Built]| list.iter().map(|built| built.record.clone()).collect();
+fn for_architecture(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, architecture: &Architecture) {
+    let records = |list: &[GroupData]| list.iter().map(|group| group.record.clone()).collect();
     let data = PerArchitecture {
         format: FORMAT,
-        spec: &run.model.name,
-        hosts: run.model.hosts.iter().map(Host::from).collect(),
+        spec: &renderer.model.name,
+        hosts: renderer.model.hosts.iter().map(Host::from).collect(),
         deployments: records(&architecture.deployments),
         sentinels: records(&architecture.sentinels),
     };
-    run.declare(artifact.path.value.clone(), artifact.path.span);
-    run.add_filled(
+    renderer.declare(artifact.path.value.clone(), artifact.path.span);
+    renderer.try_add_global(
         &artifact.path,
         artifact.mode,
-        run.own.fill(&artifact.template, &Value::from(Serde(data))),
+        renderer.custom.render(&artifact.template, &Value::from(Serde(data))),
     );
 }
 
-fn for_deployment(run: &mut Run<'_>, artifact: &OwnArtifact, built: &Built) {
-    let data = PerDeployment { format: FORMAT, spec: &run.model.name, deployment: built.record.clone() };
-    let place = Place { folder: &built.folder, node: None, file: &artifact.path };
-    add(run, artifact, place, &Value::from(Serde(data)));
+fn for_deployment(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, group: &GroupData) {
+    let data = PerDeployment { format: FORMAT, spec: &renderer.model.name, deployment: group.record.clone() };
+    let location = FileLocation { dir: &group.folder, node: None, file: &artifact.path };
+    add(renderer, artifact, location, &Value::from(Serde(data)));
 }
 
-fn for_nodes(run: &mut Run<'_>, artifact: &OwnArtifact, built: &Built) {
-    for (id, node) in &built.nodes {
-        let spec = &run.model.name;
-        let (node, deployment) = (node.clone(), built.record.clone());
+fn for_nodes(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, group: &GroupData) {
+    for (id, node) in &group.nodes {
+        let spec = &renderer.model.name;
+        let (node, deployment) = (node.clone(), group.record.clone());
         let data = PerNode { format: FORMAT, spec, node, deployment };
-        let place = Place { folder: &built.folder, node: Some(id), file: &artifact.path };
-        add(run, artifact, place, &Value::from(Serde(data)));
+        let location = FileLocation { dir: &group.folder, node: Some(id), file: &artifact.path };
+        add(renderer, artifact, location, &Value::from(Serde(data)));
     }
 }
 
-fn add(run: &mut Run<'_>, artifact: &OwnArtifact, place: Place<'_>, data: &Value) {
-    run.declare(run.path(place), artifact.path.span);
-    match run.own.fill(&artifact.template, data) {
-        Ok(text) => run.add(place, Install::Replace, artifact.mode, text.into_bytes(), Vec::new()),
-        Err(problem) => run.fail(place, problem),
+fn add(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, location: FileLocation<'_>, data: &Value) {
+    renderer.declare(renderer.path(location), artifact.path.span);
+    match renderer.custom.render(&artifact.template, data) {
+        Ok(text) => renderer.add(location, Install::Replace, artifact.mode, text.into_bytes(), Vec::new()),
+        Err(problem) => renderer.fail(location, problem),
     }
 }

@@ -1,4 +1,4 @@
-//! The typed document behind a configuration file: directives in sections, quoted here and nowhere else.
+//! Builds configuration files from quoted directives, grouped into sections.
 
 use std::collections::BTreeMap;
 
@@ -27,18 +27,17 @@ pub(super) fn push_comment(text: &mut String, comment: &str) {
 
 /// A part of a configuration file under a heading; the order is that of the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Section {
-    /// As redis.conf has them.
+pub(super) enum ConfSection {
+    /// A section of the stock redis.conf.
     Known(Group),
-    /// Directives that a module brings.
-    OfModules,
+    ModuleSettings,
 }
 
-impl Section {
+impl ConfSection {
     const fn heading(self) -> &'static str {
         let group = match self {
-            Section::OfModules => return "Settings of modules",
-            Section::Known(group) => group,
+            ConfSection::ModuleSettings => return "Settings of modules",
+            ConfSection::Known(group) => group,
         };
         match group {
             Group::Includes => "Includes",
@@ -74,25 +73,30 @@ impl Section {
 
 /// The lines of settings, by section and name.
 #[derive(Debug, Default)]
-pub(super) struct Block<'m>(BTreeMap<(Section, &'m str), Lines>);
+pub(super) struct ConfBlock<'m>(BTreeMap<(ConfSection, &'m str), SettingLines>);
 
 /// The lines of a setting, and the secrets that belong in them.
 #[derive(Debug)]
-struct Lines {
+struct SettingLines {
     text: String,
     secrets: Vec<SecretSlot>,
 }
 
-impl<'m> Block<'m> {
-    /// Adds the lines of a setting.
-    pub(super) fn add(&mut self, section: Section, name: &'m str, text: String, secrets: Vec<SecretSlot>) {
-        self.0.insert((section, name), Lines { text, secrets });
+impl<'m> ConfBlock<'m> {
+    pub(super) fn add(
+        &mut self,
+        section: ConfSection,
+        name: &'m str,
+        text: String,
+        secrets: Vec<SecretSlot>,
+    ) {
+        self.0.insert((section, name), SettingLines { text, secrets });
     }
 
-    /// The text with `own` laid over the block, one heading per section, and the secrets in its order.
-    pub(super) fn overlaid(&self, own: &Block<'_>) -> (String, Vec<SecretSlot>) {
+    /// Returns the text and its secrets. Settings in `overrides` replace those of this block.
+    pub(super) fn render_with(&self, overrides: &ConfBlock<'_>) -> (String, Vec<SecretSlot>) {
         let mut all: BTreeMap<_, _> = self.0.iter().collect();
-        all.extend(&own.0);
+        all.extend(&overrides.0);
         let (mut text, mut secrets, mut last) = (String::new(), Vec::new(), None);
         for ((section, _), lines) in all {
             if last.replace(section) != Some(section) {
@@ -110,38 +114,38 @@ impl<'m> Block<'m> {
 mod tests {
     use super::*;
 
-    fn block<'l>(lines: &[(Group, &'l str, &str)]) -> Block<'l> {
-        let mut block = Block::default();
+    fn block<'l>(lines: &[(Group, &'l str, &str)]) -> ConfBlock<'l> {
+        let mut block = ConfBlock::default();
         for (group, name, value) in lines {
             let mut text = String::new();
             push_line(&mut text, name, &[value]).unwrap();
-            block.add(Section::Known(*group), name, text, Vec::new());
+            block.add(ConfSection::Known(*group), name, text, Vec::new());
         }
         block
     }
 
     #[test]
-    fn sections_in_the_order_of_the_file_and_names_within() {
+    fn settings_are_sorted_by_section_and_name() {
         let shared = block(&[
             (Group::Snapshotting, "dir", "/data"),
             (Group::Network, "port", "6379"),
             (Group::Network, "bind", "10.0.0.1"),
         ]);
-        let own = block(&[
+        let overrides = block(&[
             (Group::Network, "port", "6380"),
             (Group::Tls, "tls-port", "1"),
             (Group::Snapshotting, "dbfilename", "a b"),
         ]);
         assert_eq!(
-            shared.overlaid(&own).0,
+            shared.render_with(&overrides).0,
             "# Network\nbind 10.0.0.1\nport 6380\n\n# TLS\ntls-port 1\n\n\
              # Snapshotting\ndbfilename \"a b\"\ndir /data\n"
         );
         assert_eq!(
-            shared.overlaid(&Block::default()).0,
+            shared.render_with(&ConfBlock::default()).0,
             "# Network\nbind 10.0.0.1\nport 6379\n\n# Snapshotting\ndir /data\n"
         );
-        assert_eq!(Block::default().overlaid(&Block::default()).0, "");
+        assert_eq!(ConfBlock::default().render_with(&ConfBlock::default()).0, "");
     }
 
     #[test]

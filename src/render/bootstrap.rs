@@ -5,41 +5,46 @@ use crate::servers::catalog::Engine;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::shell::quote;
 
-use super::artifact::{Install, SCRIPT};
+use super::artifact::{Install, SCRIPT_MODE};
 use super::error::Problem;
-use super::run::{Place, Run};
+use super::renderer::{FileLocation, Renderer};
 use super::{cluster_script, replicas_script};
 
-/// Adds the scripts of a deployment whose nodes belong together.
-pub(super) fn emit(run: &mut Run<'_>, deployment: &Deployment) {
+/// Adds the scripts of a cluster or a replicated deployment.
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     match &deployment.topology {
         Topology::Standalone => {}
         Topology::Cluster { shards } => {
             for (file, template) in
                 [("bootstrap.sh", "bootstrap-cluster.sh.j2"), ("move-slots.sh", "move-slots.sh.j2")]
             {
-                let text = cluster_script::script(run, deployment, shards, template);
-                add(run, deployment, file, text);
+                let text = cluster_script::script(renderer, deployment, shards, template);
+                add(renderer, deployment, file, text);
             }
         }
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
             if deployment.nodes.len() > 1 {
-                let text = replicas_script::script(run, deployment, *primary);
-                add(run, deployment, "bootstrap.sh", text);
+                let text = replicas_script::script(renderer, deployment, *primary);
+                add(renderer, deployment, "bootstrap.sh", text);
             }
         }
     }
 }
 
-fn add(run: &mut Run<'_>, deployment: &Deployment, file: &'static str, text: Result<String, Problem>) {
-    let place = Place { folder: &deployment.name, node: None, file };
+fn add(
+    renderer: &mut Renderer<'_>,
+    deployment: &Deployment,
+    file: &'static str,
+    text: Result<String, Problem>,
+) {
+    let location = FileLocation { dir: &deployment.name, node: None, file };
     match text {
-        Ok(text) => run.add(place, Install::Replace, SCRIPT, text.into_bytes(), Vec::new()),
-        Err(problem) => run.fail(place, problem),
+        Ok(text) => renderer.add(location, Install::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new()),
+        Err(problem) => renderer.fail(location, problem),
     }
 }
 
-/// The client program of an engine.
+/// The client binary of an engine.
 pub const fn client(engine: Engine) -> &'static str {
     match engine {
         Engine::Valkey => "valkey-cli",
@@ -47,29 +52,29 @@ pub const fn client(engine: Engine) -> &'static str {
     }
 }
 
-/// Whether clients find nothing but TLS.
+/// Whether the plaintext port is closed.
 pub(super) fn tls_only(deployment: &Deployment) -> bool {
     deployment.tls.is_some_and(|tls| !tls.plain_too)
 }
 
 /// One arm of a script's `case` over its nodes: variables and their values, quoted for sh.
-pub(super) fn arm(number: usize, variables: &[(&str, &str)]) -> Result<String, Problem> {
+pub(super) fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<String, Problem> {
     let mut text = format!("        {number})");
     for (name, value) in variables {
         text.push(' ');
         text.push_str(name);
         text.push('=');
-        text.push_str(&word(value)?);
+        text.push_str(&shell_word(value)?);
     }
     text.push_str(" ;;\n");
     Ok(text)
 }
 
-/// A word of sh as the value of a variable: in quotes unless it begins with a digit, for shellcheck takes
-/// `deployment=jobs` for a forgotten `$( )`.
-pub(super) fn word(value: &str) -> Result<String, Problem> {
-    let unwritable = |cause: Unrepresentable| Problem::unrepresentable(value, cause);
-    let word = quote(value).map_err(unwritable)?;
-    let done = word.starts_with('\'') || word.starts_with(|c: char| c.is_ascii_digit());
-    Ok(if done { word.into_owned() } else { format!("'{word}'") })
+/// Quotes a value for a shell assignment. Even plain words get quotes, because shellcheck reads `deployment=jobs` as
+/// a forgotten `$( )`.
+pub(super) fn shell_word(value: &str) -> Result<String, Problem> {
+    let unrepresentable = |cause: Unrepresentable| Problem::unrepresentable(value, cause);
+    let quoted = quote(value).map_err(unrepresentable)?;
+    let is_safe = quoted.starts_with('\'') || quoted.starts_with(|c: char| c.is_ascii_digit());
+    Ok(if is_safe { quoted.into_owned() } else { format!("'{quoted}'") })
 }

@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use sha2::{Digest, Sha256};
 
-/// The whole content of a file.
+/// File content that `Debug` does not print, because it may contain secrets.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Bytes(Vec<u8>);
 
@@ -36,7 +36,6 @@ impl From<String> for Bytes {
 }
 
 impl fmt::Debug for Bytes {
-    /// Only the length: the content may hold secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Bytes({})", self.len())
     }

@@ -1,25 +1,25 @@
-//! A client for each user with keyspaces: ours for Python, and those from the spec's own templates.
+//! Renders the built-in Python client and the `per = "user"` artifacts for each user with keyspaces.
 
 use minijinja::Value;
 use minijinja::value::Serde;
 
 use super::data::PerUser;
-use super::run::Run;
+use super::renderer::Renderer;
 use crate::model::identifier;
 use crate::spec::Per;
 
-pub(super) fn emit(run: &mut Run<'_>) {
-    let model = run.model;
+pub(super) fn emit(renderer: &mut Renderer<'_>) {
+    let model = renderer.model;
     for data in PerUser::all(model) {
         let path = format!("clients/python/{}.py", identifier(&data.user));
-        run.add_filled(&path, 0o644, run.templates.render("clients/python.py.j2", &data));
+        renderer.try_add_global(&path, 0o644, renderer.templates.render("clients/python.py.j2", &data));
         for artifact in model.own.artifacts.iter().filter(|artifact| artifact.per == Per::User) {
             let path = format!("clients/{}/{}", data.user, artifact.path.value);
-            run.declare(path.clone(), artifact.path.span);
-            run.add_filled(
+            renderer.declare(path.clone(), artifact.path.span);
+            renderer.try_add_global(
                 &path,
                 artifact.mode,
-                run.own.fill(&artifact.template, &Value::from(Serde(&data))),
+                renderer.custom.render(&artifact.template, &Value::from(Serde(&data))),
             );
         }
     }

@@ -6,40 +6,36 @@ use crate::model::{Deployment, Derivation, Shard, Slots};
 use crate::servers::catalog::acl;
 
 use super::block::one_line;
-use super::bootstrap::{arm, client, tls_only, word};
+use super::bootstrap::{case_arm, client, shell_word, tls_only};
 use super::endpoint::meeting;
 use super::error::Problem;
-use super::run::Run;
+use super::renderer::Renderer;
 
-/// What `bootstrap-cluster.sh.j2` and `move-slots.sh.j2` see.
+/// The context of `bootstrap-cluster.sh.j2` and `move-slots.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
 struct ClusterScript<'a> {
-    /// The spec's name.
     spec: &'a str,
-    /// The deployment's name.
     deployment: &'a str,
-    /// The deployment's name as a word of sh.
+    /// The deployment name, quoted for sh.
     deployment_word: String,
-    /// The client program.
     client: &'a str,
     /// Whether clients use TLS by default.
     tls: bool,
-    /// The number of nodes.
     nodes: usize,
     /// The arms of the `case` over the nodes.
     arms: String,
-    /// Whether a node is met by a host name, which has to be looked up first.
+    /// Whether any node has a host name, which must be resolved for `CLUSTER MEET`.
     names: bool,
     /// The subcommand of CLUSTER that moves whole slots: `migrateslots` or `migration`. Empty if a version of the
     /// deployment has neither.
     migration: &'a str,
-    /// The user that replicas log in as, as a word of sh; empty if that is the default user.
+    /// The user that replicas log in as, quoted for sh; empty if that is the default user.
     replication_user: String,
 }
 
-/// Writes a script. Nodes are numbered from 1: every shard's first primary, then every shard's replicas.
+/// Writes a script. Nodes are numbered from 1: every shard's initial primary, then every shard's replicas.
 pub(super) fn script(
-    run: &Run<'_>,
+    renderer: &Renderer<'_>,
     deployment: &Deployment,
     shards: &[Shard],
     template: &str,
@@ -50,15 +46,15 @@ pub(super) fn script(
     let replicas =
         shards.iter().flat_map(|shard| shard.replicas.iter().map(move |replica| (*shard, *replica)));
     let (mut arms, mut nodes, mut names) = (String::new(), 0, false);
-    for (shard, place) in primaries.chain(replicas) {
-        let Some(node) = deployment.nodes.get(place) else { continue };
+    for (shard, index) in primaries.chain(replicas) {
+        let Some(node) = deployment.nodes.get(index) else { continue };
         nodes += 1;
-        let host = run.model.host(node.host);
+        let host = renderer.model.host(node.host);
         let meeting = meeting(deployment, node);
         let meet_host = meeting.address.as_deref().unwrap_or(&host.address.value);
         names |= meet_host.parse::<std::net::IpAddr>().is_err();
         let number = |number: u16| number.to_string();
-        arms.push_str(&arm(
+        arms.push_str(&case_arm(
             nodes,
             &[
                 ("name", &node.id.0),
@@ -68,24 +64,24 @@ pub(super) fn script(
                 ("meet_port", &number(meeting.port)),
                 ("meet_bus", &meeting.bus.map(number).unwrap_or_default()),
                 ("shard", &number(shard.id.0)),
-                ("slots", &in_views(&shard.slots)),
+                ("slots", &format_slots(&shard.slots)),
             ],
         )?);
     }
     let replication_user = deployment.users.iter().find(|user| user.derived == Some(Derivation::Replication));
     let data = ClusterScript {
-        spec: &one_line(&run.model.name),
+        spec: &one_line(&renderer.model.name),
         deployment: &one_line(&deployment.name),
-        deployment_word: word(&deployment.name)?,
+        deployment_word: shell_word(&deployment.name)?,
         client: client(deployment.target.engine),
         tls: tls_only(deployment),
         nodes,
         arms,
         names,
         migration: migration(deployment),
-        replication_user: replication_user.map_or(Ok(String::new()), |user| word(&user.name.value))?,
+        replication_user: replication_user.map_or(Ok(String::new()), |user| shell_word(&user.name.value))?,
     };
-    run.templates.render(template, data)
+    renderer.templates.render(template, data)
 }
 
 fn migration(deployment: &Deployment) -> &'static str {
@@ -98,6 +94,6 @@ fn migration(deployment: &Deployment) -> &'static str {
 }
 
 /// Slots as CLUSTER NODES prints them.
-fn in_views(slots: &Slots) -> String {
+fn format_slots(slots: &Slots) -> String {
     slots.to_string().replace(',', " ")
 }

@@ -2,20 +2,20 @@
 
 use crate::model::{Assigned, Deployment, Node};
 
-/// The bus port of a cluster node is this far above its own (`CLUSTER_PORT_INCR` in cluster.h).
+/// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
 pub(super) const BUS_OFFSET: u16 = 10_000;
 
-/// A number that a node is set to, where it is set and neither zero nor beyond a port.
+/// The value of a port setting; `None` if it is unset, zero or out of range.
 pub(crate) fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<u16> {
     deployment.setting(node, name)?.port()
 }
 
-/// A text that a node is set to, where it is set and not empty.
+/// The value of a string setting; `None` if it is unset or empty.
 pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
     text(&deployment.setting(node, name)?.value)
 }
 
-/// A value as text, where it is one and not empty.
+/// The first argument of a value, unless it is empty or not UTF-8.
 pub(super) fn text(value: &Assigned) -> Option<String> {
     let Assigned::Value(value) = value else { return None };
     let args = value.to_args();
@@ -23,40 +23,39 @@ pub(super) fn text(value: &Assigned) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// The port for replicas and sentinels: the TLS port where replication speaks TLS.
+/// The port that replicas and sentinels connect to. This is the TLS port if replication uses TLS.
 pub(crate) fn link_port(deployment: &Deployment, node: &Node) -> u16 {
     deployment.replication_port(node)
 }
 
-/// The port, plain or TLS, that is not the one for replicas and sentinels, where there is one.
+/// On a node with a plaintext and a TLS port, the one that replication does not use.
 pub(super) fn other_port(deployment: &Deployment, node: &Node) -> Option<u16> {
     let link = link_port(deployment, node);
     let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
     ports.into_iter().flatten().find(|port| *port != link)
 }
 
-/// Where the other nodes of a cluster meet a node.
+/// The arguments of `CLUSTER MEET` for a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Meeting {
     /// The announced address; `None` if it is the host's address.
     pub(crate) address: Option<String>,
-    /// The port of its link to others.
     pub(crate) port: u16,
-    /// Its bus port, where it is not [`BUS_OFFSET`] above the port.
+    /// `None` if it is the default, [`BUS_OFFSET`] above the port.
     pub(crate) bus: Option<u16>,
 }
 
-/// The arguments of CLUSTER MEET for a node. What it announces counts before what it listens on, and the
-/// bus port follows the TLS port where the bus speaks TLS (`clusterInit` in cluster.c).
+/// Announced addresses and ports take precedence. If the bus uses TLS, its default port is based on the TLS port
+/// (`clusterInit` in cluster.c).
 pub(crate) fn meeting(deployment: &Deployment, node: &Node) -> Meeting {
     let setting = |name| port_setting(deployment, node, name);
     let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);
-    let own = tls.then(|| setting("tls-port")).flatten().unwrap_or(node.port);
+    let listening = tls.then(|| setting("tls-port")).flatten().unwrap_or(node.port);
     let announced = setting(if tls { "cluster-announce-tls-port" } else { "cluster-announce-port" });
-    let port = announced.unwrap_or(own);
+    let port = announced.unwrap_or(listening);
     let bus = setting("cluster-announce-bus-port")
         .or_else(|| setting("cluster-port"))
-        .or_else(|| own.checked_add(BUS_OFFSET));
+        .or_else(|| listening.checked_add(BUS_OFFSET));
     Meeting {
         address: text_setting(deployment, node, "cluster-announce-ip"),
         port,

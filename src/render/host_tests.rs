@@ -1,4 +1,4 @@
-//! What is rendered for hosts: units, kernel settings, a folder for each host.
+//! Tests for units, kernel settings and the host layout.
 
 use super::{Artifact, Layout, Problem, RenderOptions, emit, emit_one};
 use crate::check::Checked;
@@ -18,7 +18,7 @@ fn model(spec: &str) -> Checked<Model> {
     compiled.checked().unwrap_or_else(|| panic!("{titles:?}"))
 }
 
-fn of_host(spec: &str) -> Result<Vec<Artifact>, Vec<Problem>> {
+fn render_by_host(spec: &str) -> Result<Vec<Artifact>, Vec<Problem>> {
     let options = RenderOptions { layout: Layout::Host, ..RenderOptions::default() };
     emit(&model(spec), &options).map_err(|errors| errors.into_iter().map(|error| error.problem).collect())
 }
@@ -30,19 +30,19 @@ fn text(spec: &str, path: &str) -> String {
 }
 
 /// The values of some keys of a unit, in the order of the unit.
-fn says(unit: &str, keys: &[&str]) -> Vec<String> {
+fn lines_for(unit: &str, keys: &[&str]) -> Vec<String> {
     let wanted = |line: &&str| line.split_once('=').is_some_and(|(key, _)| keys.contains(&key));
     unit.lines().filter(wanted).map(str::to_owned).collect()
 }
 
-fn unit(more: &str, keys: &[&str]) -> Vec<String> {
-    says(&text(&format!("{STANDALONE}{more}"), "s/a/redis-s-6379.service"), keys)
+fn unit(extra: &str, keys: &[&str]) -> Vec<String> {
+    lines_for(&text(&format!("{STANDALONE}{extra}"), "s/a/redis-s-6379.service"), keys)
 }
 
 const NONE: [&str; 0] = [];
 
 #[test]
-fn a_server_notifies_only_where_it_can() {
+fn service_type_depends_on_supervised_and_daemonize() {
     let keys = ["Type", "PIDFile", "TimeoutStartSec"];
     assert_eq!(unit("", &keys), ["Type=exec"]);
     let notify = ["Type=notify", "TimeoutStartSec=infinity"];
@@ -57,10 +57,10 @@ fn a_server_notifies_only_where_it_can() {
 }
 
 #[test]
-fn nothing_that_it_is_started_with_is_hidden() {
+fn sandbox_allows_paths_needed_at_startup() {
     let keys = ["ProtectHome", "PrivateTmp"];
     assert_eq!(unit("", &keys), ["ProtectHome=yes", "PrivateTmp=yes"]);
-    for (more, home, tmp) in [
+    for (extra, home, tmp) in [
         ("install-dir = \"/home/deploy/cw\"\n", "read-only", "yes"),
         ("install-dir = \"/var/tmp/cw\"\n", "yes", "no"),
         ("service = { program = \"/home/deploy/redis-server\" }\n", "read-only", "yes"),
@@ -73,16 +73,16 @@ fn nothing_that_it_is_started_with_is_hidden() {
         ),
     ] {
         let expected = [format!("ProtectHome={home}"), format!("PrivateTmp={tmp}")];
-        assert_eq!(unit(more, &keys), expected, "{more}");
+        assert_eq!(unit(extra, &keys), expected, "{extra}");
     }
     let memcached =
         "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nservice = { program = \"/home/x/memcached\" }\n";
     let unit = text(memcached, "m/a/memcached-m-11211.service");
-    assert_eq!(says(&unit, &keys), ["ProtectHome=read-only", "PrivateTmp=yes"]);
+    assert_eq!(lines_for(&unit, &keys), ["ProtectHome=read-only", "PrivateTmp=yes"]);
 }
 
 #[test]
-fn it_gets_the_time_to_save() {
+fn stop_timeout_allows_saving() {
     let keys = ["TimeoutStopSec"];
     assert_eq!(unit("", &keys), ["TimeoutStopSec=infinity"]);
     assert_eq!(unit("config.save = []\n", &keys), NONE);
@@ -94,24 +94,24 @@ fn it_gets_the_time_to_save() {
 }
 
 #[test]
-fn files_for_its_clients_and_its_cluster() {
+fn file_limit_covers_clients_and_cluster_links() {
     let keys = ["LimitNOFILE"];
     assert_eq!(unit("config.maxclients = 50000\n", &keys), ["LimitNOFILE=50032"]);
     assert_eq!(unit("config.maxclients = 10\n", &keys), ["LimitNOFILE=1024"]);
     let cluster = "[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\n\
                    shards = 3\nreplicas = 0\nsurvives = \"nothing\"\nport = 7000\n";
     let unit = text(cluster, "c/a-7000/redis-c-7000.service");
-    assert_eq!(says(&unit, &keys), ["LimitNOFILE=10036"]);
+    assert_eq!(lines_for(&unit, &keys), ["LimitNOFILE=10036"]);
 }
 
 #[test]
-fn it_may_write_where_it_has_to() {
+fn configured_dirs_are_writable() {
     let keys =
         ["StateDirectory", "RuntimeDirectory", "RuntimeDirectoryPreserve", "ReadWritePaths", "ProtectHome"];
     assert_eq!(unit("", &keys), ["StateDirectory=redis/s-6379", "ProtectHome=yes"]);
-    let more = "data-dir = \"/srv/redis data\"\nconfig.unixsocket = \"/run/redis/s.sock\"\n\
+    let extra = "data-dir = \"/srv/redis data\"\nconfig.unixsocket = \"/run/redis/s.sock\"\n\
                 config.logfile = \"/var/log/redis/s.log\"\nconfig.tls-ca-cert-file = \"/home/ca.pem\"\n";
-    let lines = unit(more, &keys);
+    let lines = unit(extra, &keys);
     assert_eq!(
         lines,
         [
@@ -121,7 +121,7 @@ fn it_may_write_where_it_has_to() {
             "ProtectHome=read-only",
         ]
     );
-    let start = unit(more, &["ExecStart"]);
+    let start = unit(extra, &["ExecStart"]);
     assert_eq!(start, ["ExecStart=/usr/bin/redis-server \"/srv/redis data/redis.conf\""]);
 }
 
@@ -132,15 +132,15 @@ fn low_ports_and_modules() {
     let text =
         text(&format!("{STANDALONE}port = 80\nbuild = {{ modules = true }}\n"), "s/a/redis-s-80.service");
     let low = ["AmbientCapabilities=CAP_NET_BIND_SERVICE", "CapabilityBoundingSet=CAP_NET_BIND_SERVICE"];
-    assert_eq!(says(&text, &keys), low);
+    assert_eq!(lines_for(&text, &keys), low);
 }
 
 #[test]
-fn accounts_programs_and_folders_of_the_spec() {
+fn unit_uses_declared_user_binary_and_install_dir() {
     let keys = ["User", "Group", "ExecStartPre", "ExecStart"];
-    let more = "install-dir = \"/opt/caches/\"\nservice = { user = \"svc\", program = \"/opt/redis/redis-server\" }\n";
+    let extra = "install-dir = \"/opt/caches/\"\nservice = { user = \"svc\", program = \"/opt/redis/redis-server\" }\n";
     assert_eq!(
-        unit(more, &keys),
+        unit(extra, &keys),
         [
             "User=svc",
             "ExecStartPre=/opt/caches/a/start.sh",
@@ -157,7 +157,7 @@ fn memcached_as_a_service() {
     let keys =
         ["Type", "PIDFile", "User", "LimitNOFILE", "LimitMEMLOCK", "RuntimeDirectory", "AmbientCapabilities"];
     assert_eq!(
-        says(&unit, &keys),
+        lines_for(&unit, &keys),
         [
             "Type=forking",
             "PIDFile=/run/m/x.pid",
@@ -169,10 +169,10 @@ fn memcached_as_a_service() {
         ]
     );
     let root = text(&format!("{spec}service.user = \"root\"\n"), "m/a/memcached-m-90.service");
-    assert!(says(&root, &["ExecStart"])[0].ends_with(" --user=root"), "{root}");
+    assert!(lines_for(&root, &["ExecStart"])[0].ends_with(" --user=root"), "{root}");
 }
 
-/// What Fedora's memcached.service makes of the variables is what the server gets elsewhere.
+/// Fedora's memcached.service must build the same arguments from the variables as memcached.argv has.
 #[test]
 fn fedoras_unit_gives_the_same_arguments() {
     let spec = "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\", \"b\", \"c\"]\n\
@@ -207,7 +207,7 @@ fn kernel_settings_are_the_same_for_all_servers_of_a_machine() {
         String::from_utf8(artifact.bytes.to_vec()).unwrap()
     };
     let settings = |path: &str| {
-        says(
+        lines_for(
             &file(path).replace(" = ", "="),
             &["net.core.somaxconn", "vm.overcommit_memory", "vm.swappiness"],
         )
@@ -230,7 +230,7 @@ fn a_server_that_disables_huge_pages_needs_no_comment_on_them() {
 }
 
 #[test]
-fn a_kernel_setting_cannot_bring_another_line() {
+fn sysctl_values_cannot_inject_lines() {
     let spec = "format = 1\nname = \"x\"\n[hosts.a]\naddress = \"10.0.0.1\"\nsysctl = { \"vm.x\" = \"1\\nvm.y = 2\" }\n\
                 [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
     let errors = emit(&model(spec), &RenderOptions::default()).unwrap_err();
@@ -239,8 +239,8 @@ fn a_kernel_setting_cannot_bring_another_line() {
 }
 
 #[test]
-fn a_folder_for_each_host() {
-    let files = of_host(&format!("{HOSTS}{REPLICATED}")).unwrap();
+fn host_layout_has_a_dir_per_host() {
+    let files = render_by_host(&format!("{HOSTS}{REPLICATED}")).unwrap();
     let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
     for path in ["a/s/a/redis.conf", "b/s/b/redis-s-6379.service", "s/bootstrap.sh", "manifest.json"] {
         assert!(paths.contains(&path), "{path} in {paths:?}");
@@ -258,17 +258,17 @@ fn a_folder_for_each_host() {
 }
 
 #[test]
-fn a_host_shares_no_folder_with_a_deployment() {
+fn host_and_deployment_cannot_share_a_dir() {
     let spec = format!("{HOSTS}{REPLICATED}").replace("[redis.s]", "[redis.a]");
     let name = "a".to_owned();
-    assert_eq!(of_host(&spec).unwrap_err(), [Problem::FolderOfHost { name }]);
+    assert_eq!(render_by_host(&spec).unwrap_err(), [Problem::FolderOfHost { name }]);
     // Without a file of the whole deployment there is nothing to share.
     let alone = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.a]");
-    assert!(of_host(&alone).is_ok());
+    assert!(render_by_host(&alone).is_ok());
 }
 
 #[test]
-fn no_file_is_a_folder_too() {
+fn a_path_cannot_be_both_file_and_dir() {
     let spec = format!("{HOSTS}{REPLICATED}")
         .replace("a = {", "\"bootstrap.sh\" = {")
         .replace("\"a\"", "\"bootstrap.sh\"");
@@ -278,7 +278,7 @@ fn no_file_is_a_folder_too() {
         .map(|error| error.problem)
         .collect();
     assert_eq!(problems, [Problem::FileInTheWay { file: "s/bootstrap.sh".to_owned() }]);
-    assert!(of_host(&spec).is_ok());
+    assert!(render_by_host(&spec).is_ok());
     let manifest = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.\"manifest.json\"]");
     assert!(emit(&model(&manifest), &RenderOptions::default()).is_err());
 }

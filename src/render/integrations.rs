@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::run::Run;
+use super::renderer::Renderer;
 use crate::model::{AnyNode, Deployment, Model, Running, Servers, Topology};
 use crate::spec::{McpSpec, SecretRef};
 
@@ -10,10 +10,10 @@ const MODE: u32 = 0o644;
 /// The official Redis MCP server, in the version whose options we know.
 const REDIS_MCP: &str = "redis-mcp-server==0.5.1";
 
-pub(super) fn emit(run: &mut Run<'_>) {
-    let model = run.model;
+pub(super) fn emit(renderer: &mut Renderer<'_>) {
+    let model = renderer.model;
     if let Some(spec) = &model.mcp {
-        run.add_at_top(".mcp.json", MODE, format!("{:#}\n", mcp(model, spec)));
+        renderer.add_global(".mcp.json", MODE, format!("{:#}\n", mcp(model, spec)));
     }
     if !model.monitoring {
         return;
@@ -27,16 +27,20 @@ pub(super) fn emit(run: &mut Run<'_>) {
     for exporter in ["redis", "sentinel", "memcached"] {
         let nodes = AnyNode::all(model).filter(|node| kind(node) == exporter);
         let targets: Value = nodes.map(|node| target(model, &node)).collect();
-        run.add_at_top(&format!("monitoring/{exporter}-targets.json"), MODE, format!("{targets:#}\n"));
+        renderer.add_global(&format!("monitoring/{exporter}-targets.json"), MODE, format!("{targets:#}\n"));
     }
     let data = json!({
         "spec": model.name,
-        "deployments": model.deployments.iter().map(|one| thresholds(model, one)).collect::<Value>(),
+        "deployments": model.deployments.iter().map(|deployment| thresholds(model, deployment)).collect::<Value>(),
         "memcached": !model.memcached.is_empty(),
     });
     for file in ["rules.yml", "dashboard.json"] {
         let path = format!("monitoring/{file}");
-        run.add_filled(&path, MODE, run.templates.render(&format!("integrations/{file}.j2"), &data));
+        renderer.try_add_global(
+            &path,
+            MODE,
+            renderer.templates.render(&format!("integrations/{file}.j2"), &data),
+        );
     }
 }
 
@@ -63,11 +67,12 @@ fn thresholds(model: &Model, deployment: &Deployment) -> Value {
     let lowest = |name| {
         nodes().filter_map(|node| i64::try_from(node.number(name)?).ok()).filter(|number| *number > 0).min()
     };
-    let replicas = (0..deployment.nodes.len()).filter(|at| deployment.topology.place(*at).0 != *at).count();
+    let replicas =
+        (0..deployment.nodes.len()).filter(|index| deployment.topology.place(*index).0 != *index).count();
     let sentinels = model.sentinels.iter().find_map(|set| {
         let (.., watch) = model.watches(set).find(|(watched, ..)| watched.name == deployment.name)?;
         let needed = usize::try_from(watch.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);
-        Some(json!({ "folder": super::sentinel_conf::folder(set), "needed": needed }))
+        Some(json!({ "folder": super::sentinel_conf::dir_name(set), "needed": needed }))
     });
     json!({
         "name": deployment.name.value,
@@ -83,8 +88,8 @@ fn thresholds(model: &Model, deployment: &Deployment) -> Value {
 }
 
 fn mcp(model: &Model, spec: &McpSpec) -> Value {
-    let folder = spec.folder.as_ref().map_or(".", |folder| &folder.value);
-    let mut servers = json!({ "cachewright": { "command": "cachewright", "args": ["mcp", "--", folder] } });
+    let dir = spec.folder.as_ref().map_or(".", |dir| &dir.value);
+    let mut servers = json!({ "cachewright": { "command": "cachewright", "args": ["mcp", "--", dir] } });
     for deployment in &model.deployments {
         let user = spec.user.as_ref().and_then(|name| deployment.user(name));
         let (Some(user), Some(node)) = (user, deployment.nodes.first()) else { continue };

@@ -1,102 +1,72 @@
 //! manifest.json: every file with its checksum, and how it is to be installed.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
 
 use serde::Serialize;
 
 use crate::model::{Model, SentinelSet};
 
 use super::MANIFEST;
-use super::artifact::{Artifact, Install, PUBLIC, SecretSlot};
+use super::artifact::{Artifact, Install, PUBLIC_MODE, SecretSlot};
 use super::bytes::sha256_hex;
 
 /// The version of the manifest's own format. Fields may be added within it.
-const FORMAT: u32 = 1;
+pub(super) const FORMAT: u32 = 1;
 
-/// Engine and version of each deployment and set of sentinels, by the folder of its files.
-pub type Versions = BTreeMap<String, String>;
+/// Engine and version of each deployment and set of sentinels, by the directory of its files.
+pub(super) type Versions = BTreeMap<String, String>;
 
-/// The versions that a model declares.
-pub fn versions(model: &Model) -> Versions {
-    let deployments = model.deployments.iter().map(|one| (one.name.value.clone(), &one.target));
+pub(super) fn versions(model: &Model) -> Versions {
+    let deployments =
+        model.deployments.iter().map(|deployment| (deployment.name.value.clone(), &deployment.target));
     let sentinels = model.sentinels.iter().map(|set| (SentinelSet::folder(&set.name), &set.target));
-    let memcached = model.memcached.iter().map(|one| (one.name.value.clone(), &one.target));
+    let memcached =
+        model.memcached.iter().map(|deployment| (deployment.name.value.clone(), &deployment.target));
     let all = deployments.chain(sentinels).chain(memcached);
     all.map(|(name, target)| (name, format!("{} {}", target.engine, target.versions))).collect()
 }
 
-/// What was rendered, file by file.
-#[derive(Debug, Serialize)]
-pub struct Manifest {
+#[derive(Serialize)]
+struct Manifest<'a> {
     format: u32,
-    spec: String,
+    spec: &'a str,
     versions: Versions,
-    /// By path.
-    files: Vec<Record>,
+    files: Vec<ManifestEntry<'a>>,
 }
 
-impl Manifest {
-    /// The mode of its file.
-    pub const MODE: u32 = PUBLIC;
-
-    pub(super) fn new(spec: &str, versions: Versions, files: Vec<Record>) -> Self {
-        Manifest { format: FORMAT, spec: spec.to_owned(), versions, files }
-    }
-
-    /// Writes its text.
-    ///
-    /// # Errors
-    /// Errors of the writer.
-    pub fn write(&self, to: &mut dyn io::Write) -> io::Result<()> {
-        let mut to = io::BufWriter::new(to);
-        serde_json::to_writer_pretty(&mut to, self)?;
-        to.write_all(b"\n")?;
-        to.flush()
-    }
-
-    /// The whole of it as a file like the others.
-    pub fn artifact(&self) -> Artifact {
-        let mut bytes = Vec::new();
-        // Nothing fails in memory, and all keys are texts.
-        let _ = self.write(&mut bytes);
-        Artifact {
-            path: MANIFEST.to_owned(),
-            bytes: bytes.into(),
-            install: Install::Replace,
-            mode: Self::MODE,
-            deployment: String::new(),
-            node: None,
-            secrets: Vec::new(),
-        }
-    }
-}
-
-/// A file in the manifest: everything but its content.
-#[derive(Debug, Serialize)]
-pub(super) struct Record {
-    pub(super) path: String,
+#[derive(Serialize)]
+struct ManifestEntry<'a> {
+    path: &'a str,
     sha256: String,
     mode: String,
     install: Install,
-    pub(super) deployment: String,
+    deployment: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) node: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    secrets: Vec<SecretSlot>,
+    node: Option<&'a str>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    secrets: &'a [SecretSlot],
 }
 
-impl Record {
-    /// Of a file.
-    pub(super) fn of(artifact: &Artifact) -> Self {
-        Record {
-            path: artifact.path.clone(),
-            sha256: sha256_hex(&artifact.bytes),
-            mode: artifact.mode_text(),
-            install: artifact.install,
-            deployment: artifact.deployment.clone(),
-            node: artifact.node.as_ref().map(|node| node.0.clone()),
-            secrets: artifact.secrets.clone(),
-        }
+pub(super) fn render(model: &Model, files: &[Artifact]) -> Artifact {
+    let files = files.iter().map(|file| ManifestEntry {
+        path: &file.path,
+        sha256: sha256_hex(&file.bytes),
+        mode: file.mode_text(),
+        install: file.install,
+        deployment: &file.deployment,
+        node: file.node.as_ref().map(|node| node.0.as_str()),
+        secrets: &file.secrets,
+    });
+    let manifest =
+        Manifest { format: FORMAT, spec: &model.name, versions: versions(model), files: files.collect() };
+    let json = serde_json::to_string_pretty(&manifest).expect("all keys are strings");
+    Artifact {
+        path: MANIFEST.to_owned(),
+        bytes: (json + "\n").into(),
+        install: Install::Replace,
+        mode: PUBLIC_MODE,
+        deployment: String::new(),
+        node: None,
+        secrets: Vec::new(),
     }
 }

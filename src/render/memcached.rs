@@ -1,4 +1,4 @@
-//! memcached: its arguments, and every file that is made of them.
+//! Renders the command line of memcached, and the files that contain it.
 
 use serde::Serialize;
 
@@ -7,45 +7,41 @@ use crate::servers::catalog::memcached::{self as catalog, OptionValue, Spelling}
 use crate::servers::text::argv::{write_lines, write_option, write_sub_options};
 use crate::servers::text::memcached_conf::write_line;
 
-use super::artifact::{Install, PUBLIC};
+use super::artifact::{Install, PUBLIC_MODE};
 use super::block::one_line;
 use super::error::Problem;
-use super::run::{Place, Run};
+use super::renderer::{FileLocation, Renderer};
 use super::{memcached_unit, sysconfig};
 
-/// What `memcached.conf.j2` sees.
+/// The context of `memcached.conf.j2`.
 #[derive(Debug, Clone, Serialize)]
 struct MemcachedConf<'a> {
-    /// The spec's name.
     spec: &'a str,
-    /// The deployment's name.
     deployment: &'a str,
-    /// The node's name.
     node: &'a str,
-    /// The options, one a line, each with its line break.
+    /// The options, one per line, each with its line break.
     options: &'a str,
-    /// Whether the options say which user it runs as. Debian's unit needs one: where they do not, the
-    /// template does.
+    /// Whether the options set `user`. Debian's unit needs one, so otherwise the template adds it.
     has_user: bool,
 }
 
 /// Adds the files of every server of a deployment.
-pub(super) fn emit(run: &mut Run<'_>, deployment: &Memcached) {
-    let folder = deployment.name.value.as_str();
-    let (spec, name) = (one_line(&run.model.name), one_line(folder));
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
+    let dir = deployment.name.value.as_str();
+    let (spec, name) = (one_line(&renderer.model.name), one_line(dir));
     for node in &deployment.nodes {
-        let conf = Place { folder, node: Some(&node.id), file: "memcached.conf" };
-        let argv = Place { file: "memcached.argv", ..conf };
+        let conf = FileLocation { dir, node: Some(&node.id), file: "memcached.conf" };
+        let argv = FileLocation { file: "memcached.argv", ..conf };
         let args = match arguments(node) {
             Ok(args) => args,
             Err(problem) => {
-                run.fail(argv, problem);
+                renderer.fail(argv, problem);
                 continue;
             }
         };
         match write_lines(&args) {
-            Ok(text) => run.add(argv, Install::Replace, PUBLIC, text.into_bytes(), Vec::new()),
-            Err(cause) => run.fail(argv, Problem::unrepresentable("the arguments", cause)),
+            Ok(text) => renderer.add(argv, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new()),
+            Err(cause) => renderer.fail(argv, Problem::unrepresentable("the arguments", cause)),
         }
         let text = debian_lines(&args).and_then(|options| {
             let data = MemcachedConf {
@@ -55,28 +51,29 @@ pub(super) fn emit(run: &mut Run<'_>, deployment: &Memcached) {
                 options: &options,
                 has_user: node.own.get("user").is_some(),
             };
-            run.templates.render("memcached.conf.j2", data)
+            renderer.templates.render("memcached.conf.j2", data)
         });
         match text {
-            Ok(text) => run.add(conf, Install::Replace, PUBLIC, text.into_bytes(), Vec::new()),
-            Err(problem) => run.fail(conf, problem),
+            Ok(text) => renderer.add(conf, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new()),
+            Err(problem) => renderer.fail(conf, problem),
         }
         let unit = memcached_unit::file_name(deployment, node);
         let others = [
-            (unit.as_str(), memcached_unit::text(run, deployment, node, &args)),
-            ("memcached.sysconfig", sysconfig::text(run, deployment, node, &args)),
+            (unit.as_str(), memcached_unit::render_unit(renderer, deployment, node, &args)),
+            ("memcached.sysconfig", sysconfig::text(renderer, deployment, node, &args)),
         ];
         for (file, text) in others {
-            let place = Place { file, ..conf };
+            let location = FileLocation { file, ..conf };
             match text {
-                Ok(text) => run.add(place, Install::Replace, PUBLIC, text.into_bytes(), Vec::new()),
-                Err(problem) => run.fail(place, problem),
+                Ok(text) => {
+                    renderer.add(location, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+                }
+                Err(problem) => renderer.fail(location, problem),
             }
         }
     }
 }
 
-/// The value of a server's option, where it is set.
 pub(super) fn value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
     node.own.get(name)?.text()
 }
@@ -86,7 +83,7 @@ pub(super) fn value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
 fn arguments(node: &Node) -> Result<Vec<String>, Problem> {
     let mut options: Vec<_> =
         node.own.given().map(|(name, value)| (name, value, catalog::option(name))).collect();
-    options.sort_by_key(|(_, _, known)| !known.is_some_and(leads));
+    options.sort_by_key(|(_, _, known)| !known.is_some_and(must_come_first));
     let (mut args, mut extended) = (Vec::new(), Vec::new());
     for (name, value, known) in options {
         match known.map(|known| known.spelling) {
@@ -96,7 +93,7 @@ fn arguments(node: &Node) -> Result<Vec<String>, Problem> {
             Some(Spelling::Flag { short, long: None }) => {
                 args.push(format!("-{short}{}", value.unwrap_or_default()));
             }
-            Some(Spelling::Flag { long: Some(long), .. }) if known.is_some_and(counts) => {
+            Some(Spelling::Flag { long: Some(long), .. }) if known.is_some_and(is_counter) => {
                 let times = value.and_then(|value| value.parse().ok()).unwrap_or(1);
                 args.extend(std::iter::repeat_n(format!("--{long}"), times));
             }
@@ -112,13 +109,13 @@ fn arguments(node: &Node) -> Result<Vec<String>, Problem> {
     Ok(args)
 }
 
-/// Whether some version wants the option before another one.
-fn leads(option: &catalog::MemcachedOption) -> bool {
+/// Whether any version requires this option to precede another one.
+fn must_come_first(option: &catalog::MemcachedOption) -> bool {
     option.revisions.iter().any(|facts| facts.before.is_some())
 }
 
-/// Whether its repetitions count: memcached does not look at a value behind it.
-fn counts(option: &catalog::MemcachedOption) -> bool {
+/// Whether it is repeated instead of taking a value, like `-vv`.
+fn is_counter(option: &catalog::MemcachedOption) -> bool {
     option.revisions.iter().any(|facts| facts.value == OptionValue::Counter)
 }
 
@@ -126,19 +123,18 @@ fn flag(long: &str, value: Option<&str>) -> Result<String, Problem> {
     write_option(long, value).map_err(|cause| Problem::unrepresentable(long, cause))
 }
 
-/// Debian's file, one option a line.
+/// Debian's file, one option per line.
 fn debian_lines(args: &[String]) -> Result<String, Problem> {
     let mut text = String::new();
     for arg in args {
         let line = write_line(std::slice::from_ref(arg))
-            .map_err(|cause| Problem::unrepresentable(option_of(arg), cause))?;
+            .map_err(|cause| Problem::unrepresentable(option_name(arg), cause))?;
         text.push_str(&line);
         text.push('\n');
     }
     Ok(text)
 }
 
-/// The name of an option as it is spelled.
-fn option_of(arg: &str) -> &str {
+fn option_name(arg: &str) -> &str {
     arg.split('=').next().unwrap_or(arg).trim_start_matches('-')
 }

@@ -1,14 +1,15 @@
-//! What there is to read about templates: the part of docs/templates.md that follows from declarations.
+//! Generates the reference part of docs/templates.md.
 
 use std::fmt::Write as _;
 
-use super::data::{RECORDS, Record};
+use super::data::{RECORDS, RecordDoc};
 use super::templates::FILTERS;
 
 /// The reference of filters and data, as Markdown.
 pub fn markdown() -> String {
-    let mut out =
-        String::from("## Filters\n\nBeside minijinja's own:\n\n| filter | makes of a value |\n|---|---|\n");
+    let mut out = String::from(
+        "## Filters\n\nIn addition to the filters of minijinja:\n\n| filter | result |\n|---|---|\n",
+    );
     for filter in FILTERS {
         // Writing to a String cannot fail.
         let _ = writeln!(out, "| `{}` | {} |", filter.name, filter.about);
@@ -20,9 +21,9 @@ pub fn markdown() -> String {
     out
 }
 
-fn section(out: &mut String, record: &Record) {
+fn section(out: &mut String, record: &RecordDoc) {
     let _ = write!(out, "\n### {}\n\n{}\n\n", record.name, record.about.trim());
-    out.push_str("| field | holds | |\n|---|---|---|\n");
+    out.push_str("| field | type | description |\n|---|---|---|\n");
     for field in record.fields {
         let _ = writeln!(out, "| `{}` | {} | {} |", field.name, (field.kind)(), field.about.trim());
     }
@@ -32,9 +33,8 @@ fn section(out: &mut String, record: &Record) {
 mod tests {
     use super::*;
 
-    /// A record that another one holds has its section.
     #[test]
-    fn every_link_leads_somewhere() {
+    fn every_linked_record_has_a_section() {
         let text = markdown();
         let links = text.split("](#").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links {

@@ -1,43 +1,44 @@
-//! The script that makes replicas follow the primary of the first day.
+//! The script that connects replicas to the initial primary.
 
 use serde::Serialize;
 
 use crate::model::Deployment;
 
 use super::block::one_line;
-use super::bootstrap::{arm, client, tls_only, word};
+use super::bootstrap::{case_arm, client, shell_word, tls_only};
 use super::endpoint::link_port;
 use super::error::Problem;
-use super::run::Run;
+use super::renderer::Renderer;
 
-/// What `bootstrap-replicas.sh.j2` sees.
+/// The context of `bootstrap-replicas.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
 struct ReplicasScript<'a> {
-    /// The spec's name.
     spec: &'a str,
-    /// The deployment's name.
     deployment: &'a str,
-    /// The deployment's name as a word of sh.
+    /// The deployment name, quoted for sh.
     deployment_word: String,
-    /// The client program.
     client: &'a str,
     /// Whether clients use TLS by default.
     tls: bool,
-    /// The number of nodes; the first is the primary of the first day.
+    /// The number of nodes; the first is the initial primary.
     nodes: usize,
     /// The arms of the `case` over the nodes.
     arms: String,
 }
 
-/// Writes the script. Nodes are numbered from 1, the primary of the first day first.
-pub(super) fn script(run: &Run<'_>, deployment: &Deployment, primary: usize) -> Result<String, Problem> {
-    let replicas = (0..deployment.nodes.len()).filter(|place| *place != primary);
+/// Writes the script. Nodes are numbered from 1, the initial primary first.
+pub(super) fn script(
+    renderer: &Renderer<'_>,
+    deployment: &Deployment,
+    primary: usize,
+) -> Result<String, Problem> {
+    let replicas = (0..deployment.nodes.len()).filter(|index| *index != primary);
     let (mut arms, mut nodes) = (String::new(), 0);
-    for place in std::iter::once(primary).chain(replicas) {
-        let Some(node) = deployment.nodes.get(place) else { continue };
+    for index in std::iter::once(primary).chain(replicas) {
+        let Some(node) = deployment.nodes.get(index) else { continue };
         nodes += 1;
-        let address = run.model.host(node.host).address.value.as_str();
-        arms.push_str(&arm(
+        let address = renderer.model.host(node.host).address.value.as_str();
+        arms.push_str(&case_arm(
             nodes,
             &[
                 ("name", &node.id.0),
@@ -48,13 +49,13 @@ pub(super) fn script(run: &Run<'_>, deployment: &Deployment, primary: usize) -> 
         )?);
     }
     let data = ReplicasScript {
-        spec: &one_line(&run.model.name),
+        spec: &one_line(&renderer.model.name),
         deployment: &one_line(&deployment.name),
-        deployment_word: word(&deployment.name)?,
+        deployment_word: shell_word(&deployment.name)?,
         client: client(deployment.target.engine),
         tls: tls_only(deployment),
         nodes,
         arms,
     };
-    run.templates.render("bootstrap-replicas.sh.j2", data)
+    renderer.templates.render("bootstrap-replicas.sh.j2", data)
 }

@@ -1,4 +1,4 @@
-//! Secrets, for the one case in which rendered files hold them.
+//! Resolves secrets for `render --with-secrets`.
 
 use std::fmt;
 
@@ -18,23 +18,22 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Knows the values behind references. It is asked only when the output is to hold secrets.
+/// Resolves references to secrets.
 pub trait SecretSource: Sync {
     /// The secret; `None` if there is no such variable or file.
     fn get(&self, reference: &SecretRef) -> Option<Secret>;
 }
 
-/// The secrets of one run: none at all, or those of a source.
+/// Without a source, files are rendered without secrets.
 #[derive(Clone, Copy)]
-pub(super) struct Vault<'a>(pub(super) Option<&'a dyn SecretSource>);
+pub(super) struct SecretResolver<'a>(pub(super) Option<&'a dyn SecretSource>);
 
-impl Vault<'_> {
-    /// Whether the output is to hold secrets.
-    pub(super) fn is_open(self) -> bool {
+impl SecretResolver<'_> {
+    pub(super) fn has_source(self) -> bool {
         self.0.is_some()
     }
 
-    /// The secret for a place, where the output is to hold secrets, and the note that it belongs there.
+    /// Returns the value if secrets are rendered, and the slot for the manifest.
     pub(super) fn fill(
         self,
         reference: &SecretRef,
@@ -45,7 +44,7 @@ impl Vault<'_> {
             None => Ok((None, slot(false))),
             // An empty password counts as missing: it would leave a server open to everyone.
             Some(source) => match source.get(reference).filter(|secret| !secret.0.is_empty()) {
-                // The end of a Windows line would become part of the secret, and no one would type it.
+                // The rest of a CRLF line ending would silently become part of the password.
                 Some(secret) if secret.0.ends_with(b"\r") => {
                     Err(Problem::CarriageReturn { secret: reference.clone() })
                 }
@@ -56,7 +55,7 @@ impl Vault<'_> {
     }
 }
 
-/// The SHA-256 of a user's password, from its secret. `None` if the secret should be one and is not.
+/// The SHA-256 of a user's password. `None` if the secret is declared as `hashed`, but is not a valid hash.
 pub(crate) fn password_hash(password: &UserPassword, secret: &Secret) -> Option<String> {
     if !password.hashed {
         return Some(sha256_hex(&secret.0));
@@ -70,22 +69,22 @@ pub(crate) fn password_hash(password: &UserPassword, secret: &Secret) -> Option<
 mod tests {
     use super::*;
 
-    struct Says(&'static str);
+    struct FixedSecret(&'static str);
 
-    impl SecretSource for Says {
+    impl SecretSource for FixedSecret {
         fn get(&self, _: &SecretRef) -> Option<Secret> {
             Some(Secret(self.0.as_bytes().to_vec()))
         }
     }
 
     #[test]
-    fn an_empty_secret_is_none_and_one_of_windows_is_refused() {
-        let fill = |source: &Says| {
+    fn rejects_empty_secrets_and_trailing_carriage_returns() {
+        let fill = |source: &FixedSecret| {
             let reference = SecretRef::Env("P".to_owned());
-            Vault(Some(source)).fill(&reference, SecretPlace::Directive("requirepass".to_owned()))
+            SecretResolver(Some(source)).fill(&reference, SecretPlace::Directive("requirepass".to_owned()))
         };
-        assert!(matches!(fill(&Says("")), Err(Problem::MissingSecret { .. })));
-        assert!(matches!(fill(&Says("x\r")), Err(Problem::CarriageReturn { .. })));
-        assert!(matches!(fill(&Says("x")), Ok((Some(_), SecretSlot { filled: true, .. }))));
+        assert!(matches!(fill(&FixedSecret("")), Err(Problem::MissingSecret { .. })));
+        assert!(matches!(fill(&FixedSecret("x\r")), Err(Problem::CarriageReturn { .. })));
+        assert!(matches!(fill(&FixedSecret("x")), Ok((Some(_), SecretSlot { filled: true, .. }))));
     }
 }

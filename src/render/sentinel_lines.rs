@@ -1,6 +1,6 @@
 //! The lines of sentinel.conf that begin with `sentinel`.
 //!
-//! Sentinel writes them again without quotes, at its first start already, so none may need them.
+//! Sentinel rewrites them without quotes at its first start, so values that need quotes are rejected.
 
 use crate::model::Setting;
 use crate::servers::text::sentinel::survives_rewrite;
@@ -9,7 +9,7 @@ use crate::spec::SecretRef;
 use super::artifact::{SecretPlace, SecretSlot};
 use super::block::{push_comment, push_line};
 use super::error::Problem;
-use super::secret::Vault;
+use super::secret::SecretResolver;
 
 /// Lines as they were added, and the secrets that belong in them.
 #[derive(Debug, Default)]
@@ -21,19 +21,19 @@ pub(super) struct SentinelLines {
 }
 
 impl SentinelLines {
-    /// Adds the lines of a setting, with the watched name behind the option where it is one deployment's.
+    /// Adds the lines of a setting. `name` is the master name, for settings of one deployment.
     pub(super) fn setting(
         &mut self,
-        vault: Vault<'_>,
+        resolver: SecretResolver<'_>,
         setting: &Setting,
         name: Option<&str>,
     ) -> Result<(), Problem> {
-        let start: Vec<&str> = std::iter::once(setting.name.as_str()).chain(name).collect();
+        let prefix: Vec<&str> = std::iter::once(setting.name.as_str()).chain(name).collect();
         if let Some(secret) = setting.secret() {
-            return self.secret(vault, &start, secret);
+            return self.secret(resolver, &prefix, secret);
         }
         for args in setting.lines() {
-            let words: Vec<&str> = start.iter().copied().chain(args.iter().map(String::as_str)).collect();
+            let words: Vec<&str> = prefix.iter().copied().chain(args.iter().map(String::as_str)).collect();
             self.words(&words)?;
         }
         Ok(())
@@ -46,35 +46,35 @@ impl SentinelLines {
         self.line(&args, &format!("sentinel {option}"), None)
     }
 
-    /// Adds the line of a secret, or a comment where it is put in at start.
+    /// Adds the directive with its secret, or a placeholder comment if `start.sh` adds it.
     pub(super) fn secret(
         &mut self,
-        vault: Vault<'_>,
-        start: &[&str],
+        resolver: SecretResolver<'_>,
+        prefix: &[&str],
         reference: &SecretRef,
     ) -> Result<(), Problem> {
-        let place = SecretPlace::Sentinel(start.join(" "));
+        let place = SecretPlace::Sentinel(prefix.join(" "));
         let what = place.to_string();
-        let (secret, slot) = vault.fill(reference, place)?;
+        let (secret, slot) = resolver.fill(reference, place)?;
         self.secrets.push(slot);
         let Some(secret) = secret else {
             push_comment(&mut self.text, &format!("{what}: secret {reference}, left out"));
             return Ok(());
         };
-        let mut args: Vec<Vec<u8>> = start.iter().map(|word| word.as_bytes().to_vec()).collect();
+        let mut args: Vec<Vec<u8>> = prefix.iter().map(|word| word.as_bytes().to_vec()).collect();
         args.push(secret.0);
         self.line(&args, &what, Some(reference))
     }
 
     fn line(&mut self, args: &[Vec<u8>], what: &str, secret: Option<&SecretRef>) -> Result<(), Problem> {
         for arg in args {
-            survives_rewrite(arg).map_err(|cause| unwritable(what, secret, cause))?;
+            survives_rewrite(arg).map_err(|cause| unrepresentable(what, secret, cause))?;
         }
-        push_line(&mut self.text, "sentinel", args).map_err(|cause| unwritable(what, secret, cause))
+        push_line(&mut self.text, "sentinel", args).map_err(|cause| unrepresentable(what, secret, cause))
     }
 }
 
-fn unwritable(
+fn unrepresentable(
     what: &str,
     secret: Option<&SecretRef>,
     cause: crate::servers::text::Unrepresentable,

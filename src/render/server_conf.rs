@@ -10,48 +10,44 @@ use crate::servers::text::sentinel::survives_rewrite;
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
-use super::artifact::{GROUP, Install, SecretPlace, SecretSlot};
-use super::block::{Block, Section, one_line, push_comment, push_line};
+use super::artifact::{GROUP_MODE, Install, SecretPlace, SecretSlot};
+use super::block::{ConfBlock, ConfSection, one_line, push_comment, push_line};
 use super::error::Problem;
-use super::run::{Place, Run};
-use super::secret::{Secret, Vault};
+use super::renderer::{FileLocation, Renderer};
+use super::secret::{Secret, SecretResolver};
 use super::start_script;
 
-/// What `redis.conf.j2` sees.
+/// The context of `redis.conf.j2`.
 #[derive(Debug, Clone, Serialize)]
 struct ServerConf<'a> {
-    /// The spec's name.
     spec: &'a str,
-    /// The deployment's name.
     deployment: &'a str,
-    /// The node's name.
     node: &'a str,
-    /// The file's own name.
     file: &'a str,
     /// The directives, in sections, each line with its line break.
     directives: &'a str,
 }
 
 /// Adds the configuration file of every node of a deployment.
-pub(super) fn emit<'a>(run: &mut Run<'a>, deployment: &'a Deployment) {
+pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) {
     let engine = deployment.target.engine;
     let file = file_name(engine);
-    let folder = deployment.name.value.as_str();
-    let rewrite = Rewrite::of(&deployment.target);
-    let writing = Writing { vault: run.vault, rewrite };
-    let (shared, problems) = block(&deployment.shared, writing);
+    let dir = deployment.name.value.as_str();
+    let rewrite = RewriteQuoting::for_target(&deployment.target);
+    let options = WriteOptions { resolver: renderer.resolver, rewrite };
+    let (shared, problems) = block(&deployment.shared, options);
     for problem in problems {
-        run.fail_all(Place { folder, node: None, file }, problem);
+        renderer.fail_all(FileLocation { dir, node: None, file }, problem);
     }
-    let (spec, name) = (one_line(&run.model.name), one_line(folder));
+    let (spec, name) = (one_line(&renderer.model.name), one_line(dir));
     for node in &deployment.nodes {
-        let place = Place { folder, node: Some(&node.id), file };
-        let (own, problems) = block(&node.own, writing);
+        let location = FileLocation { dir, node: Some(&node.id), file };
+        let (overrides, problems) = block(&node.own, options);
         for problem in problems {
-            run.fail(place, problem);
+            renderer.fail(location, problem);
         }
-        let (directives, secrets) = shared.overlaid(&own);
-        start_script::emit(run, deployment, node, &secrets);
+        let (directives, secrets) = shared.render_with(&overrides);
+        start_script::emit(renderer, deployment, node, &secrets);
         let data = ServerConf {
             spec: &spec,
             deployment: &name,
@@ -59,9 +55,9 @@ pub(super) fn emit<'a>(run: &mut Run<'a>, deployment: &'a Deployment) {
             file,
             directives: &directives,
         };
-        match run.templates.render("redis.conf.j2", data) {
-            Ok(text) => run.add(place, Install::Merge, GROUP, text.into_bytes(), secrets),
-            Err(problem) => run.fail(place, problem),
+        match renderer.templates.render("redis.conf.j2", data) {
+            Ok(text) => renderer.add(location, Install::Merge, GROUP_MODE, text.into_bytes(), secrets),
+            Err(problem) => renderer.fail(location, problem),
         }
     }
 }
@@ -71,20 +67,17 @@ pub(crate) fn file_name(engine: Engine) -> &'static str {
     if engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" }
 }
 
-/// How settings are written.
 #[derive(Clone, Copy)]
-pub(super) struct Writing<'a> {
-    /// Where secrets come from.
-    pub(super) vault: Vault<'a>,
-    /// What the server will do to secrets when it writes the file again.
-    pub(super) rewrite: Rewrite,
+pub(super) struct WriteOptions<'a> {
+    pub(super) resolver: SecretResolver<'a>,
+    pub(super) rewrite: RewriteQuoting,
 }
 
-/// How CONFIG REWRITE treats texts with blanks, quotes or backslashes. What it spoils stops the next start.
+/// How `CONFIG REWRITE` writes values with spaces, quotes or backslashes. A corrupted value prevents the next start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rewrite {
-    /// It keeps them.
-    Faithful,
+pub(super) enum RewriteQuoting {
+    /// It quotes and escapes them.
+    Correct,
     /// It writes `requirepass` without quotes: 6.0 (`rewriteConfigRequirepassOption` in config.c of 6.0.16; seen
     /// on a server of it); 6.2.14 and later quote it.
     BareRequirepass,
@@ -92,35 +85,34 @@ pub(super) enum Rewrite {
     Unescaped,
 }
 
-impl Rewrite {
-    /// What servers of a target do.
-    pub(super) fn of(target: &Target) -> Self {
+impl RewriteQuoting {
+    pub(super) fn for_target(target: &Target) -> Self {
         let (first, last) = (target.versions.first, target.versions.last);
         match target.engine {
-            Engine::Redis if first < Version::new(6, 2, 0) => Rewrite::BareRequirepass,
+            Engine::Redis if first < Version::new(6, 2, 0) => RewriteQuoting::BareRequirepass,
             Engine::Valkey if first <= Version::new(8, 1, 1) && last >= Version::new(8, 1, 0) => {
-                Rewrite::Unescaped
+                RewriteQuoting::Unescaped
             }
-            _ => Rewrite::Faithful,
+            _ => RewriteQuoting::Correct,
         }
     }
 
-    /// Whether a directive's secret is still the same afterwards.
-    fn keeps(self, name: &str, secret: &Secret) -> Result<(), Unrepresentable> {
+    /// Fails if a rewrite would corrupt the secret.
+    fn check_survives(self, name: &str, secret: &Secret) -> Result<(), Unrepresentable> {
         match self {
-            Rewrite::BareRequirepass if name == "requirepass" => survives_rewrite(&secret.0),
-            Rewrite::Faithful | Rewrite::BareRequirepass => Ok(()),
-            Rewrite::Unescaped => survives_unescaped(&secret.0),
+            RewriteQuoting::BareRequirepass if name == "requirepass" => survives_rewrite(&secret.0),
+            RewriteQuoting::Correct | RewriteQuoting::BareRequirepass => Ok(()),
+            RewriteQuoting::Unescaped => survives_unescaped(&secret.0),
         }
     }
 }
 
-/// The directives for settings that can be written, and the problems with the others, by name.
-pub(super) fn block<'m>(settings: &'m Settings, writing: Writing<'_>) -> (Block<'m>, Vec<Problem>) {
-    let (mut block, mut problems) = (Block::default(), Vec::new());
-    for setting in settings.list().filter(|setting| !is_the_servers(setting)) {
+/// Renders the settings, and returns an error for each one that cannot be written.
+pub(super) fn block<'m>(settings: &'m Settings, options: WriteOptions<'_>) -> (ConfBlock<'m>, Vec<Problem>) {
+    let (mut block, mut problems) = (ConfBlock::default(), Vec::new());
+    for setting in settings.list().filter(|setting| !is_server_managed(setting)) {
         let mut text = String::new();
-        match write(&mut text, setting, writing) {
+        match write(&mut text, setting, options) {
             Ok(secrets) => block.add(section(setting), &setting.name, text, secrets),
             Err(problem) => problems.push(problem),
         }
@@ -128,58 +120,63 @@ pub(super) fn block<'m>(settings: &'m Settings, writing: Writing<'_>) -> (Block<
     (block, problems)
 }
 
-fn section(setting: &Setting) -> Section {
-    setting.directive.map_or(Section::OfModules, |directive| Section::Known(directive.group))
+fn section(setting: &Setting) -> ConfSection {
+    setting.directive.map_or(ConfSection::ModuleSettings, |directive| ConfSection::Known(directive.group))
 }
 
-/// Roles belong to the servers: a rendered `replicaof` would send a promoted primary back to a dead one.
-pub(super) fn is_the_servers(setting: &Setting) -> bool {
+/// Roles are not rendered: `replicaof` would make a promoted primary replicate from the failed one again.
+pub(super) fn is_server_managed(setting: &Setting) -> bool {
     setting.directive.is_some_and(|directive| directive.owner == Owner::Server)
 }
 
-/// Adds the lines of a setting; the secrets that belong in them.
-fn write(text: &mut String, setting: &Setting, writing: Writing<'_>) -> Result<Vec<SecretSlot>, Problem> {
+/// Appends the lines of a setting, and returns the secrets that they need.
+fn write(
+    text: &mut String,
+    setting: &Setting,
+    options: WriteOptions<'_>,
+) -> Result<Vec<SecretSlot>, Problem> {
     let name = setting.name.as_str();
     if matches!(setting.origin, Origin::Node(_)) {
         push_comment(text, "Set for this node alone.");
     }
     let lines = match &setting.value {
-        Assigned::Secret(reference) => return write_secret(text, name, reference, writing),
+        Assigned::Secret(reference) => return write_secret(text, name, reference, options),
         Assigned::Value(value) => value.to_lines(),
         Assigned::Values(values) => values.iter().flat_map(Value::to_lines).collect(),
         Assigned::Lines(lines) => {
             lines.iter().map(|args| args.iter().map(|arg| arg.clone().into_bytes()).collect()).collect()
         }
     };
-    // An empty one is no secret: it says that there is none.
+    // An empty value is not a secret: it disables the password.
     if setting.is_secret() && lines.iter().flatten().any(|arg| !arg.is_empty()) {
         return Err(Problem::LiteralSecret { directive: name.to_owned() });
     }
     for args in lines {
-        push_line(text, name, &args).map_err(|cause| unwritable(name, None, cause))?;
+        push_line(text, name, &args).map_err(|cause| unrepresentable(name, None, cause))?;
     }
     Ok(Vec::new())
 }
 
-/// Adds the line of a secret, or a comment where it is put in at start.
+/// Adds the directive with its secret, or a placeholder comment if `start.sh` adds it.
 fn write_secret(
     text: &mut String,
     name: &str,
     reference: &SecretRef,
-    writing: Writing<'_>,
+    options: WriteOptions<'_>,
 ) -> Result<Vec<SecretSlot>, Problem> {
-    let (secret, slot) = writing.vault.fill(reference, SecretPlace::Directive(name.to_owned()))?;
+    let (secret, slot) = options.resolver.fill(reference, SecretPlace::Directive(name.to_owned()))?;
     match secret {
         None => push_comment(text, &format!("{name}: secret {reference}, left out")),
         Some(secret) => {
-            let kept = writing.rewrite.keeps(name, &secret);
-            kept.and_then(|()| push_line(text, name, &[secret.0]))
-                .map_err(|cause| unwritable(name, Some(reference), cause))?;
+            let survives = options.rewrite.check_survives(name, &secret);
+            survives
+                .and_then(|()| push_line(text, name, &[secret.0]))
+                .map_err(|cause| unrepresentable(name, Some(reference), cause))?;
         }
     }
     Ok(vec![slot])
 }
 
-fn unwritable(name: &str, secret: Option<&SecretRef>, cause: Unrepresentable) -> Problem {
+fn unrepresentable(name: &str, secret: Option<&SecretRef>, cause: Unrepresentable) -> Problem {
     Problem::Unrepresentable { what: name.to_owned(), secret: secret.cloned(), cause }
 }

@@ -1,4 +1,4 @@
-//! The secrets that rendered files leave out, as start.sh asks for them and puts them in.
+//! The parts of start.sh that read secrets on the host and add them to the working files.
 
 use std::fmt::Write as _;
 
@@ -7,20 +7,20 @@ use serde::Serialize;
 use crate::spec::SecretRef;
 
 use super::artifact::{SecretPlace, SecretSlot};
-use super::bootstrap::word;
+use super::bootstrap::shell_word;
 use super::error::Problem;
-use super::server_conf::Rewrite;
+use super::server_conf::RewriteQuoting;
 
-/// The secrets that rendered files leave out, as parts of `start.sh`; each text is whole lines, or empty.
+/// Each string consists of whole lines of sh, or is empty.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(super) struct StartSecrets {
-    /// Whether there is any.
+    /// Whether the script has to add any secret.
     any: bool,
-    /// Whether there is one that an environment variable, or a line of the file of secrets, holds.
+    /// Whether any secret is an `env` reference.
     from_environment: bool,
-    /// Whether there is one that a file of its own holds.
+    /// Whether any secret is a `file` reference.
     from_file: bool,
-    /// Takes secrets out of the environment.
+    /// Moves secrets from the environment to variables that are not exported.
     taken: String,
     /// The arms of the `case` over the secrets.
     sources: String,
@@ -31,13 +31,13 @@ pub(super) struct StartSecrets {
 }
 
 impl StartSecrets {
-    /// The parts for the places that are to be filled on the host.
-    pub(super) fn new(slots: &[SecretSlot], rewrite: Rewrite) -> Result<Self, Problem> {
+    /// Ignores slots that are already filled.
+    pub(super) fn new(slots: &[SecretSlot], rewrite: RewriteQuoting) -> Result<Self, Problem> {
         let mut numbered: Vec<&SecretRef> = Vec::new();
         let mut users: Vec<(&str, Vec<String>)> = Vec::new();
         let mut parts = StartSecrets::default();
         for slot in slots.iter().filter(|slot| !slot.filled) {
-            let number = number(&mut numbered, &slot.secret);
+            let number = secret_number(&mut numbered, &slot.secret);
             match &slot.place {
                 SecretPlace::User(name) | SecretPlace::UserHash(name) => {
                     let is_hash = matches!(slot.place, SecretPlace::UserHash(_));
@@ -48,30 +48,30 @@ impl StartSecrets {
                     }
                 }
                 place => {
-                    let (form, words) = (form(place, rewrite), word(&place.to_string())?);
+                    let (quoting, words) = (quoting(place, rewrite), shell_word(&place.to_string())?);
                     // Writing to a String cannot fail, here and below.
-                    let _ = writeln!(parts.lines, "    line {form} {words} {number}");
+                    let _ = writeln!(parts.lines, "    line {quoting} {words} {number}");
                 }
             }
         }
         for (name, calls) in users {
-            let _ = writeln!(parts.passwords, "        {}) {} ;;", word(name)?, calls.join("; "));
+            let _ = writeln!(parts.passwords, "        {}) {} ;;", shell_word(name)?, calls.join("; "));
         }
-        parts.take(&numbered)?;
+        parts.add_sources(&numbered)?;
         Ok(parts)
     }
 
     /// Adds where each secret comes from.
-    fn take(&mut self, numbered: &[&SecretRef]) -> Result<(), Problem> {
-        let (mut taken, mut ours, mut variables) = (String::new(), String::new(), String::new());
-        for (at, secret) in numbered.iter().enumerate() {
-            let number = at + 1;
+    fn add_sources(&mut self, numbered: &[&SecretRef]) -> Result<(), Problem> {
+        let (mut taken, mut internal_names, mut variables) = (String::new(), String::new(), String::new());
+        for (index, secret) in numbered.iter().enumerate() {
+            let number = index + 1;
             self.any = true;
             match secret {
                 SecretRef::Env(name) => {
                     self.from_environment = true;
                     let _ = writeln!(taken, "cachewright_secret_{number}=${{{name}-}}");
-                    let _ = write!(ours, " cachewright_secret_{number}");
+                    let _ = write!(internal_names, " cachewright_secret_{number}");
                     let _ = write!(variables, " {name}");
                     let _ = writeln!(
                         self.sources,
@@ -80,33 +80,33 @@ impl StartSecrets {
                 }
                 SecretRef::File(path) => {
                     self.from_file = true;
-                    let _ = writeln!(self.sources, "        {number}) from_file {} ;;", word(path)?);
+                    let _ = writeln!(self.sources, "        {number}) from_file {} ;;", shell_word(path)?);
                 }
             }
         }
         if !variables.is_empty() {
-            // A variable that came with the environment stays exported when it is set: those of our names go first.
-            self.taken = format!("unset -v{ours}\n{taken}unset -v{variables}\n");
+            // An inherited variable stays exported when it is assigned, so unset the internal names first.
+            self.taken = format!("unset -v{internal_names}\n{taken}unset -v{variables}\n");
         }
         Ok(())
     }
 }
 
 /// The number of a secret, counted from 1.
-fn number<'s>(numbered: &mut Vec<&'s SecretRef>, secret: &'s SecretRef) -> usize {
-    let at = numbered.iter().position(|known| *known == secret).unwrap_or_else(|| {
+fn secret_number<'s>(numbered: &mut Vec<&'s SecretRef>, secret: &'s SecretRef) -> usize {
+    let index = numbered.iter().position(|known| *known == secret).unwrap_or_else(|| {
         numbered.push(secret);
         numbered.len() - 1
     });
-    at + 1
+    index + 1
 }
 
-/// In which form the server will write a secret again, which decides what it may hold.
-fn form(place: &SecretPlace, rewrite: Rewrite) -> &'static str {
+/// How the server quotes the secret when it rewrites its file. This limits the characters that it may contain.
+fn quoting(place: &SecretPlace, rewrite: RewriteQuoting) -> &'static str {
     match (place, rewrite) {
         (SecretPlace::Sentinel(_), _) => "bare",
-        (SecretPlace::Directive(name), Rewrite::BareRequirepass) if name == "requirepass" => "bare",
-        (_, Rewrite::Unescaped) => "unescaped",
-        (_, Rewrite::Faithful | Rewrite::BareRequirepass) => "quoted",
+        (SecretPlace::Directive(name), RewriteQuoting::BareRequirepass) if name == "requirepass" => "bare",
+        (_, RewriteQuoting::Unescaped) => "unescaped",
+        (_, RewriteQuoting::Correct | RewriteQuoting::BareRequirepass) => "quoted",
     }
 }

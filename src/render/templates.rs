@@ -1,4 +1,4 @@
-//! The templates: text and layout around what this module's siblings build, and the spec's own.
+//! Compiles and renders the built-in templates and the custom templates of a spec.
 
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
@@ -7,15 +7,16 @@ use serde::Serialize;
 
 use super::error::Problem;
 
+mod custom;
 mod failure;
 mod filters;
-mod own;
-mod refused;
+mod forbidden;
+mod uses;
 
+pub(super) use custom::{CustomRenderer, check};
 pub(super) use filters::FILTERS;
-pub(super) use own::{Own, check};
 
-/// Every template of ours and its text. Some are only included by others.
+/// Names and sources. Some are only included by others.
 const BUILT_IN: &[(&str, &str)] = &[
     ("redis.conf.j2", include_str!("../../templates/redis.conf.j2")),
     ("sentinel.conf.j2", include_str!("../../templates/sentinel.conf.j2")),
@@ -43,11 +44,11 @@ const BUILT_IN: &[(&str, &str)] = &[
     ("sysctl.conf.j2", include_str!("../../templates/sysctl.conf.j2")),
 ];
 
-/// Our templates, compiled: once for all files of a run.
+/// The compiled built-in templates.
 #[derive(Debug)]
-pub(super) struct Templates(Environment<'static>);
+pub(super) struct BuiltInTemplates(Environment<'static>);
 
-/// An environment in which templates see their data and nothing else.
+/// A strict environment without auto-escaping or access to files.
 pub(crate) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
@@ -58,27 +59,25 @@ pub(crate) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
     Ok(environment)
 }
 
-impl Templates {
-    /// Compiles them.
+impl BuiltInTemplates {
     pub(super) fn new() -> Result<Self, Problem> {
         let compiled = environment().and_then(|mut environment| {
-            filters::add_to(&mut environment);
+            filters::register(&mut environment);
             for (name, text) in BUILT_IN {
                 environment.add_template(name, text)?;
             }
             Ok(environment)
         });
-        compiled.map(Templates).map_err(|error| failure(&error))
+        compiled.map(BuiltInTemplates).map_err(|error| engine_error(&error))
     }
 
-    /// Fills in a template.
     pub(super) fn render(&self, template: &str, data: impl Serialize) -> Result<String, Problem> {
-        let template = self.0.get_template(template).map_err(|error| failure(&error))?;
-        template.render(Serde(data)).map_err(|error| failure(&error))
+        let template = self.0.get_template(template).map_err(|error| engine_error(&error))?;
+        template.render(Serde(data)).map_err(|error| engine_error(&error))
     }
 }
 
 /// The engine's message, without the excerpt of the data that its long form prints.
-fn failure(error: &minijinja::Error) -> Problem {
+fn engine_error(error: &minijinja::Error) -> Problem {
     Problem::Template { message: error.to_string() }
 }

@@ -1,4 +1,4 @@
-//! Whole renderings, from a spec to bytes.
+//! Tests that render a whole model.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -141,13 +141,12 @@ fn make_cluster(deployment: &mut Deployment) {
     ));
 }
 
-/// One of Sentinel's own settings, with one line.
 /// A setting of Sentinel or memcached, with at most one argument.
 fn option(name: &str, value: Option<&str>) -> Setting {
-    with(name, Assigned::Lines(vec![value.into_iter().map(Into::into).collect()]))
+    raw_setting(name, Assigned::Lines(vec![value.into_iter().map(Into::into).collect()]))
 }
 
-fn with(name: &str, value: Assigned) -> Setting {
+fn raw_setting(name: &str, value: Assigned) -> Setting {
     let name = name.into();
     Setting { name, directive: None, value, origin: Origin::Default, value_span: None, overrode: Vec::new() }
 }
@@ -174,7 +173,7 @@ fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
         global: settings([
             option("resolve-hostnames", Some("yes")),
             option("announce-hostnames", Some("no")),
-            with("sentinel-pass", Assigned::Secret(env("PEERS"))),
+            raw_setting("sentinel-pass", Assigned::Secret(env("PEERS"))),
         ]),
         own_global: [(NodeId("a".into()), settings([option("announce-hostnames", Some("yes"))]))].into(),
         nodes: vec![Node {
@@ -269,26 +268,26 @@ fn file(path: &str) -> String {
     String::from_utf8(artifact.bytes.to_vec()).unwrap()
 }
 
-/// Every reference has the secret that is named after it.
-struct Known;
+/// Derives each value from its reference.
+struct NamedSecrets;
 
-impl SecretSource for Known {
+impl SecretSource for NamedSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         Some(Secret(format!("value-of-{reference}").into_bytes()))
     }
 }
 
-struct Same(&'static [u8]);
+struct FixedSecret(&'static [u8]);
 
-impl SecretSource for Same {
+impl SecretSource for FixedSecret {
     fn get(&self, _: &SecretRef) -> Option<Secret> {
         Some(Secret(self.0.to_vec()))
     }
 }
 
-struct Nothing;
+struct NoSecrets;
 
-impl SecretSource for Nothing {
+impl SecretSource for NoSecrets {
     fn get(&self, _: &SecretRef) -> Option<Secret> {
         None
     }
@@ -297,7 +296,7 @@ impl SecretSource for Nothing {
 /// Values that need quotes, odd options and secrets. Usual files are in `tests/offline/rendered_examples.rs`.
 #[test]
 fn unusual_values_in_whole_files() {
-    let options = RenderOptions { secrets: Some(&Known), ..RenderOptions::default() };
+    let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let artifacts = emit(&checked(shop()), &options).unwrap();
     let shown = [
         ("sessions/c/redis.conf", 0o600),
@@ -314,7 +313,7 @@ fn unusual_values_in_whole_files() {
 }
 
 #[test]
-fn the_same_bytes_whatever_the_order() {
+fn output_does_not_depend_on_model_order() {
     let first = files(shop());
     let mut model = shop();
     model.deployments.reverse();
@@ -358,51 +357,6 @@ fn the_manifest_lists_every_file() {
 }
 
 #[test]
-fn files_come_one_by_one_in_one_order() {
-    let model = checked(shop());
-    let order = || {
-        let mut paths = Vec::new();
-        let taken = emit_to(&model, &RenderOptions::default(), |artifact| {
-            paths.push(artifact.path);
-            Ok::<(), ()>(())
-        });
-        taken.unwrap();
-        paths
-    };
-    let paths = order();
-    assert_eq!(paths, order());
-    let rendered = files(shop()).into_iter().map(|file| file.path);
-    let mut sorted: Vec<String> = rendered.filter(|path| path != MANIFEST).collect();
-    let mut taken = paths;
-    taken.sort();
-    sorted.sort();
-    assert_eq!(taken, sorted);
-}
-
-#[test]
-fn who_takes_the_files_can_end_the_run() {
-    let mut taken = 0;
-    let stopped = emit_to(&checked(shop()), &RenderOptions::default(), |_| {
-        taken += 1;
-        if taken == 3 { Err("full") } else { Ok(()) }
-    });
-    assert!(matches!(stopped, Err(Stopped::Sink("full"))), "{stopped:?}");
-    assert_eq!(taken, 3);
-}
-
-#[test]
-fn there_is_no_manifest_after_an_error() {
-    let mut paths = Vec::new();
-    let options = RenderOptions { secrets: Some(&Nothing), ..RenderOptions::default() };
-    let stopped = emit_to(&checked(shop()), &options, |artifact| {
-        paths.push(artifact.path);
-        Ok::<(), ()>(())
-    });
-    assert!(matches!(stopped, Err(Stopped::Errors(errors)) if errors.len() > 1));
-    assert!(!paths.iter().any(|path| path == MANIFEST));
-}
-
-#[test]
 fn all_nodes_have_the_same_users_file() {
     let users: Vec<Bytes> = files(shop())
         .into_iter()
@@ -413,11 +367,11 @@ fn all_nodes_have_the_same_users_file() {
 }
 
 #[test]
-fn one_file_is_the_same_as_among_all() {
+fn a_single_file_matches_the_full_rendering() {
     let model = checked(shop());
     for artifact in emit(&model, &RenderOptions::default()).unwrap() {
-        let one = emit_one(&model, &RenderOptions::default(), &artifact.path).unwrap();
-        assert_eq!(one.as_ref(), Some(&artifact));
+        let single = emit_one(&model, &RenderOptions::default(), &artifact.path).unwrap();
+        assert_eq!(single.as_ref(), Some(&artifact));
     }
     for path in ["nothing", "sessions/x/redis.conf", ""] {
         assert_eq!(emit_one(&model, &RenderOptions::default(), path).unwrap(), None, "{path}");
@@ -437,9 +391,9 @@ fn read_back(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
 }
 
 #[test]
-fn servers_read_what_the_model_says() {
+fn conf_files_parse_back_to_the_model() {
     let model = shop();
-    let options = RenderOptions { secrets: Some(&Known), ..RenderOptions::default() };
+    let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let artifacts = emit(&checked(model.clone()), &options).unwrap();
     let mut compared = 0;
     for deployment in &model.deployments {
@@ -448,7 +402,7 @@ fn servers_read_what_the_model_says() {
             for setting in deployment.settings(node) {
                 let lines = match &setting.value {
                     Assigned::Value(value) => value.to_lines(),
-                    Assigned::Secret(secret) => vec![vec![Known.get(secret).unwrap().0]],
+                    Assigned::Secret(secret) => vec![vec![NamedSecrets.get(secret).unwrap().0]],
                     _ => panic!("{}", setting.name),
                 };
                 expected.extend(lines.into_iter().map(|args| (setting.name.clone(), args)));
@@ -468,7 +422,7 @@ fn servers_read_what_the_model_says() {
 
 #[test]
 fn the_users_file_reads_back() {
-    let options = RenderOptions { secrets: Some(&Known), ..RenderOptions::default() };
+    let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let path = "sessions/b/users.acl";
     let bytes = emit_one(&checked(shop()), &options, path).unwrap().unwrap().bytes;
     let file = AclFile::parse(bytes.to_vec());
@@ -502,24 +456,26 @@ fn no_secret_without_a_source() {
 }
 
 #[test]
-fn a_secret_that_the_format_cannot_hold_is_named_and_not_shown() {
-    let options = RenderOptions { secrets: Some(&Same(b"hunter two")), ..RenderOptions::default() };
+fn unrepresentable_secrets_are_named_but_not_shown() {
+    let options = RenderOptions { secrets: Some(&FixedSecret(b"hunter two")), ..RenderOptions::default() };
     let errors = emit(&checked(shop()), &options).unwrap_err();
     let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
-    let why = "a value cannot be written to sentinel.conf, which Sentinel rewrites without quotes: \
+    let cause = "a value cannot be written to sentinel.conf, which Sentinel rewrites without quotes: \
                it holds a blank, which would split it (byte 7)";
     let expected = [
         format!(
-            "sentinels-main/*/sentinel.conf: `sentinel auth-pass sessions` (the secret env:SENTINEL_PASSWORD): {why}"
+            "sentinels-main/*/sentinel.conf: `sentinel auth-pass sessions` (the secret env:SENTINEL_PASSWORD): {cause}"
         ),
-        format!("sentinels-main/a/sentinel.conf: `sentinel sentinel-pass` (the secret env:PEERS): {why}"),
+        format!("sentinels-main/a/sentinel.conf: `sentinel sentinel-pass` (the secret env:PEERS): {cause}"),
     ];
     assert_eq!(texts, expected);
     assert!(!format!("{errors:?}").contains("hunter"));
 
-    let errors =
-        emit(&checked(shop()), &RenderOptions { secrets: Some(&Same(b"a\0")), ..RenderOptions::default() })
-            .unwrap_err();
+    let errors = emit(
+        &checked(shop()),
+        &RenderOptions { secrets: Some(&FixedSecret(b"a\0")), ..RenderOptions::default() },
+    )
+    .unwrap_err();
     assert_eq!(errors.len(), 5, "{errors:?}");
 }
 
@@ -530,7 +486,7 @@ fn redis_6_0_would_write_a_password_without_its_quotes() {
     sessions.target.versions = "6.0.16".parse().unwrap();
     sessions.nodes.truncate(1);
     sessions.nodes[0].own.set(setting(Engine::Redis, "requirepass", Assigned::Secret(env("ALL"))));
-    let options = RenderOptions { secrets: Some(&Same(b"a b")), ..RenderOptions::default() };
+    let options = RenderOptions { secrets: Some(&FixedSecret(b"a b")), ..RenderOptions::default() };
     let errors = |model| {
         let errors = emit(&checked(model), &options).unwrap_err();
         errors.into_iter().filter(|error| error.artifact == "sessions/a/redis.conf").count()
@@ -541,15 +497,16 @@ fn redis_6_0_would_write_a_password_without_its_quotes() {
 }
 
 #[test]
-fn what_a_deployment_insists_on_counts_before_the_credentials_of_the_set() {
+fn deployment_credentials_override_those_of_the_set() {
     let mut model = shop();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     let Topology::Sentinel { watch, .. } = &mut sessions.topology else { panic!() };
     let own = Assigned::Secret(env("OWN"));
     watch.settings.set(option("auth-user", Some("someone")));
-    watch.settings.set(with("auth-pass", own));
+    watch.settings.set(raw_setting("auth-pass", own));
     let artifacts =
-        emit(&checked(model), &RenderOptions { secrets: Some(&Known), ..RenderOptions::default() }).unwrap();
+        emit(&checked(model), &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() })
+            .unwrap();
     let file = artifacts.iter().find(|file| file.path == "sentinels-main/a/sentinel.conf").unwrap();
     let lines: Vec<String> = String::from_utf8_lossy(&file.bytes)
         .lines()
@@ -565,7 +522,7 @@ fn what_a_deployment_insists_on_counts_before_the_credentials_of_the_set() {
 #[test]
 fn a_missing_secret_is_an_error() {
     let errors =
-        emit(&checked(shop()), &RenderOptions { secrets: Some(&Nothing), ..RenderOptions::default() })
+        emit(&checked(shop()), &RenderOptions { secrets: Some(&NoSecrets), ..RenderOptions::default() })
             .unwrap_err();
     let first = errors.iter().map(ToString::to_string).min().unwrap();
     assert_eq!(
@@ -575,7 +532,7 @@ fn a_missing_secret_is_an_error() {
 }
 
 #[test]
-fn names_cannot_leave_their_folder_or_their_line() {
+fn names_cannot_traverse_paths_or_inject_lines() {
     for name in ["../x", "a/b", "a\nport 1", ".", ""] {
         let mut model = shop();
         model.deployments[1].name.value = name.into();
@@ -591,17 +548,17 @@ fn names_cannot_leave_their_folder_or_their_line() {
 }
 
 #[test]
-fn two_files_of_one_path_are_an_error() {
+fn duplicate_paths_are_an_error() {
     let mut model = shop();
-    let mut twin = model.deployments[0].clone();
-    twin.nodes.truncate(1);
-    model.deployments.push(twin);
+    let mut duplicate = model.deployments[0].clone();
+    duplicate.nodes.truncate(1);
+    model.deployments.push(duplicate);
     let errors = emit(&checked(model), &RenderOptions::default()).unwrap_err();
     assert!(errors.iter().all(|error| error.problem == Problem::SamePath));
 }
 
 #[test]
-fn roles_are_not_rendered_and_literal_secrets_refused() {
+fn roles_are_skipped_and_literal_secrets_rejected() {
     let mut model = shop();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     let args = Value::Args(vec![b"10.0.0.1".to_vec(), b"6379".to_vec()]);
@@ -618,7 +575,7 @@ fn roles_are_not_rendered_and_literal_secrets_refused() {
 }
 
 #[test]
-fn passwords_are_placed_where_they_count() {
+fn passwords_come_after_rules_that_reset_them() {
     let place = |rules: &str| users_acl::password_place(&read_rules(rules).plain());
     assert_eq!(place("on ~a +get"), 1);
     assert_eq!(place("~a on"), 0);
@@ -632,7 +589,7 @@ fn is_script(file: &Artifact) -> bool {
 }
 
 #[test]
-fn sh_reads_the_scripts() {
+fn scripts_are_valid_sh() {
     for artifact in files(shop()).iter().filter(|file| is_script(file)) {
         let text = String::from_utf8(artifact.bytes.to_vec()).unwrap();
         let output = std::process::Command::new("sh").args(["-n", "-c", &text]).output().unwrap();
@@ -646,7 +603,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     use std::io::Write as _;
     use std::process::{Command, Stdio};
 
-    // The other half of the text: names to look up, TLS.
+    // Covers the template branches for host names and TLS.
     let mut other = shop();
     other.hosts[0].address.value = "a.example".into();
     for deployment in &mut other.deployments {
@@ -654,10 +611,11 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         let span = Span::default();
         deployment.tls = Some(model::Tls { plain_too: false, replication: true, cluster_bus: true, span });
     }
-    // And nothing to put in at start.
-    let whole =
-        emit(&checked(shop()), &RenderOptions { secrets: Some(&Known), ..RenderOptions::default() }).unwrap();
-    // Those of a deployment's nodes differ in a few addresses.
+    // Covers scripts that have no secrets to add.
+    let with_secrets =
+        emit(&checked(shop()), &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() })
+            .unwrap();
+    // The scripts of a deployment's nodes differ only in addresses.
     let kind = |file: &Artifact| {
         let (deployment, path) = file.path.split_once('/').unwrap();
         (deployment.to_owned(), path.rsplit('/').next().unwrap().to_owned())
@@ -666,8 +624,10 @@ fn shellcheck_finds_nothing_in_the_scripts() {
         let scripts = files.into_iter().filter(is_script).map(|file| (kind(&file), file));
         scripts.collect::<std::collections::BTreeMap<_, _>>().into_values()
     };
-    let mut scripts: Vec<Artifact> =
-        one_of_each(files(shop())).chain(one_of_each(files(other))).chain(one_of_each(whole)).collect();
+    let mut scripts: Vec<Artifact> = one_of_each(files(shop()))
+        .chain(one_of_each(files(other)))
+        .chain(one_of_each(with_secrets))
+        .collect();
     scripts.sort_by(|a, b| a.bytes.cmp(&b.bytes[..]));
     scripts.dedup_by(|a, b| a.bytes == b.bytes);
     assert!(scripts.len() > 12);
@@ -690,7 +650,7 @@ fn shellcheck_finds_nothing_in_the_scripts() {
 }
 
 #[test]
-fn every_node_has_a_script_that_knows_the_others() {
+fn start_scripts_list_their_peers() {
     let artifacts = files(shop());
     let script = |node: &str| {
         let path = format!("{node}/start.sh");
@@ -698,11 +658,11 @@ fn every_node_has_a_script_that_knows_the_others() {
         assert_eq!((artifact.mode, artifact.install), (0o755, Install::Replace));
         artifact.bytes.clone()
     };
-    let knows = |node: &str, line: &str| {
+    let has_line = |node: &str, line: &str| {
         String::from_utf8(script(node).to_vec()).unwrap().lines().any(|other| other == line)
     };
-    assert!(knows("sessions/a", "follows=''") && knows("sessions/b", "follows='10.0.1.11 6379'"));
-    assert!(knows("sessions/a", "peers='10.0.2.11 6379") && knows("sessions/a", "10.0.3.11 6379'"));
-    assert!(knows("sessions/b", "peers='10.0.1.11 6379"));
+    assert!(has_line("sessions/a", "follows=''") && has_line("sessions/b", "follows='10.0.1.11 6379'"));
+    assert!(has_line("sessions/a", "peers='10.0.2.11 6379") && has_line("sessions/a", "10.0.3.11 6379'"));
+    assert!(has_line("sessions/b", "peers='10.0.1.11 6379"));
     assert!(!artifacts.iter().any(|file| file.path == "fragments/a/start.sh"));
 }

@@ -10,92 +10,86 @@ use crate::servers::text::systemd::{escape_value, quote_exec};
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
-use super::artifact::{Install, PUBLIC};
+use super::artifact::{Install, PUBLIC_MODE};
 use super::block::one_line;
 use super::error::Problem;
-use super::folders::{Folders, normal, parent};
-use super::run::{Place, Run};
+use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
 use super::server_conf;
+use super::unit_dirs::{UnitDirs, normalize, parent};
 
-/// Ports below this are root's, unless a unit gives them away.
-pub(super) const FIRST_FREE_PORT: u64 = 1024;
-/// Seconds that systemd waits for the end of a service where the unit does not say (`DefaultTimeoutStopSec=`).
-const USUAL_STOP: u64 = 90;
+/// Lower ports need `CAP_NET_BIND_SERVICE`.
+pub(super) const FIRST_UNPRIVILEGED_PORT: u64 = 1024;
+/// `DefaultTimeoutStopSec=` of systemd.
+const DEFAULT_STOP_SECONDS: u64 = 90;
+/// The time that a server gets to exit after it has waited for its replicas.
+const STOP_MARGIN_SECONDS: u64 = 30;
 
-/// What `server.service.j2` sees. Commands, paths and the description are quoted as systemd reads them.
+/// The context of `server.service.j2`. Commands, paths and the description are quoted as systemd reads them.
 #[derive(Debug, Clone, Serialize)]
 struct ServerUnit<'a> {
-    /// Its file name.
     file: &'a str,
-    /// The spec's name.
     spec: &'a str,
-    /// The node's name.
     node: &'a str,
-    /// The deployment or set, in words.
+    /// A description of the deployment or Sentinel set, for the header.
     what: &'a str,
-    /// One line on what it runs.
     description: &'a str,
     /// `notify`, `forking` or `exec`.
     kind: &'a str,
     /// Where a server in the background writes its process ID.
     pid_file: Option<String>,
-    /// The user that it runs as.
     user: &'a str,
-    /// And with which group, where that is not the user's own.
+    /// `None` for the primary group of the user.
     group: Option<&'a str>,
     /// The command that prepares the working files.
     prepare: &'a str,
-    /// The command that starts it.
+    /// `ExecStart=`.
     start: &'a str,
-    /// Its folders.
-    folders: Folders,
+    dirs: UnitDirs,
     /// Seconds it may take to stop, or `infinity`.
     stop: Option<String>,
     /// Whether it saves before it stops.
     saves: bool,
-    /// Open files.
+    /// `LimitNOFILE=`.
     files: u64,
-    /// Clients at most.
+    /// `maxclients`.
     clients: u64,
-    /// What it may do beside serving.
-    rights: Rights,
-    /// Whether it is a sentinel.
+    privileges: Privileges,
     sentinel: bool,
 }
 
-/// What hardening must leave to a server.
+/// Exceptions from the hardening of a unit.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Rights {
+pub(super) struct Privileges {
     /// Whether it listens on a port below 1024.
     pub(super) low_port: bool,
-    /// Whether modules may bring code that is made while they run.
+    /// Whether it loads modules, which may generate code at run time.
     pub(super) modules: bool,
 }
 
-/// Facts about one server.
-struct Subject<'a> {
-    folder: &'a str,
+/// The server or sentinel that a unit runs.
+struct UnitServer<'a> {
+    dir: &'a str,
     what: String,
     unit: String,
     file: &'static str,
     id: &'a NodeId,
     port: u16,
     service: &'a Service,
-    /// Passwords of users, or for what it watches: start.sh reads those in files.
+    /// Secrets that are not settings. The unit must let start.sh read their files.
     secrets: Vec<&'a SecretRef>,
     running: Running<'a>,
-    links: u64,
+    bus_links: u64,
     sentinel: bool,
 }
 
 /// Adds the unit of every server of a deployment.
-pub(super) fn emit(run: &mut Run<'_>, deployment: &Deployment) {
+pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let engine = deployment.target.engine;
     for node in &deployment.nodes {
         let running = Running::of_server(deployment, node);
-        let subject = Subject {
-            folder: &deployment.name,
+        let server = UnitServer {
+            dir: &deployment.name,
             what: one_line(&deployment.name),
             unit: unit_name(engine.name(), &deployment.name, node.port),
             file: server_conf::file_name(engine),
@@ -106,38 +100,38 @@ pub(super) fn emit(run: &mut Run<'_>, deployment: &Deployment) {
                 .users
                 .iter()
                 .flat_map(|user| &user.passwords)
-                .map(|at| &at.value.secret)
+                .map(|password| &password.value.secret)
                 .collect(),
-            links: deployment.bus_links(),
+            bus_links: deployment.bus_links(),
             running,
             sentinel: false,
         };
-        add(run, &subject);
+        add(renderer, &server);
     }
 }
 
 /// Adds the unit of every sentinel of a set.
-pub(super) fn emit_sentinels(run: &mut Run<'_>, set: &SentinelSet) {
-    let folder = sentinel_conf::folder(set);
+pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
+    let dir = sentinel_conf::dir_name(set);
     for sentinel in &set.nodes {
-        let subject = Subject {
-            folder: &folder,
+        let server = UnitServer {
+            dir: &dir,
             what: format!("the set {}", one_line(&set.name)),
             unit: sentinel_unit(set, sentinel),
             file: sentinel_conf::FILE,
             id: &sentinel.id,
             port: sentinel.port,
             service: &set.service,
-            secrets: secrets_of_sentinel(run.model, set, sentinel),
+            secrets: secrets_of_sentinel(renderer.model, set, sentinel),
             running: Running::of_sentinel(set, sentinel),
-            links: 0,
+            bus_links: 0,
             sentinel: true,
         };
-        add(run, &subject);
+        add(renderer, &server);
     }
 }
 
-/// The file name of a unit. A host runs several servers, and a port of it is one server's only.
+/// The port makes the name unique on its host.
 pub(super) fn unit_name(kind: &str, name: &str, port: u16) -> String {
     format!("{kind}-{name}-{port}.service")
 }
@@ -146,40 +140,42 @@ fn sentinel_unit(set: &SentinelSet, sentinel: &Sentinel) -> String {
     unit_name(&format!("{}-sentinel", set.target.engine), &set.name, sentinel.port)
 }
 
-fn add(run: &mut Run<'_>, subject: &Subject<'_>) {
-    let place = Place { folder: subject.folder, node: Some(subject.id), file: &subject.unit };
-    match text(run, subject) {
-        Ok(text) => run.add(place, Install::Replace, PUBLIC, text.into_bytes(), Vec::new()),
-        Err(problem) => run.fail(place, problem),
+fn add(renderer: &mut Renderer<'_>, server: &UnitServer<'_>) {
+    let location = FileLocation { dir: server.dir, node: Some(server.id), file: &server.unit };
+    match render_unit(renderer, server) {
+        Ok(text) => renderer.add(location, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new()),
+        Err(problem) => renderer.fail(location, problem),
     }
 }
 
-fn text(run: &Run<'_>, subject: &Subject<'_>) -> Result<String, Problem> {
-    let (running, service) = (&subject.running, subject.service);
-    let (spec, node) = (one_line(&run.model.name), one_line(&subject.id.0));
-    // A relative folder starts where systemd starts services, at the root.
+fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<String, Problem> {
+    let (running, service) = (&server.running, server.service);
+    let (spec, node) = (one_line(&renderer.model.name), one_line(&server.id.0));
+    // systemd starts services in `/`.
     let dir = running.text("dir").unwrap_or("/");
-    let data = if dir.starts_with('/') { dir.to_owned() } else { normal("/", dir) };
-    let word = |what: &str, word: &str| quote_exec(word).map_err(|why| Problem::unrepresentable(what, why));
-    let file = word("dir", &[data.trim_end_matches('/'), "/", subject.file].concat())?;
+    let data = if dir.starts_with('/') { dir.to_owned() } else { normalize("/", dir) };
+    let word =
+        |what: &str, word: &str| quote_exec(word).map_err(|cause| Problem::unrepresentable(what, cause));
+    let file = word("dir", &[data.trim_end_matches('/'), "/", server.file].concat())?;
     let start =
-        [service.program.as_str(), " ", &file, if subject.sentinel { " --sentinel" } else { "" }].concat();
-    let prepare = word("install-dir", &format!("{}/{}/start.sh", service.install_dir, subject.id))?;
-    let description = description(subject)?;
-    let unwritable = |why| Problem::unrepresentable("dir", why);
-    let folders = Folders::new(Some(&data), written(running), needed(subject)).map_err(unwritable)?;
-    let kind = kind(running);
+        [service.program.as_str(), " ", &file, if server.sentinel { " --sentinel" } else { "" }].concat();
+    let prepare = word("install-dir", &format!("{}/{}/start.sh", service.install_dir, server.id))?;
+    let description = description(server)?;
+    let unrepresentable = |cause| Problem::unrepresentable("dir", cause);
+    let dirs =
+        UnitDirs::new(Some(&data), written_dirs(running), read_paths(server)).map_err(unrepresentable)?;
+    let kind = service_type(running);
     let pid_file = running.text("pidfile").filter(|_| kind == "forking");
-    let pid_file = pid_file.map(|path| escape_value(&normal(&data, path)));
-    let pid_file = pid_file.transpose().map_err(|why| Problem::unrepresentable("pidfile", why))?;
-    let clients = count(running, "maxclients").unwrap_or_default();
-    let saves = saves_at_stop(running) && !subject.sentinel;
+    let pid_file = pid_file.map(|path| escape_value(&normalize(&data, path)));
+    let pid_file = pid_file.transpose().map_err(|cause| Problem::unrepresentable("pidfile", cause))?;
+    let clients = number_setting(running, "maxclients").unwrap_or_default();
+    let saves = saves_at_stop(running) && !server.sentinel;
     let stop = if saves { Some("infinity".to_owned()) } else { stop_timeout(running) };
     let data = ServerUnit {
-        file: &subject.unit,
+        file: &server.unit,
         spec: &spec,
         node: &node,
-        what: &subject.what,
+        what: &server.what,
         description: &description,
         kind,
         pid_file,
@@ -187,42 +183,43 @@ fn text(run: &Run<'_>, subject: &Subject<'_>) -> Result<String, Problem> {
         group: service.group.as_deref(),
         prepare: &prepare,
         start: &start,
-        folders,
+        dirs,
         stop,
         saves,
-        files: (clients + Service::RESERVED_FILES + subject.links).max(Service::LEAST_FILES),
+        files: (clients + Service::RESERVED_FILES + server.bus_links).max(Service::LEAST_FILES),
         clients,
-        rights: rights(running),
-        sentinel: subject.sentinel,
+        privileges: privileges(running),
+        sentinel: server.sentinel,
     };
-    run.templates.render("server.service.j2", data)
+    renderer.templates.render("server.service.j2", data)
 }
 
-/// A number in effect.
-pub(super) fn count(running: &Running<'_>, name: &str) -> Option<u64> {
+/// The effective value of a numeric setting.
+pub(super) fn number_setting(running: &Running<'_>, name: &str) -> Option<u64> {
     running.number(name).and_then(|number| u64::try_from(number).ok())
 }
 
-fn rights(running: &Running<'_>) -> Rights {
-    let ports = ["port", "tls-port", "cluster-port"].map(|name| count(running, name).unwrap_or_default());
+fn privileges(running: &Running<'_>) -> Privileges {
+    let ports =
+        ["port", "tls-port", "cluster-port"].map(|name| number_setting(running, name).unwrap_or_default());
     let modules =
         running.servers.target.build.modules != Modules::NONE || running.setting("loadmodule").is_some();
-    Rights { low_port: ports.iter().any(|port| (1..FIRST_FREE_PORT).contains(port)), modules }
+    Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
 }
 
-fn description(subject: &Subject<'_>) -> Result<String, Problem> {
-    let (engine, port) = (subject.running.servers.target.engine.title(), subject.port);
-    let text = if subject.sentinel {
-        format!("{engine} Sentinel of {} on port {port}", subject.what)
+fn description(server: &UnitServer<'_>) -> Result<String, Problem> {
+    let (engine, port) = (server.running.servers.target.engine.title(), server.port);
+    let text = if server.sentinel {
+        format!("{engine} Sentinel of {} on port {port}", server.what)
     } else {
-        format!("{engine} {} on port {port}", subject.what)
+        format!("{engine} {} on port {port}", server.what)
     };
-    escape_value(&text).map_err(|why| Problem::unrepresentable("the description", why))
+    escape_value(&text).map_err(|cause| Problem::unrepresentable("the description", cause))
 }
 
-/// How systemd learns that it is up. A server only notifies if configured to and built for it; where it
-/// notifies, it does not go into the background (`redisIsSupervised` and `main` in server.c).
-fn kind(running: &Running<'_>) -> &'static str {
+/// `Type=`. A server notifies systemd only if it is configured and built to, and then does not daemonize
+/// (`redisIsSupervised` and `main` in server.c).
+fn service_type(running: &Running<'_>) -> &'static str {
     let supervised = running.says("supervised", "systemd") || running.says("supervised", "auto");
     if supervised && running.servers.target.build.systemd {
         "notify"
@@ -235,23 +232,23 @@ fn kind(running: &Running<'_>) -> &'static str {
 
 /// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).
 fn saves_at_stop(running: &Running<'_>) -> bool {
-    let says = |word| running.says("shutdown-on-sigterm", word);
-    says("save") || (running.saves_snapshots() && !says("nosave"))
+    let on_sigterm = |word| running.says("shutdown-on-sigterm", word);
+    on_sigterm("save") || (running.saves_snapshots() && !on_sigterm("nosave"))
 }
 
 /// A longer timeout than systemd's default, if the server may wait longer for its replicas.
 fn stop_timeout(running: &Running<'_>) -> Option<String> {
-    let wait = count(running, "shutdown-timeout")?;
-    (wait + 30 > USUAL_STOP).then(|| (wait + 30).to_string())
+    let wait = number_setting(running, "shutdown-timeout")?;
+    (wait + STOP_MARGIN_SECONDS > DEFAULT_STOP_SECONDS).then(|| (wait + STOP_MARGIN_SECONDS).to_string())
 }
 
-/// Folders that it writes to beside its data folder.
-fn written(running: &Running<'_>) -> Vec<String> {
+/// The directories that it writes to, apart from its data directory.
+fn written_dirs(running: &Running<'_>) -> Vec<String> {
     let files = ["logfile", "pidfile", "unixsocket", "aclfile", "cluster-config-file"];
     files.iter().filter_map(|name| running.text(name)).map(parent).collect()
 }
 
-/// The passwords that a sentinel is known by and logs in with.
+/// The passwords that a sentinel accepts or logs in with.
 fn secrets_of_sentinel<'m>(
     model: &'m Model,
     set: &'m SentinelSet,
@@ -262,29 +259,29 @@ fn secrets_of_sentinel<'m>(
         _ => None,
     });
     let settings = set.globals(sentinel).into_iter().chain(watched.flatten()).filter_map(Setting::secret);
-    let passwords = set.users.iter().flat_map(|user| &user.passwords).map(|at| &at.value.secret);
+    let passwords = set.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
     let login = set.auth.as_ref().map(|login| &login.password.value);
     settings.chain(login).chain(passwords).collect()
 }
 
-/// Every path that has to be seen before it runs and while it does.
-fn needed(subject: &Subject<'_>) -> Vec<String> {
-    let Service { program, install_dir, .. } = subject.service;
+/// The paths that start.sh and the server must be able to read.
+fn read_paths(server: &UnitServer<'_>) -> Vec<String> {
+    let Service { program, install_dir, .. } = server.service;
     let mut paths = vec![program.clone(), install_dir.clone()];
-    for setting in subject.running.settings() {
-        named(setting, &mut paths);
+    for setting in server.running.settings() {
+        collect_paths(setting, &mut paths);
     }
-    let secrets = subject.secrets.iter().filter_map(|secret| file(secret));
+    let secrets = server.secrets.iter().filter_map(|secret| secret_file(secret));
     paths.extend(secrets.map(str::to_owned));
     paths
 }
 
-/// Adds every absolute path that a setting names.
-fn named(setting: &Setting, paths: &mut Vec<String>) {
+/// Collects the absolute paths in the value of a setting.
+fn collect_paths(setting: &Setting, paths: &mut Vec<String>) {
     let values = match &setting.value {
         Assigned::Value(value) => std::slice::from_ref(value),
         Assigned::Values(values) => values,
-        Assigned::Secret(secret) => return paths.extend(file(secret).map(str::to_owned)),
+        Assigned::Secret(secret) => return paths.extend(secret_file(secret).map(str::to_owned)),
         Assigned::Lines(_) => return,
     };
     for value in values {
@@ -298,8 +295,7 @@ fn named(setting: &Setting, paths: &mut Vec<String>) {
     }
 }
 
-/// The file that holds a secret.
-fn file(secret: &SecretRef) -> Option<&str> {
+fn secret_file(secret: &SecretRef) -> Option<&str> {
     match secret {
         SecretRef::File(path) => Some(path),
         SecretRef::Env(_) => None,

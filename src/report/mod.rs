@@ -15,6 +15,7 @@ pub mod json;
 mod messages;
 pub(crate) mod placement;
 pub mod reference;
+pub mod render;
 pub mod rules;
 pub mod table;
 pub(crate) mod why;

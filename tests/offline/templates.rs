@@ -131,7 +131,7 @@ fn expressions_without_end_are_refused() {
         let folder = folder(&with_artifact("node", "a"), &[("templates/a.j2", &text)]);
         let check = run(folder.path(), &["check", "shop.toml"]);
         assert_eq!(check.code, Some(1), "{}", check.err);
-        assert!(check.out.contains("goes on for too long"), "{}", check.out);
+        assert!(check.out.contains("template is too complex"), "{}", check.out);
     }
 }
 

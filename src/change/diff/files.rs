@@ -1,4 +1,4 @@
-//! What rendered files show: units, kernel settings, directives that servers do not report; and which files change.
+//! Changes that only rendered files show: units, kernel settings, and directives that servers do not report.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,66 +9,71 @@ use crate::servers::text::conf::ConfDoc;
 
 use crate::change::types::{Action, Change, Class, Side, Subject};
 
-/// Whose files: those of a deployment, and of one of its nodes.
-type Key<'m> = (String, Option<&'m NodeId>);
-/// Files by name. Names of units contain ports, so they all have one here.
-type Files<'m> = BTreeMap<&'m str, &'m Artifact>;
+/// A deployment, and the node unless the file is for the whole deployment.
+type FileOwner<'m> = (String, Option<&'m NodeId>);
+/// Units are stored under [`UNIT`], because their real names change with the port.
+type FilesByName<'m> = BTreeMap<&'m str, &'m Artifact>;
 
+/// More changed lines than this do not fit into a row of the report.
+const MAX_QUOTED_LINES: usize = 2;
 const UNIT: &str = "systemd unit";
-const KERNEL: &str = "sysctl.conf";
+const SYSCTL: &str = "sysctl.conf";
 
-pub(super) fn by_node(files: &[Artifact]) -> BTreeMap<Key<'_>, Files<'_>> {
-    let mut all = BTreeMap::<Key<'_>, Files<'_>>::new();
+pub(super) fn by_node(files: &[Artifact]) -> BTreeMap<FileOwner<'_>, FilesByName<'_>> {
+    let mut all = BTreeMap::<FileOwner<'_>, FilesByName<'_>>::new();
     for file in files.iter().filter(|file| !file.deployment.is_empty()) {
         let name = file.path.rsplit('/').next().unwrap_or_default();
         let name = if name.ends_with(".service") { UNIT } else { name };
         all.entry((file.deployment.clone(), file.node.as_ref())).or_default().insert(name, file);
     }
     // Kernel settings of hosts are compared for each node.
-    let others = files.iter().filter(|file| file.deployment.is_empty() && !file.path.ends_with(KERNEL));
+    let others = files.iter().filter(|file| file.deployment.is_empty() && !file.path.ends_with(SYSCTL));
     for file in others.filter(|file| file.path != MANIFEST) {
         all.entry(("other files".to_owned(), None)).or_default().insert(&file.path, file);
     }
     all
 }
 
-pub(super) fn of<'m>(files: &BTreeMap<Key<'m>, Files<'m>>, node: &AnyNode<'m>) -> Files<'m> {
+pub(super) fn for_node<'m>(
+    files: &BTreeMap<FileOwner<'m>, FilesByName<'m>>,
+    node: &AnyNode<'m>,
+) -> FilesByName<'m> {
     files.get(&(node.group(), Some(node.id()))).cloned().unwrap_or_default()
 }
 
 /// Adds what changes in the files of a node and is not among the changes yet, and the names of these files.
-pub(super) fn add(old: &Files<'_>, new: &Files<'_>, target: &Target, changes: &mut Vec<Change>) {
+pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target, changes: &mut Vec<Change>) {
     for (name, file) in new {
-        let Some(was) = old.get(name).filter(|was| was.bytes != file.bytes) else { continue };
+        let Some(old_file) = old.get(name).filter(|old_file| old_file.bytes != file.bytes) else { continue };
         let by_lines = || {
             // The options of memcached are compared elsewhere.
             let ignored = if target.engine == Engine::Memcached { "ExecStart=" } else { "\n" };
-            let [live, wanted] = lines(&was.bytes, &file.bytes, ignored);
+            let [live, wanted] = changed_lines(&old_file.bytes, &file.bytes, ignored);
             let change = Change::new(Subject::File((*name).to_owned()), Class::Changed, wanted, live);
             Some(change).filter(|change| change.wanted != change.live)
         };
         match *name {
             // Without its line, a kernel setting keeps its value.
-            KERNEL => {
+            SYSCTL => {
                 let changed = by_lines().filter(|change| change.wanted != Side::Absent);
                 let action = Action::ByHand("install it, then run `sysctl --system`".to_owned());
                 changes.extend(changed.map(|change| change.action(action)));
             }
             UNIT => changes.extend(by_lines()),
             "redis.conf" | "valkey.conf" | "sentinel.conf" => {
-                let found = directives(&was.bytes, &file.bytes, target, changes);
+                let found = changed_directives(&old_file.bytes, &file.bytes, target, changes);
                 changes.extend(found);
             }
             _ => {}
         }
     }
-    changes.extend(names(old, new));
+    changes.extend(changed_names(old, new));
 }
 
 /// The files of whole deployments that change.
-pub(super) fn of_deployments(
-    old: &BTreeMap<Key<'_>, Files<'_>>,
-    new: &BTreeMap<Key<'_>, Files<'_>>,
+pub(super) fn deployment_changes(
+    old: &BTreeMap<FileOwner<'_>, FilesByName<'_>>,
+    new: &BTreeMap<FileOwner<'_>, FilesByName<'_>>,
 ) -> Vec<(String, Change)> {
     let keys = old.keys().chain(new.keys()).filter(|(_, node)| node.is_none());
     let keys: BTreeSet<&String> = keys.map(|(group, _)| group).collect();
@@ -76,14 +81,15 @@ pub(super) fn of_deployments(
         .filter_map(|group| {
             let key = (group.clone(), None);
             let (old, new) = (old.get(&key).cloned(), new.get(&key).cloned());
-            Some((group.clone(), names(&old.unwrap_or_default(), &new.unwrap_or_default())?))
+            Some((group.clone(), changed_names(&old.unwrap_or_default(), &new.unwrap_or_default())?))
         })
         .collect()
 }
 
 /// The names of the files that change, and of those that are no longer rendered.
-fn names(old: &Files<'_>, new: &Files<'_>) -> Option<Change> {
-    let changed = new.iter().filter(|(name, file)| old.get(*name).is_none_or(|was| was.bytes != file.bytes));
+fn changed_names(old: &FilesByName<'_>, new: &FilesByName<'_>) -> Option<Change> {
+    let changed =
+        new.iter().filter(|(name, file)| old.get(*name).is_none_or(|old_file| old_file.bytes != file.bytes));
     let removed = old.keys().filter(|name| !new.contains_key(*name));
     let side = |names: Vec<&str>| if names.is_empty() { Side::Absent } else { Side::Text(names.join(", ")) };
     let (wanted, live) = (side(changed.map(|(name, _)| *name).collect()), side(removed.copied().collect()));
@@ -91,47 +97,53 @@ fn names(old: &Files<'_>, new: &Files<'_>) -> Option<Change> {
     (change.wanted != change.live).then_some(change)
 }
 
-/// The lines that only one of two texts has, without comments and lines that start with an ignored word. Of many lines, the
-/// names of what they set.
-fn lines(old: &[u8], new: &[u8], ignored: &str) -> [Side; 2] {
+/// The removed and the added lines, without comments and lines that start with `ignored`. If there are many, only
+/// their keys.
+fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [Side; 2] {
     let (old, new) = (String::from_utf8_lossy(old), String::from_utf8_lossy(new));
-    let counts = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with(ignored);
-    let [old, new] = [&old, &new].map(|text| text.lines().filter(counts).collect::<Vec<&str>>());
-    let only = |own: &[&str], other: &[&str]| -> Vec<String> {
-        own.iter().filter(|line| !other.contains(line)).map(|line| (*line).to_owned()).collect()
+    let is_relevant = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with(ignored);
+    let [old, new] = [&old, &new].map(|text| text.lines().filter(is_relevant).collect::<Vec<&str>>());
+    let only_in = |lines: &[&str], other: &[&str]| -> Vec<String> {
+        lines.iter().filter(|line| !other.contains(line)).map(|line| (*line).to_owned()).collect()
     };
-    let (gone, come) = (only(&old, &new), only(&new, &old));
-    if gone.len().max(come.len()) > 2 {
-        let names = gone.iter().chain(&come).filter_map(|line| line.split('=').next());
+    let (removed, added) = (only_in(&old, &new), only_in(&new, &old));
+    if removed.len().max(added.len()) > MAX_QUOTED_LINES {
+        let names = removed.iter().chain(&added).filter_map(|line| line.split('=').next());
         let names: BTreeSet<&str> = names.collect();
         return [Side::Unknown, Side::Text(names.into_iter().collect::<Vec<_>>().join(", "))];
     }
-    [gone, come].map(|lines| if lines.is_empty() { Side::Absent } else { Side::Text(lines.join("; ")) })
+    [removed, added].map(|lines| if lines.is_empty() { Side::Absent } else { Side::Text(lines.join("; ")) })
 }
 
 /// The changed directives of a configuration that are not among the changes yet.
-fn directives(old: &[u8], new: &[u8], target: &Target, known: &[Change]) -> Vec<Change> {
-    let (old, new) = (read(old, target), read(new, target));
+fn changed_directives(old: &[u8], new: &[u8], target: &Target, known: &[Change]) -> Vec<Change> {
+    let (old, new) = (args_by_directive(old, target), args_by_directive(new, target));
     // A sentinel that starts or stops watching a primary gets or loses all lines about it.
     let is_known = |name: &str, lines: &[String]| {
         known
             .iter()
             .filter_map(|change| change.subject.name())
-            .any(|subject| subject.split(' ').any(|word| canonical(target, word) == name))
+            .any(|subject| subject.split(' ').any(|word| canonical_name(target, word) == name))
             || lines.iter().all(|line| {
-                let about = line.split(' ').next().unwrap_or_default();
-                known.iter().any(|change| change.subject == Subject::Watch(about.to_owned()))
+                let master_name = line.split(' ').next().unwrap_or_default();
+                known.iter().any(|change| change.subject == Subject::Watch(master_name.to_owned()))
             })
     };
     let side = |lines: &[String]| if lines.is_empty() { Side::Absent } else { Side::Text(lines.join("; ")) };
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let mut changes = Vec::new();
     for name in names {
-        let [was, is] = [&old, &new].map(|all| all.get(name).map(Vec::as_slice).unwrap_or_default());
-        let changed: Vec<String> =
-            was.iter().chain(is).filter(|line| !(was.contains(line) && is.contains(line))).cloned().collect();
-        if was != is && name != "monitor" && !is_known(name, &changed) {
-            let change = Change::new(Subject::Setting(name.clone()), Class::Changed, side(is), side(was));
+        let [old_lines, new_lines] =
+            [&old, &new].map(|all| all.get(name).map(Vec::as_slice).unwrap_or_default());
+        let changed: Vec<String> = old_lines
+            .iter()
+            .chain(new_lines)
+            .filter(|line| !(old_lines.contains(line) && new_lines.contains(line)))
+            .cloned()
+            .collect();
+        if old_lines != new_lines && name != "monitor" && !is_known(name, &changed) {
+            let change =
+                Change::new(Subject::Setting(name.clone()), Class::Changed, side(new_lines), side(old_lines));
             changes.push(change.action(Action::Restart));
         }
     }
@@ -139,7 +151,7 @@ fn directives(old: &[u8], new: &[u8], target: &Target, known: &[Change]) -> Vec<
 }
 
 /// The arguments of each directive, by name. Directives of sentinels are known by their option.
-fn read(bytes: &[u8], target: &Target) -> BTreeMap<String, Vec<String>> {
+fn args_by_directive(bytes: &[u8], target: &Target) -> BTreeMap<String, Vec<String>> {
     let document = ConfDoc::parse(bytes);
     let mut all = BTreeMap::<String, Vec<String>>::new();
     for (_, line) in document.directives() {
@@ -147,12 +159,12 @@ fn read(bytes: &[u8], target: &Target) -> BTreeMap<String, Vec<String>> {
         let (name, rest) = text.split_once(' ').unwrap_or((&text, ""));
         let (name, rest) =
             if name == "sentinel" { rest.split_once(' ').unwrap_or((rest, "")) } else { (name, rest) };
-        all.entry(canonical(target, name).to_owned()).or_default().push(rest.to_owned());
+        all.entry(canonical_name(target, name).to_owned()).or_default().push(rest.to_owned());
     }
     all
 }
 
 /// The newest name of a directive.
-fn canonical<'n>(target: &Target, name: &'n str) -> &'n str {
+fn canonical_name<'n>(target: &Target, name: &'n str) -> &'n str {
     directive(target, name).map_or(name, |directive| directive.name)
 }

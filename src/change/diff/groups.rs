@@ -10,20 +10,20 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
     let mut changes = Vec::new();
     for deployment in &new.deployments {
         let name = &deployment.name.value;
-        let Some(before) = old.deployments.iter().find(|other| other.name.value == *name) else { continue };
-        let found = topology(before, deployment).into_iter().chain(slots(before, deployment));
+        let Some(previous) = old.deployments.iter().find(|other| other.name.value == *name) else { continue };
+        let found = topology_change(previous, deployment).into_iter().chain(slots(previous, deployment));
         changes.extend(found.map(|change| (name.clone(), change.at(Some(deployment.name.span)))));
     }
     changes
 }
 
-fn topology(before: &Deployment, deployment: &Deployment) -> Option<Change> {
-    let [live, wanted] = [before, deployment].map(|one| one.topology.name());
+fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
+    let [live, wanted] = [previous, deployment].map(|deployment| deployment.topology.name());
     if live == wanted {
         return None;
     }
-    let is_cluster = |one: &Deployment| matches!(one.topology, Topology::Cluster { .. });
-    let advice = if is_cluster(before) || is_cluster(deployment) {
+    let is_cluster = |deployment: &Deployment| matches!(deployment.topology, Topology::Cluster { .. });
+    let advice = if is_cluster(previous) || is_cluster(deployment) {
         "set up a new deployment next to this one, copy the data, and move the clients"
     } else {
         "run `bootstrap.sh` once the servers run with the new files"
@@ -35,12 +35,14 @@ fn topology(before: &Deployment, deployment: &Deployment) -> Option<Change> {
     )
 }
 
-fn slots(before: &Deployment, deployment: &Deployment) -> Option<Change> {
-    let (were, are) = (owners(before), owners(deployment));
-    let moved =
-        were.iter().filter(|(slot, shard)| are.get(slot).is_some_and(|other| other != *shard)).count();
+fn slots(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
+    let (old_owners, new_owners) = (slot_owners(previous), slot_owners(deployment));
+    let moved = old_owners
+        .iter()
+        .filter(|(slot, shard)| new_owners.get(slot).is_some_and(|other| other != *shard))
+        .count();
     let count = |owners: &BTreeMap<u16, ShardId>| owners.values().collect::<BTreeSet<_>>().len();
-    let (live, wanted) = (count(&were), count(&are));
+    let (live, wanted) = (count(&old_owners), count(&new_owners));
     let advice = if wanted > live {
         "run `bootstrap.sh`, then `move-slots.sh`; fewer slots move if you pin the nodes first (docs/cluster.md)"
     } else {
@@ -52,7 +54,7 @@ fn slots(before: &Deployment, deployment: &Deployment) -> Option<Change> {
 }
 
 /// The shard of each slot.
-fn owners(deployment: &Deployment) -> BTreeMap<u16, ShardId> {
+fn slot_owners(deployment: &Deployment) -> BTreeMap<u16, ShardId> {
     let Topology::Cluster { shards } = &deployment.topology else { return BTreeMap::new() };
     let slots = |shard: &Shard| -> Vec<(u16, ShardId)> {
         let slots = shard.slots.0.iter().flat_map(|range| range.first..=range.last);

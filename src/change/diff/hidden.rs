@@ -1,5 +1,5 @@
-//! What no server reports, and both specs say: passwords by their names, the credentials of sentinels, some options of
-//! memcached.
+//! Changes that servers do not report, so the specs are compared directly: password references, Sentinel credentials,
+//! and some memcached options.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,8 +12,14 @@ use crate::spec::SecretRef;
 use crate::change::types::{Action, Change, Class, Command, Side, Subject};
 use crate::change::users::OTHER_PASSWORD;
 
-pub(super) fn add(old: &Model, new: &Model, was: &AnyNode<'_>, is: &AnyNode<'_>, changes: &mut Vec<Change>) {
-    match (was, is) {
+pub(super) fn add(
+    old: &Model,
+    new: &Model,
+    old_node: &AnyNode<'_>,
+    new_node: &AnyNode<'_>,
+    changes: &mut Vec<Change>,
+) {
+    match (old_node, new_node) {
         (AnyNode::Server(before, _), AnyNode::Server(deployment, _)) => {
             passwords(&before.users, &deployment.users, changes);
         }
@@ -38,7 +44,8 @@ pub(super) fn add(old: &Model, new: &Model, was: &AnyNode<'_>, is: &AnyNode<'_>,
     }
 }
 
-/// Users with other passwords. Their names say more than a comparison of hashes, whose commands stay.
+/// Replaces changes of password hashes with changes of their references, which are more readable. The commands are
+/// kept.
 fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
     let names = |user: &User| -> BTreeSet<String> {
         user.passwords
@@ -49,19 +56,19 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
     for user in new {
         let name = &user.name.value;
         let Some(before) = old.iter().find(|other| other.name.value == *name) else { continue };
-        let is_about_it = |change: &Change| change.subject == Subject::User(name.clone());
-        let by_hash = |change: &Change| {
+        let is_for_user = |change: &Change| change.subject == Subject::User(name.clone());
+        let is_hash_change = |change: &Change| {
             let is_count = matches!(&change.live, Side::Text(text) if text.contains(OTHER_PASSWORD));
-            is_about_it(change) && (change.wanted == Side::Secret || is_count)
+            is_for_user(change) && (change.wanted == Side::Secret || is_count)
         };
         let (hashes, others): (Vec<Change>, Vec<Change>) =
-            std::mem::take(changes).into_iter().partition(by_hash);
+            std::mem::take(changes).into_iter().partition(is_hash_change);
         *changes = others;
-        let (were, are) = (names(before), names(user));
-        if were == are {
+        let (old_names, new_names) = (names(before), names(user));
+        if old_names == new_names {
             continue;
         }
-        let commands = hashes.iter().chain(changes.iter().filter(|change| is_about_it(change)));
+        let commands = hashes.iter().chain(changes.iter().filter(|change| is_for_user(change)));
         let commands: Vec<Command> = commands
             .filter_map(|change| match &change.action {
                 Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) => {
@@ -71,7 +78,7 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
             })
             .flatten()
             .collect();
-        let keeps_all = were.is_subset(&are);
+        let keeps_all = old_names.is_subset(&new_names);
         let action = if keeps_all {
             Action::Commands(commands)
         } else {
@@ -82,20 +89,21 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
             names if names.is_empty() => Side::Absent,
             names => Side::Text(names.join(", ")),
         };
-        let change = Change::new(Subject::Password(name.clone()), Class::Changed, side(&are), side(&were));
+        let change =
+            Change::new(Subject::Password(name.clone()), Class::Changed, side(&new_names), side(&old_names));
         changes.push(change.action(action).at(Some(user.name.span)));
     }
 }
 
-/// How sentinels log in to a deployment, and what else they do not report.
+/// Compares the credentials with which sentinels log in to a deployment.
 fn credentials(
     (old_set, old): (&SentinelSet, &Watch),
     (set, watch): (&SentinelSet, &Watch),
     changes: &mut Vec<Change>,
 ) {
-    let (before, now) = (unreported(old_set, old), unreported(set, watch));
+    let (before, now) = (auth_options(old_set, old), auth_options(set, watch));
     for name in before.keys().chain(now.keys()).collect::<BTreeSet<_>>() {
-        let side = |all: &BTreeMap<&str, Unreported>| {
+        let side = |all: &BTreeMap<&str, AuthOption>| {
             all.get(name).map_or(Side::Absent, |option| Side::Text(option.text.clone()))
         };
         let change = Change::new(
@@ -123,22 +131,22 @@ fn credentials(
     }
 }
 
-struct Unreported {
+struct AuthOption {
     text: String,
     secret: Option<SecretRef>,
     span: Span,
 }
 
-/// The login of a set, unless a deployment has its own, by option.
-fn unreported(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, Unreported> {
+/// `auth-user` and `auth-pass`. Those of the deployment override those of the set.
+fn auth_options(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, AuthOption> {
     let mut all = BTreeMap::new();
     if let Some(login) = &set.auth {
         if let Some(user) = &login.user {
-            all.insert("auth-user", Unreported { text: user.value.clone(), secret: None, span: user.span });
+            all.insert("auth-user", AuthOption { text: user.value.clone(), secret: None, span: user.span });
         }
         let secret = &login.password;
         let text = secret.value.to_string();
-        all.insert("auth-pass", Unreported { text, secret: Some(secret.value.clone()), span: secret.span });
+        all.insert("auth-pass", AuthOption { text, secret: Some(secret.value.clone()), span: secret.span });
     }
     for setting in watch.settings.list() {
         let facts =
@@ -151,7 +159,7 @@ fn unreported(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, Unrepo
         let text = secret.as_ref().map_or_else(|| setting.value.to_string(), ToString::to_string);
         all.insert(
             option,
-            Unreported { text, secret, span: setting.origin.span().unwrap_or(watch.set.span) },
+            AuthOption { text, secret, span: setting.origin.span().unwrap_or(watch.set.span) },
         );
     }
     all
@@ -159,11 +167,11 @@ fn unreported(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, Unrepo
 
 /// Options of memcached that it does not report.
 fn options(old: &Node, new: &Node, is_hidden: &dyn Fn(&str) -> bool, changes: &mut Vec<Change>) {
-    let of = |node: &Node| -> BTreeMap<String, (String, Option<Span>)> {
+    let hidden_options = |node: &Node| -> BTreeMap<String, (String, Option<Span>)> {
         let hidden = node.own.list().filter(|option| is_hidden(&option.name));
-        hidden.map(|one| (one.name.clone(), (one.value.to_string(), one.origin.span()))).collect()
+        hidden.map(|option| (option.name.clone(), (option.value.to_string(), option.origin.span()))).collect()
     };
-    let (old, new) = (of(old), of(new));
+    let (old, new) = (hidden_options(old), hidden_options(new));
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     for name in names {
         let side = |all: &BTreeMap<String, (String, Option<Span>)>| {

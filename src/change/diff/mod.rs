@@ -24,9 +24,7 @@ use super::{NodeReport, compare_one, plan};
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
 pub struct Rendered<'m> {
-    /// The spec.
     pub model: &'m Checked<Model>,
-    /// Its rendered files.
     pub files: &'m [Artifact],
 }
 
@@ -52,16 +50,14 @@ pub struct UpgradeDiagnostics {
     pub is_fixed: bool,
 }
 
-/// The changes of a node.
 #[derive(Debug)]
 pub struct NodeDiff<'m> {
-    /// The node: of the old spec, if it is removed.
+    /// For a removed node, this is from the old spec.
     pub node: AnyNode<'m>,
-    /// What changes. For a node that is new or removed that is one thing: [`Subject::Server`].
+    /// An added or removed node has only one change, with [`Subject::Server`].
     pub changes: Vec<Change>,
 }
 
-/// How much there is to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Summary {
     /// Errors that `check` finds only in the new spec.
@@ -74,21 +70,17 @@ pub struct Summary {
     pub restarted: usize,
     /// Nodes whose new version cannot load their data.
     pub migrated: usize,
-    /// New nodes.
     pub added: usize,
-    /// Removed nodes.
     pub removed: usize,
     /// Slots of clusters that move to another shard.
     pub slots: usize,
 }
 
 impl Diff<'_> {
-    /// Whether the edit changes nothing.
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty() && self.deployments.is_empty() && self.diagnostics.is_empty()
     }
 
-    /// How much there is to do.
     pub fn summary(&self) -> Summary {
         let mut summary = Summary::default();
         let cannot_load = |change: &Change| {
@@ -119,9 +111,12 @@ impl Diff<'_> {
 
 /// Compares two specs.
 pub fn diff<'m>(old: Rendered<'m>, new: Rendered<'m>) -> Diff<'m> {
-    let secrets = Secrets::new(&ByName);
-    let pairs = nodes::Pairs::of(old.model, new.model);
-    let states = pairs.kept.iter().map(|(was, is)| (*is, expected(old.model, was, is, &secrets)));
+    let secrets = Secrets::new(&NamesAsSecrets);
+    let pairs = nodes::NodePairs::new(old.model, new.model);
+    let states = pairs
+        .kept
+        .iter()
+        .map(|(old_node, new_node)| (*new_node, expected(old.model, old_node, new_node, &secrets)));
     let states: Vec<(AnyNode<'m>, State)> = states.collect();
     let report = |(node, state): &(AnyNode<'m>, State)| NodeReport {
         node: *node,
@@ -130,47 +125,56 @@ pub fn diff<'m>(old: Rendered<'m>, new: Rendered<'m>) -> Diff<'m> {
     };
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(report).collect();
     watch::compare(new.model, &states, &mut reports);
-    let (were, are) = (files::by_node(old.files), files::by_node(new.files));
+    let (old_files, new_files) = (files::by_node(old.files), files::by_node(new.files));
     let mut diff = Diff::default();
-    for (((was, is), (_, state)), report) in pairs.kept.iter().zip(&states).zip(reports) {
+    for (((old_node, new_node), (_, state)), report) in pairs.kept.iter().zip(&states).zip(reports) {
         let mut changes = report.outcome.unwrap_or_default();
-        // Decisions of the servers are not part of the edit.
+        // Failovers and other expected changes are not caused by the edit.
         changes
             .retain(|change| change.class != Class::Moved || matches!(change.subject, Subject::Setting(_)));
-        let upgrade = upgrade::of(was, is, state);
+        let upgrade = upgrade::version_change(old_node, new_node, state);
         let mut changes: Vec<Change> = changes
             .into_iter()
             .map(|change| match upgrade {
-                Some(_) if upgrade::is_default(&change) => upgrade::default(change, was, is),
-                Some(_) if upgrade::has_same_rules(&change, was, is) => upgrade::channels(change, is),
-                _ => edit(change, was, is),
+                Some(_) if upgrade::is_default(&change) => {
+                    upgrade::default_change(change, old_node, new_node)
+                }
+                Some(_) if upgrade::has_same_rules(&change, old_node, new_node) => {
+                    upgrade::channel_change(change, new_node)
+                }
+                _ => as_spec_change(change, old_node, new_node),
             })
             .collect();
         if let Some(upgrade) = upgrade {
             changes.push(upgrade);
-            changes.extend(upgrade::rights(was, is));
+            changes.extend(upgrade::permission_changes(old_node, new_node));
         }
-        changes.extend(nodes::renamed(was, is));
-        hidden::add(old.model, new.model, was, is, &mut changes);
-        files::add(&files::of(&were, was), &files::of(&are, is), target(is), &mut changes);
-        plan::order(&mut changes, is, state);
+        changes.extend(nodes::renamed(old_node, new_node));
+        hidden::add(old.model, new.model, old_node, new_node, &mut changes);
+        files::add(
+            &files::for_node(&old_files, old_node),
+            &files::for_node(&new_files, new_node),
+            target(new_node),
+            &mut changes,
+        );
+        plan::order(&mut changes, new_node, state);
         if !changes.is_empty() {
-            diff.nodes.push(NodeDiff { node: *is, changes });
+            diff.nodes.push(NodeDiff { node: *new_node, changes });
         }
     }
     diff.nodes.extend(pairs.added.into_iter().map(|node| nodes::added(old.model, node)));
     diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
-    diff.nodes.sort_by_key(|one| (one.node.group(), one.node.id().clone()));
+    diff.nodes.sort_by_key(|entry| (entry.node.group(), entry.node.id().clone()));
     diff.deployments = groups::changes(old.model, new.model);
-    diff.deployments.extend(files::of_deployments(&were, &are));
+    diff.deployments.extend(files::deployment_changes(&old_files, &new_files));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
     diff
 }
 
 /// Uses the names of secrets as their values: two with the same name are the same secret.
-struct ByName;
+struct NamesAsSecrets;
 
-impl SecretSource for ByName {
+impl SecretSource for NamesAsSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         Some(Secret(reference.to_string().into_bytes()))
     }
@@ -185,21 +189,21 @@ fn target<'m>(node: &AnyNode<'m>) -> &'m Target {
 }
 
 /// Settings that move a server to another address.
-const PORTS: [&str; 2] = ["port", "tls-port"];
+const PORT_SETTINGS: [&str; 2] = ["port", "tls-port"];
 /// Settings that all servers of a deployment must change together.
-const LINKS: [&str; 2] = ["tls-cluster", "tls-replication"];
+const LINK_SETTINGS: [&str; 2] = ["tls-cluster", "tls-replication"];
 
 /// How replicas log in to their primary.
-const LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
+const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
 
 /// A difference between the spec and a running server, as a change from one spec to another.
-fn edit(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Change {
+fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let is_new = change.class == Class::Unreadable;
     // Notes are about running servers, and do not apply here.
     let mut change = Change { class: Class::Changed, note: None, ..change };
     match &change.subject {
-        // The folder often follows from the engine, so this must say what to do.
-        Subject::Setting(name) if name == "dir" && matches!(is, AnyNode::Server(..)) => {
+        // The default directory depends on the engine, so the user may not know that it changes.
+        Subject::Setting(name) if name == "dir" && matches!(new_node, AnyNode::Server(..)) => {
             change.action = Some(Action::restart_after(
                 "the server begins empty if the new folder has no data: stop it, and move the old folder there, or keep the old \
                  one with `data-dir`",
@@ -207,7 +211,7 @@ fn edit(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Change {
         }
         // The old version does not have this setting.
         Subject::Setting(_) if is_new => change.action = Some(Action::Restart),
-        Subject::Setting(name) if PORTS.contains(&name.as_str()) => {
+        Subject::Setting(name) if PORT_SETTINGS.contains(&name.as_str()) => {
             let opens = change.live == Side::Text("0".to_owned());
             change.action = Some(if opens {
                 Action::Restart
@@ -218,12 +222,14 @@ fn edit(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Change {
                 )
             });
         }
-        Subject::Setting(name) if LINKS.contains(&name.as_str()) => {
+        Subject::Setting(name) if LINK_SETTINGS.contains(&name.as_str()) => {
             let risk =
                 "links break until all servers have changed; follow \"Moving to TLS\" in docs/rollout.md";
             change.action = Some(Action::restart_after(risk));
         }
-        Subject::Setting(name) if LOGIN.contains(&name.as_str()) && change.wanted != Side::Absent => {
+        Subject::Setting(name)
+            if REPLICATION_LOGIN.contains(&name.as_str()) && change.wanted != Side::Absent =>
+        {
             if let Some(Action::Commands(commands)) = &mut change.action {
                 let commands = std::mem::take(commands);
                 let risk =
@@ -231,8 +237,8 @@ fn edit(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Change {
                 change.action = Some(Action::AfterCheck { risk: risk.to_owned(), user: None, commands });
             }
         }
-        // The default user of the ACL file counts.
-        Subject::Setting(name) if name == "requirepass" && has_users(is) => change.action = None,
+        // The default user in the ACL file overrides `requirepass`.
+        Subject::Setting(name) if name == "requirepass" && has_users(new_node) => change.action = None,
         // `drift` looks for the primary among running servers.
         Subject::Watch(_) if matches!(change.action, Some(Action::ByHand(_))) => {
             let advice = "run the commands that `drift` suggests once the servers run with the new files";
@@ -246,8 +252,8 @@ fn edit(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Change {
         _ => {}
     }
     if let Subject::Setting(name) = &change.subject {
-        for (side, node) in [(&mut change.live, was), (&mut change.wanted, is)] {
-            if let (Side::Secret, Some(reference)) = (&*side, secret(node, name)) {
+        for (side, node) in [(&mut change.live, old_node), (&mut change.wanted, new_node)] {
+            if let (Side::Secret, Some(reference)) = (&*side, secret_name(node, name)) {
                 *side = Side::Text(reference);
             }
         }
@@ -264,7 +270,7 @@ fn has_users(node: &AnyNode<'_>) -> bool {
 }
 
 /// The name of the secret that a setting refers to.
-fn secret(node: &AnyNode<'_>, setting: &str) -> Option<String> {
+fn secret_name(node: &AnyNode<'_>, setting: &str) -> Option<String> {
     match &node.setting(setting)?.value {
         Assigned::Secret(reference) => Some(reference.to_string()),
         _ => None,

@@ -1,4 +1,4 @@
-//! Which node of the old spec is which of the new one; nodes that are new, removed or renamed.
+//! Matches the nodes of two specs, and describes added, removed and renamed nodes.
 
 use std::collections::BTreeMap;
 
@@ -7,27 +7,26 @@ use crate::model::{AnyNode, Model, Topology};
 use super::NodeDiff;
 use crate::change::types::{Action, Change, Class, Side, Subject};
 
-/// The nodes of two specs.
-pub(super) struct Pairs<'m> {
+pub(super) struct NodePairs<'m> {
     pub(super) kept: Vec<(AnyNode<'m>, AnyNode<'m>)>,
     pub(super) added: Vec<AnyNode<'m>>,
     pub(super) removed: Vec<AnyNode<'m>>,
 }
 
 /// What makes two nodes the same.
-type Key<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
+type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
 
-impl<'m> Pairs<'m> {
-    /// Looks for the same name, then for the same address and port, then for the nodes of a deployment on a host: names
-    /// and ports can change, and the server and its data stay.
-    pub(super) fn of(old: &'m Model, new: &'m Model) -> Self {
+impl<'m> NodePairs<'m> {
+    /// Matches by name, then by address and port, then by deployment and host. A server keeps its data when its name
+    /// or port changes.
+    pub(super) fn new(old: &'m Model, new: &'m Model) -> Self {
         let address = |model: &Model, node: &AnyNode<'m>| model.host(node.host()).address.value.clone();
         let by_name = |_: &Model, node: &AnyNode<'m>| node.name();
         let by_port = |model: &Model, node: &AnyNode<'m>| format!("{}:{}", address(model, node), port(node));
         let by_host =
             |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group(), address(model, node));
-        let keys: [&Key<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
-        let mut pairs = Pairs {
+        let keys: [&MatchKey<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
+        let mut pairs = NodePairs {
             kept: Vec::new(),
             added: AnyNode::all(new).collect(),
             removed: AnyNode::all(old).collect(),
@@ -35,12 +34,12 @@ impl<'m> Pairs<'m> {
         for key in keys {
             pairs.match_by(key, old, new);
         }
-        pairs.kept.sort_by_key(|(_, is)| (is.group(), is.id().clone()));
+        pairs.kept.sort_by_key(|(_, new_node)| (new_node.group(), new_node.id().clone()));
         pairs
     }
 
     /// Pairs nodes with the same key, if there are as many in both specs.
-    fn match_by(&mut self, key: &Key<'_, 'm>, old: &Model, new: &Model) {
+    fn match_by(&mut self, key: &MatchKey<'_, 'm>, old: &Model, new: &Model) {
         let group = |model: &Model, nodes: Vec<AnyNode<'m>>| {
             let mut groups = BTreeMap::<String, Vec<AnyNode<'m>>>::new();
             for node in nodes {
@@ -72,11 +71,10 @@ fn port(node: &AnyNode<'_>) -> u16 {
     node.node().port
 }
 
-/// A node that stays under another name.
-pub(super) fn renamed(was: &AnyNode<'_>, is: &AnyNode<'_>) -> Option<Change> {
+pub(super) fn renamed(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
     let side = |node: &AnyNode<'_>| Side::Text(node.name());
-    let change = Change::new(Subject::Server, Class::Changed, side(is), side(was));
-    (was.name() != is.name()).then_some(change)
+    let change = Change::new(Subject::Server, Class::Changed, side(new_node), side(old_node));
+    (old_node.name() != new_node.name()).then_some(change)
 }
 
 pub(super) fn added<'m>(old: &Model, node: AnyNode<'m>) -> NodeDiff<'m> {

@@ -1,4 +1,4 @@
-//! What changes with the engine or the version: defaults, and who can load whose data files.
+//! Changes that come with another engine or version: defaults, ACL categories, and compatibility of data files.
 
 use crate::live::State;
 use crate::model::{AnyNode, User, users};
@@ -13,8 +13,12 @@ use crate::change::types::{Action, Change, Class, Side, Subject};
 use crate::change::users::listed;
 
 /// The change to another engine or version.
-pub(super) fn of(was: &AnyNode<'_>, is: &AnyNode<'_>, state: &State) -> Option<Change> {
-    let (old, new) = (target(was), target(is));
+pub(super) fn version_change(
+    old_node: &AnyNode<'_>,
+    new_node: &AnyNode<'_>,
+    state: &State,
+) -> Option<Change> {
+    let (old, new) = (target(old_node), target(new_node));
     if (old.engine, old.versions) == (new.engine, new.versions) {
         return None;
     }
@@ -22,31 +26,31 @@ pub(super) fn of(was: &AnyNode<'_>, is: &AnyNode<'_>, state: &State) -> Option<C
     let change = Change::new(Subject::Version, Class::Changed, side(new), side(old)).action(Action::Restart);
     let facts = |target: &Target| minor(target, target.versions.first);
     let (Some(before), Some(after)) = (facts(old), facts(new)) else { return Some(change) };
-    if (old.engine, before.range) == (new.engine, after.range) || !matches!(is, AnyNode::Server(..)) {
+    if (old.engine, before.range) == (new.engine, after.range) || !matches!(new_node, AnyNode::Server(..)) {
         return Some(change);
     }
     let (old_name, new_name) = (name(old), name(new));
-    if saves(state) && !after.loads(before) {
-        let what = if has_appendonlydir(old) && !has_appendonlydir(new) {
+    if persists(state) && !after.loads(before) {
+        let outcome = if has_appendonlydir(old) && !has_appendonlydir(new) {
             "starts empty (with `appendonly yes`) or not at all"
         } else {
             "does not start"
         };
         return Some(change.action(Action::restart_after(&format!(
-            "{new_name} {what} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
+            "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
              migration tool"
         ))));
     }
-    let way_back = if before.loads(after) {
+    let rollback = if before.loads(after) {
         format!(
             "{old_name} can load what {new_name} writes, but not if there are types of data that it lacks"
         )
     } else {
-        format!("{old_name} cannot load what {new_name} writes (only {} can)", readers(after))
+        format!("{old_name} cannot load what {new_name} writes (only {} can)", compatible_versions(after))
     };
-    let files = saves(state)
-        .then(|| format!("copy each data folder before the first start, to be able to go back: {way_back}"));
-    let has_replicas = matches!(is, AnyNode::Server(deployment, _) if deployment.has_replicas());
+    let files = persists(state)
+        .then(|| format!("copy each data folder before the first start, to be able to go back: {rollback}"));
+    let has_replicas = matches!(new_node, AnyNode::Server(deployment, _) if deployment.has_replicas());
     let order =
         "restart replicas first: an old one may not be able to follow a new primary (docs/rollout.md)";
     let notes: Vec<String> = files.into_iter().chain(has_replicas.then(|| order.to_owned())).collect();
@@ -54,7 +58,7 @@ pub(super) fn of(was: &AnyNode<'_>, is: &AnyNode<'_>, state: &State) -> Option<C
 }
 
 /// Whether the server has data files.
-fn saves(state: &State) -> bool {
+fn persists(state: &State) -> bool {
     let State::Server(server) = state else { return false };
     let Ok(settings) = &server.settings else { return true };
     settings.get("appendonly") == Some(b"yes") || settings.get("save").is_none_or(|save| !save.is_empty())
@@ -66,8 +70,8 @@ fn has_appendonlydir(target: &Target) -> bool {
 }
 
 /// The versions that load the data files of a minor: `redis 8.10 and later`.
-fn readers(writer: &Minor) -> String {
-    let of = |engine: Engine| {
+fn compatible_versions(writer: &Minor) -> String {
+    let version_range = |engine: Engine| {
         let minors = supported(engine);
         let first = minors.iter().position(|minor| minor.loads(writer))?;
         let last = minors.iter().rposition(|minor| minor.loads(writer))?;
@@ -77,7 +81,8 @@ fn readers(writer: &Minor) -> String {
             Some(_) => format!("{engine} {first} to {}", minors[last].range),
         })
     };
-    let readers: Vec<String> = [Engine::Redis, Engine::Valkey].into_iter().filter_map(of).collect();
+    let readers: Vec<String> =
+        [Engine::Redis, Engine::Valkey].into_iter().filter_map(version_range).collect();
     readers.join(", ")
 }
 
@@ -85,15 +90,15 @@ fn name(target: &Target) -> String {
     format!("{} {}", target.engine, target.versions)
 }
 
-/// Whether a difference is that of a default.
+/// Whether a setting changes only because its default does.
 pub(super) fn is_default(change: &Change) -> bool {
     change.class == Class::NotInSpec && matches!(change.subject, Subject::Setting(_))
 }
 
 /// A new default, with the line that keeps the old one.
-pub(super) fn default(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Change {
+pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let name = change.subject.name().unwrap_or_default().to_owned();
-    let line = kept(&name, target(was), target(is));
+    let line = keep_default(&name, target(old_node), target(new_node));
     // Some old values are not safe.
     let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
     let action = line.map(|line| Action::ByHand(format!("to keep it: `{line}`")));
@@ -102,7 +107,7 @@ pub(super) fn default(change: Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> Ch
 
 /// The line for `config` that sets the old default. There is none for values that follow from others, and for settings that
 /// some patch releases lack.
-fn kept(name: &str, old: &Target, new: &Target) -> Option<String> {
+fn keep_default(name: &str, old: &Target, new: &Target) -> Option<String> {
     let value = |target: &Target| {
         let directive = directive(target, name)?;
         directive.at(target.versions.first)?;
@@ -122,22 +127,22 @@ fn kept(name: &str, old: &Target, new: &Target) -> Option<String> {
 }
 
 /// The users whose rules stay the same.
-fn unchanged<'m>(was: &AnyNode<'m>, is: &AnyNode<'m>) -> impl Iterator<Item = &'m User> {
+fn unchanged_users<'m>(old_node: &AnyNode<'m>, new_node: &AnyNode<'m>) -> impl Iterator<Item = &'m User> {
     let rules = |user: &User| user.rules.iter().map(|rule| rule.value.clone()).collect::<Vec<_>>();
     let same =
         move |user: &User, other: &User| user.name.value == other.name.value && rules(user) == rules(other);
-    let old = declared_users(was);
-    declared_users(is).iter().filter(move |user| old.iter().any(|old| same(old, user)))
+    let old = declared_users(old_node);
+    declared_users(new_node).iter().filter(move |user| old.iter().any(|old| same(old, user)))
 }
 
 /// Whether a change is about a user with the same rules.
-pub(super) fn has_same_rules(change: &Change, was: &AnyNode<'_>, is: &AnyNode<'_>) -> bool {
-    matches!(&change.subject, Subject::User(name) if unchanged(was, is).any(|user| user.name.value == *name))
+pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> bool {
+    matches!(&change.subject, Subject::User(name) if unchanged_users(old_node, new_node).any(|user| user.name.value == *name))
 }
 
 /// A user whose channels follow from the default of the version.
-pub(super) fn channels(change: Change, is: &AnyNode<'_>) -> Change {
-    let has_rules = target(is).versions.first >= Version::new(6, 2, 0);
+pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
+    let has_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
     let had_all = matches!(&change.live, Side::Text(rules) if !rules.contains("resetchannels"));
     let rule = if had_all { "allchannels" } else { "resetchannels" };
     let action = has_rules.then(|| Action::ByHand(format!("to prevent this, add `{rule}` to its rules")));
@@ -145,8 +150,10 @@ pub(super) fn channels(change: Change, is: &AnyNode<'_>) -> Change {
 }
 
 /// Users with the same rules that allow other commands than before: categories differ between versions.
-pub(super) fn rights(was: &AnyNode<'_>, is: &AnyNode<'_>) -> Vec<Change> {
-    unchanged(was, is).flat_map(|user| differing_rights(user, target(was), target(is))).collect()
+pub(super) fn permission_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Vec<Change> {
+    unchanged_users(old_node, new_node)
+        .flat_map(|user| compare_permissions(user, target(old_node), target(new_node)))
+        .collect()
 }
 
 fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
@@ -157,33 +164,34 @@ fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
     }
 }
 
-fn differing_rights(user: &User, old: &Target, new: &Target) -> impl Iterator<Item = Change> {
-    let of = |target: &Target| {
+fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator<Item = Change> {
+    let permissions_on = |target: &Target| {
         users::rights(user.rules.iter().map(|rule| &rule.value), target, target.versions.last, false)
     };
-    let (before, after) = (of(old), of(new));
+    let (before, after) = (permissions_on(old), permissions_on(new));
     let old_commands = VersionCommands::of(old.catalog, old.versions.last);
     let (mut gained, mut lost) = (Vec::new(), Vec::new());
     for command in acl::commands(new).iter().filter(|command| command.at(new.versions.last).is_some()) {
         let (name, sub) =
             command.name.split_once('|').map_or((command.name, None), |(name, sub)| (name, Some(sub)));
         let known = if old_commands.known_only { sub } else { None };
-        let is_old = acl::command(old, name, known).is_some_and(|one| one.at(old.versions.last).is_some());
-        // Only the rights on subcommands count if there are any.
+        let existed =
+            acl::command(old, name, known).is_some_and(|command| command.at(old.versions.last).is_some());
+        // A command with subcommands is compared through them.
         let has_subcommands = acl::subcommands(new, command.name, new.versions.last).next().is_some();
         // Before 7.0, `+config` allows all subcommands: only those that the user had may be suggested.
-        let had: Vec<_> =
-            acl::subcommands(old, command.name, old.versions.last).map(|one| one.name).collect();
+        let old_subcommands: Vec<_> =
+            acl::subcommands(old, command.name, old.versions.last).map(|command| command.name).collect();
         let is_lost = |full: &&str| {
             let sub = full.split('|').nth(1);
             sub != Some("help") && before.may(name, sub) && !after.may(name, sub)
         };
-        if !has_subcommands && !had.is_empty() && !after.may(name, None) {
-            lost.extend(had.into_iter().filter(is_lost).map(str::to_owned));
+        if !has_subcommands && !old_subcommands.is_empty() && !after.may(name, None) {
+            lost.extend(old_subcommands.into_iter().filter(is_lost).map(str::to_owned));
             continue;
         }
         match (before.may(name, sub), after.may(name, sub)) {
-            _ if !is_old || has_subcommands || sub == Some("help") => {}
+            _ if !existed || has_subcommands || sub == Some("help") => {}
             (true, false) => lost.push(command.name.to_owned()),
             (false, true) => gained.push(command.name.to_owned()),
             _ => {}
@@ -217,7 +225,7 @@ mod tests {
     }
 
     /// The lines that keep the old defaults.
-    fn kept(old: &str, new: &str) -> String {
+    fn keep_default(old: &str, new: &str) -> String {
         let models = [old, new].map(|text| {
             let compiled = compile_example(text, &[]);
             compiled.checked().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.findings))
@@ -238,11 +246,11 @@ mod tests {
             .into_iter()
             .flat_map(|engine| supported(engine).iter().map(move |minor| (engine, minor)))
             .collect();
-        // Neighbours, the last Redis and the first Valkey among them, and back.
+        // Adjacent versions in both directions, including the last Redis and the first Valkey.
         for pair in all.windows(2) {
             for (old, new) in [(&pair[0], &pair[1]), (&pair[1], &pair[0])] {
-                let lines = kept(&spec(old, ""), &spec(new, ""));
-                assert_eq!(kept(&spec(old, ""), &spec(new, &lines)), "", "{lines}");
+                let lines = keep_default(&spec(old, ""), &spec(new, ""));
+                assert_eq!(keep_default(&spec(old, ""), &spec(new, &lines)), "", "{lines}");
             }
         }
     }

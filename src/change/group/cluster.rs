@@ -7,15 +7,15 @@ use crate::live::{ClusterNode, ServerState, cluster_nodes};
 use crate::model::{Deployment, Model, Node, NodeId, Shard, SlotRange, Slots, Topology};
 use crate::render::{meeting, port_setting};
 
-use super::roles::{Observed, fix_link, is_syncing, same_host, syncing};
+use super::roles::{ObservedServer, fix_link, is_syncing, same_host, syncing};
 use crate::change::NodeReport;
 use crate::change::types::{Action, Change, Class, Side, Subject};
 
 /// A node that answered, and its view of the cluster.
-struct Member<'s> {
-    server: Observed<'s>,
+struct ClusterMember<'s> {
+    server: ObservedServer<'s>,
     /// Its entry for itself.
-    own: ClusterNode,
+    myself: ClusterNode,
     /// All nodes that it knows, including itself.
     known: Vec<ClusterNode>,
 }
@@ -24,26 +24,26 @@ struct Member<'s> {
 pub(in crate::change) fn compare(
     model: &Model,
     deployment: &Deployment,
-    servers: &[Observed<'_>],
+    servers: &[ObservedServer<'_>],
     reports: &[NodeReport<'_>],
 ) -> Vec<(usize, Change)> {
     let Topology::Cluster { shards } = &deployment.topology else { return Vec::new() };
     let mut out = Vec::new();
     let mut members = Vec::new();
-    for one in servers {
-        match member(*one) {
+    for server in servers {
+        match member(*server) {
             Ok(member) => members.push(member),
-            Err(why) => out.push((one.at, Change::unreadable(Subject::Cluster, why))),
+            Err(why) => out.push((server.index, Change::unreadable(Subject::Cluster, why))),
         }
     }
     let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
     let unobserved = deployment.nodes.iter().filter(|node| !observed.contains(&node.id)).collect();
-    let cluster = Cluster { model, deployment, shards, members, unobserved, reports };
+    let cluster = ClusterComparison { model, deployment, shards, members, unobserved, reports };
     cluster.compare(&mut out);
     out
 }
 
-fn member(server: Observed<'_>) -> Result<Member<'_>, String> {
+fn member(server: ObservedServer<'_>) -> Result<ClusterMember<'_>, String> {
     let answer = match &server.answers.cluster_nodes {
         Some(Ok(text)) => text,
         Some(Err(refusal)) => return Err(format!("CLUSTER NODES: {refusal}")),
@@ -51,48 +51,48 @@ fn member(server: Observed<'_>) -> Result<Member<'_>, String> {
     };
     let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
     let known = cluster_nodes(answer).ok_or_else(unreadable)?;
-    let own = known.iter().find(|node| node.is("myself")).cloned().ok_or_else(unreadable)?;
-    Ok(Member { server, own, known })
+    let myself = known.iter().find(|node| node.is("myself")).cloned().ok_or_else(unreadable)?;
+    Ok(ClusterMember { server, myself, known })
 }
 
-struct Cluster<'s> {
+struct ClusterComparison<'s> {
     model: &'s Model,
     deployment: &'s Deployment,
     shards: &'s [Shard],
-    members: Vec<Member<'s>>,
+    members: Vec<ClusterMember<'s>>,
     /// Declared nodes that could not be checked.
     unobserved: Vec<&'s Node>,
     /// The differences of each server.
     reports: &'s [NodeReport<'s>],
 }
 
-impl<'s> Cluster<'s> {
+impl<'s> ClusterComparison<'s> {
     fn compare(&self, out: &mut Vec<(usize, Change)>) {
-        let inside = self.inside();
-        let formed = inside.len() > 1;
+        let joined = self.joined_ids();
+        let formed = joined.len() > 1;
         for member in &self.members {
-            if !inside.contains(member.own.id.as_str()) {
+            if !joined.contains(member.myself.id.as_str()) {
                 let live = if member.known.len() > 1 { "unknown to the others" } else { "alone" };
                 let why = if formed { "adds it" } else { "forms the cluster" };
                 let difference = self.changed(Subject::Cluster, "a node of the cluster", live);
-                out.push((member.server.at, difference.action(self.script("bootstrap.sh", why))));
+                out.push((member.server.index, difference.action(self.script("bootstrap.sh", why))));
             }
         }
-        let inside: Vec<&Member<'s>> =
-            self.members.iter().filter(|member| inside.contains(member.own.id.as_str())).collect();
-        let primaries = self.primaries(&inside);
-        self.shards_of(&inside, &primaries, out);
-        let unserved = self.slots_of(&inside, &primaries, out);
-        self.unknown_nodes(&inside, out);
-        for member in &inside {
+        let joined: Vec<&ClusterMember<'s>> =
+            self.members.iter().filter(|member| joined.contains(member.myself.id.as_str())).collect();
+        let primaries = self.primaries(&joined);
+        self.compare_shards(&joined, &primaries, out);
+        let unserved = self.compare_slots(&joined, &primaries, out);
+        self.unknown_nodes(&joined, out);
+        for member in &joined {
             self.open_slots(member, out);
         }
         // If nodes are missing or slots are not served, this explains why the cluster is down. Report its state only
         // otherwise.
-        let is_explained = unserved || inside.len() < self.members.len();
-        let states = inside.iter().filter_map(|member| self.state(member));
-        out.extend(states.filter(|(_, one)| !is_explained || one.class == Class::Unreadable));
-        out.extend(inside.iter().filter_map(|member| self.link(member, &inside)));
+        let is_explained = unserved || joined.len() < self.members.len();
+        let states = joined.iter().filter_map(|member| self.state(member));
+        out.extend(states.filter(|(_, change)| !is_explained || change.class == Class::Unreadable));
+        out.extend(joined.iter().filter_map(|member| self.link(member, &joined)));
     }
 
     fn changed(&self, subject: Subject, wanted: &str, live: &str) -> Change {
@@ -106,18 +106,17 @@ impl<'s> Cluster<'s> {
     }
 
     /// The IDs of the nodes in the cluster: the largest group of nodes that know each other.
-    fn inside(&self) -> BTreeSet<&str> {
+    fn joined_ids(&self) -> BTreeSet<&str> {
         let known: Vec<(&str, HashSet<&str>)> = self
             .members
             .iter()
             .map(|member| {
                 let ids = member.known.iter().map(|node| node.id.as_str()).collect();
-                (member.own.id.as_str(), ids)
+                (member.myself.id.as_str(), ids)
             })
             .collect();
-        let groups = known.iter().map(|(id, known_to_it)| {
-            let others =
-                known.iter().filter(|(other, known)| known_to_it.contains(other) && known.contains(id));
+        let groups = known.iter().map(|(id, peers)| {
+            let others = known.iter().filter(|(other, known)| peers.contains(other) && known.contains(id));
             others.map(|(other, _)| *other).collect::<Vec<_>>()
         });
         // The first of several equal ones, so that the result is always the same.
@@ -127,19 +126,19 @@ impl<'s> Cluster<'s> {
             .collect()
     }
 
-    /// The ID of each shard's primary: the one that most of the shard's nodes follow.
-    fn primaries(&self, inside: &[&Member<'s>]) -> Vec<Option<String>> {
+    /// The ID of each shard's primary: the one that most of the shard's nodes replicate from.
+    fn primaries(&self, joined: &[&ClusterMember<'s>]) -> Vec<Option<String>> {
         let primary = |shard: &Shard| {
             let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
             // A primary with slots counts more than an empty one.
             let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.is_empty());
-            for member in inside.iter().filter(|member| self.belongs(member.server.node, shard)) {
-                *votes.entry(member.own.shard()).or_default() += weight(&member.own);
+            for member in joined.iter().filter(|member| self.belongs(member.server.node, shard)) {
+                *votes.entry(member.myself.shard()).or_default() += weight(&member.myself);
             }
             // For nodes that could not be checked, use what others know about them.
-            for own in self.unobserved.iter().filter(|own| self.belongs(own, shard)) {
-                let mut known = inside.first().into_iter().flat_map(|member| &member.known);
-                if let Some(node) = known.find(|node| self.is_at(own, node)) {
+            for declared in self.unobserved.iter().filter(|declared| self.belongs(declared, shard)) {
+                let mut known = joined.first().into_iter().flat_map(|member| &member.known);
+                if let Some(node) = known.find(|node| self.has_address(declared, node)) {
                     *votes.entry(node.shard()).or_default() += weight(node);
                 }
             }
@@ -150,42 +149,43 @@ impl<'s> Cluster<'s> {
 
     /// Whether a node is declared in a shard.
     fn belongs(&self, node: &Node, shard: &Shard) -> bool {
-        let places = std::iter::once(shard.primary).chain(shard.replicas.iter().copied());
-        places.filter_map(|at| self.deployment.nodes.get(at)).any(|own| own.id == node.id)
+        let indexes = std::iter::once(shard.primary).chain(shard.replicas.iter().copied());
+        indexes.filter_map(|index| self.deployment.nodes.get(index)).any(|declared| declared.id == node.id)
     }
 
     /// Reports nodes that are in another shard than declared.
-    fn shards_of(
+    fn compare_shards(
         &self,
-        inside: &[&Member<'s>],
+        joined: &[&ClusterMember<'s>],
         primaries: &[Option<String>],
         out: &mut Vec<(usize, Change)>,
     ) {
-        for member in inside {
-            let Some(at) = self.shards.iter().position(|shard| self.belongs(member.server.node, shard))
+        for member in joined {
+            let Some(index) = self.shards.iter().position(|shard| self.belongs(member.server.node, shard))
             else {
                 continue;
             };
-            if primaries[at].as_deref().is_none_or(|primary| primary == member.own.shard()) {
+            if primaries[index].as_deref().is_none_or(|primary| primary == member.myself.shard()) {
                 continue;
             }
-            let wanted = format!("shard {}", self.shards[at].id.0);
-            let live = match primaries.iter().position(|other| other.as_deref() == Some(member.own.shard())) {
-                Some(other) => format!("shard {}", self.shards[other].id.0),
-                None if member.own.follows.is_none() && member.own.slots.is_empty() => {
-                    "a primary without slots".to_owned()
-                }
-                None => format!("the shard of {}", self.name_of(member.own.shard())),
-            };
-            let action = if member.own.slots.is_empty() {
+            let wanted = format!("shard {}", self.shards[index].id.0);
+            let live =
+                match primaries.iter().position(|other| other.as_deref() == Some(member.myself.shard())) {
+                    Some(other) => format!("shard {}", self.shards[other].id.0),
+                    None if member.myself.follows.is_none() && member.myself.slots.is_empty() => {
+                        "a primary without slots".to_owned()
+                    }
+                    None => format!("the shard of {}", self.name_of(member.myself.shard())),
+                };
+            let action = if member.myself.slots.is_empty() {
                 self.script("bootstrap.sh", "moves it to its shard")
             } else {
                 self.script("move-slots.sh", "moves its slots to the shards that should have them")
             };
             let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
             // A replica migrates only if its old primary keeps another one.
-            let has_others = member.known.iter().any(|node| node.follows == primaries[at]);
-            let migrated = member.own.follows.is_some() && migrates(member) && has_others;
+            let has_others = member.known.iter().any(|node| node.follows == primaries[index]);
+            let migrated = member.myself.follows.is_some() && allows_migration(member) && has_others;
             let difference = if migrated {
                 Change { class: Class::Moved, ..difference }.note(
                     "replicas move to a primary that has lost its own (cluster-allow-replica-migration)",
@@ -193,25 +193,25 @@ impl<'s> Cluster<'s> {
             } else {
                 difference
             };
-            out.push((member.server.at, difference));
+            out.push((member.server.index, difference));
         }
     }
 
     /// Reports slots that are not served by their shard, at the primary of that shard. Returns whether some are not
     /// served at all.
-    fn slots_of(
+    fn compare_slots(
         &self,
-        inside: &[&Member<'s>],
+        joined: &[&ClusterMember<'s>],
         primaries: &[Option<String>],
         out: &mut Vec<(usize, Change)>,
     ) -> bool {
         let mut unserved = false;
         // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
         let mut owner: Vec<Option<&str>> = vec![None; SLOTS];
-        let known = inside.iter().flat_map(|member| &member.known);
-        let observed: BTreeSet<&str> = inside.iter().map(|member| member.own.id.as_str()).collect();
+        let known = joined.iter().flat_map(|member| &member.known);
+        let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
         let others = known.filter(|node| !observed.contains(node.id.as_str()));
-        for node in others.chain(inside.iter().map(|member| &member.own)) {
+        for node in others.chain(joined.iter().map(|member| &member.myself)) {
             for slot in node.slots.iter().flat_map(|range| range.first..=range.last) {
                 if let Some(owner) = owner.get_mut(usize::from(slot)) {
                     *owner = Some(node.id.as_str());
@@ -219,58 +219,60 @@ impl<'s> Cluster<'s> {
             }
         }
         // A single node, or one that knows no others, says nothing about the slots of other nodes.
-        let formed = inside.len() > 1;
+        let formed = joined.len() > 1;
         for (shard, primary) in self.shards.iter().zip(primaries) {
             // Report at the shard's primary, or else at the first node of the shard that answered, or else at the first
             // of all.
-            let of_shard = || inside.iter().filter(|member| self.belongs(member.server.node, shard));
-            let at_primary = of_shard().find(|member| Some(member.own.id.as_str()) == primary.as_deref());
+            let shard_members = || joined.iter().filter(|member| self.belongs(member.server.node, shard));
+            let at_primary =
+                shard_members().find(|member| Some(member.myself.id.as_str()) == primary.as_deref());
             let reporter =
-                at_primary.or_else(|| of_shard().next()).or_else(|| inside.first().filter(|_| formed));
+                at_primary.or_else(|| shard_members().next()).or_else(|| joined.first().filter(|_| formed));
             let Some(reporter) = reporter else { continue };
             let is_known = primary.is_some();
             let primary = primary.as_deref().unwrap_or_default();
             let mut wrong: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
             for slot in shard.slots.0.iter().flat_map(|range| range.first..=range.last) {
-                let is = owner.get(usize::from(slot)).copied().flatten();
+                let actual_owner = owner.get(usize::from(slot)).copied().flatten();
                 // Without a known primary, any node may be the right one.
-                if is != Some(primary) && (is.is_none() || is_known) {
-                    wrong.entry(is).or_default().push(slot);
+                if actual_owner != Some(primary) && (actual_owner.is_none() || is_known) {
+                    wrong.entry(actual_owner).or_default().push(slot);
                 }
             }
-            for (is, slots) in wrong {
-                unserved |= is.is_none();
+            for (actual_owner, slots) in wrong {
+                unserved |= actual_owner.is_none();
                 let wanted = format!("shard {}", shard.id.0);
-                let live = match is {
+                let live = match actual_owner {
                     None => "not served".to_owned(),
                     Some(id) => match primaries.iter().position(|other| other.as_deref() == Some(id)) {
                         Some(other) => format!("shard {}", self.shards[other].id.0),
                         None => self.name_of(id),
                     },
                 };
-                let action = match is {
+                let action = match actual_owner {
                     None => self.script("bootstrap.sh", "assigns them, or shows where their keys may be"),
                     Some(_) => self.script("move-slots.sh", "moves them"),
                 };
                 let subject = Subject::Slots(ranges(&slots).to_string());
-                out.push((reporter.server.at, self.changed(subject, &wanted, &live).action(action)));
+                out.push((reporter.server.index, self.changed(subject, &wanted, &live).action(action)));
             }
         }
         unserved
     }
 
     /// Reports nodes that are not in the spec, once each.
-    fn unknown_nodes(&self, inside: &[&Member<'s>], out: &mut Vec<(usize, Change)>) {
-        let ours: BTreeSet<&str> = self.members.iter().map(|member| member.own.id.as_str()).collect();
+    fn unknown_nodes(&self, joined: &[&ClusterMember<'s>], out: &mut Vec<(usize, Change)>) {
+        let declared_ids: BTreeSet<&str> =
+            self.members.iter().map(|member| member.myself.id.as_str()).collect();
         let mut reported = BTreeSet::new();
-        for member in inside {
+        for member in joined {
             for node in &member.known {
                 // Nodes without an address disappear without help.
                 let is_temporary = node.is("handshake") || node.is("noaddr");
                 if is_temporary
-                    || ours.contains(node.id.as_str())
+                    || declared_ids.contains(node.id.as_str())
                     || !reported.insert(node.id.as_str())
-                    || self.unobserved.iter().any(|own| self.is_at(own, node))
+                    || self.unobserved.iter().any(|declared| self.has_address(declared, node))
                 {
                     continue;
                 }
@@ -291,89 +293,92 @@ impl<'s> Cluster<'s> {
                         .action(self.script("move-slots.sh", "moves its slots away"))
                         .note("it serves slots");
                 }
-                out.push((member.server.at, difference));
+                out.push((member.server.index, difference));
             }
         }
     }
 
     /// Whether a node of the cluster has the address of a declared node. Which of its ports is shown depends on the
     /// connection.
-    fn is_at(&self, own: &Node, node: &ClusterNode) -> bool {
-        let meeting = meeting(self.deployment, own);
-        let host = meeting.address.unwrap_or_else(|| self.model.host(own.host).address.value.clone());
-        let setting = |name| port_setting(self.deployment, own, name);
-        let more = ["port", "tls-port", "cluster-announce-port", "cluster-announce-tls-port"].map(setting);
-        let port = [meeting.port, own.port].contains(&node.port) || more.contains(&Some(node.port));
+    fn has_address(&self, declared: &Node, node: &ClusterNode) -> bool {
+        let meeting = meeting(self.deployment, declared);
+        let host = meeting.address.unwrap_or_else(|| self.model.host(declared.host).address.value.clone());
+        let setting = |name| port_setting(self.deployment, declared, name);
+        let other_ports =
+            ["port", "tls-port", "cluster-announce-port", "cluster-announce-tls-port"].map(setting);
+        let port =
+            [meeting.port, declared.port].contains(&node.port) || other_ports.contains(&Some(node.port));
         port && (same_host(&host, &node.host) || host.parse::<std::net::IpAddr>().is_err())
     }
 
     /// Reports a replica whose link to its primary is down although the primary is reachable.
-    fn link(&self, member: &Member<'s>, inside: &[&Member<'s>]) -> Option<(usize, Change)> {
+    fn link(&self, member: &ClusterMember<'s>, joined: &[&ClusterMember<'s>]) -> Option<(usize, Change)> {
         let info = &member.server.answers.info;
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
-        let id = member.own.follows.as_deref()?;
-        let primary = inside.iter().find(|other| other.own.id == id).filter(|_| is_down)?;
+        let id = member.myself.follows.as_deref()?;
+        let primary = joined.iter().find(|other| other.myself.id == id).filter(|_| is_down)?;
         let name = self.name_of(id);
         let difference = self.changed(
             Subject::Role,
             &format!("replica of {name}"),
             &format!("replica of {name}, link down"),
         );
-        let is_it = |host: &str, port| port == member.own.port && same_host(host, &member.own.host);
-        let difference = if is_syncing(info, &primary.server.answers.info, is_it) {
+        let is_replica =
+            |host: &str, port| port == member.myself.port && same_host(host, &member.myself.host);
+        let difference = if is_syncing(info, &primary.server.answers.info, is_replica) {
             syncing(difference)
         } else {
             difference.action(fix_link(self.deployment, &member.server, &primary.server, self.reports))
         };
-        Some((member.server.at, difference))
+        Some((member.server.index, difference))
     }
 
     /// Reports slots whose move was not finished.
-    fn open_slots(&self, member: &Member<'s>, out: &mut Vec<(usize, Change)>) {
+    fn open_slots(&self, member: &ClusterMember<'s>, out: &mut Vec<(usize, Change)>) {
         // From Valkey 8.0, replicas repeat the open slots of their primary.
-        for open in member.own.open.iter().filter(|_| member.own.follows.is_none()) {
+        for open in member.myself.open.iter().filter(|_| member.myself.follows.is_none()) {
             let other = self.name_of(&open.other);
             let live =
                 if open.leaves { format!("moving to {other}") } else { format!("moving here from {other}") };
             let action = self.script("move-slots.sh", "finishes it");
             let subject = Subject::Slots(open.slot.to_string());
-            out.push((member.server.at, self.changed(subject, "not moving", &live).action(action)));
+            out.push((member.server.index, self.changed(subject, "not moving", &live).action(action)));
         }
     }
 
-    fn state(&self, member: &Member<'s>) -> Option<(usize, Change)> {
-        let at = member.server.at;
+    fn state(&self, member: &ClusterMember<'s>) -> Option<(usize, Change)> {
+        let index = member.server.index;
         match member.server.answers.cluster_state.as_ref()? {
             Err(refusal) => {
-                Some((at, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {refusal}"))))
+                Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {refusal}"))))
             }
             Ok(fields) => match fields.get("cluster_state").map(String::as_str) {
                 Some("ok") => None,
                 Some(state) => {
                     let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
-                    Some((at, self.changed(Subject::Cluster, "ok", state).action(Action::ByHand(action))))
+                    Some((index, self.changed(Subject::Cluster, "ok", state).action(Action::ByHand(action))))
                 }
-                None => Some((at, Change::unreadable(Subject::Cluster, "CLUSTER INFO has no state"))),
+                None => Some((index, Change::unreadable(Subject::Cluster, "CLUSTER INFO has no state"))),
             },
         }
     }
 
     /// The name of a node in the spec, or else its address.
     fn name_of(&self, id: &str) -> String {
-        if let Some(member) = self.members.iter().find(|member| member.own.id == id) {
+        if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
             return member.server.node.id.to_string();
         }
         let mut known = self.members.iter().flat_map(|member| &member.known);
         let Some(node) = known.find(|node| node.id == id) else { return format!("node {id}") };
-        match self.unobserved.iter().find(|own| self.is_at(own, node)) {
-            Some(own) => own.id.to_string(),
+        match self.unobserved.iter().find(|declared| self.has_address(declared, node)) {
+            Some(declared) => declared.id.to_string(),
             None => format!("the node at {}:{}", node.host, node.port),
         }
     }
 }
 
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).
-fn migrates(member: &Member<'_>) -> bool {
+fn allows_migration(member: &ClusterMember<'_>) -> bool {
     let settings = member.server.answers.settings.as_ref();
     !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
 }
@@ -394,7 +399,7 @@ fn ranges(slots: &[u16]) -> Slots {
 }
 
 /// Whether cluster mode is off on a server.
-pub(in crate::change) fn is_off(answers: &ServerState) -> bool {
+pub(in crate::change) fn is_disabled(answers: &ServerState) -> bool {
     let settings = answers.settings.as_ref();
     settings.is_ok_and(|settings| settings.get("cluster-enabled") == Some(b"no".as_slice()))
 }

@@ -9,7 +9,7 @@ use super::roles::same_host;
 
 /// A server or sentinel that a sentinel knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::change) struct Instance {
+pub(in crate::change) struct KnownInstance {
     pub(in crate::change) host: String,
     pub(in crate::change) port: u16,
     /// `slave`, `s_down`, `disconnected` and others, separated by commas.
@@ -18,42 +18,47 @@ pub(in crate::change) struct Instance {
     run_id: String,
 }
 
-impl Instance {
-    pub(in crate::change) fn of(fields: &Fields) -> Option<Self> {
+impl KnownInstance {
+    pub(in crate::change) fn from_fields(fields: &Fields) -> Option<Self> {
         let text = |name: &str| fields.get(name).cloned().unwrap_or_default();
         let port = fields.get("port")?.parse().ok()?;
-        Some(Instance { host: fields.get("ip")?.clone(), port, flags: text("flags"), run_id: text("runid") })
+        Some(KnownInstance {
+            host: fields.get("ip")?.clone(),
+            port,
+            flags: text("flags"),
+            run_id: text("runid"),
+        })
     }
 
-    pub(in crate::change) fn at(host: &str, port: &str) -> Option<Self> {
+    pub(in crate::change) fn from_address(host: &str, port: &str) -> Option<Self> {
         let (flags, run_id) = (String::new(), String::new());
-        Some(Instance { host: host.to_owned(), port: port.parse().ok()?, flags, run_id })
+        Some(KnownInstance { host: host.to_owned(), port: port.parse().ok()?, flags, run_id })
     }
 }
 
 /// The addresses of a node in the spec.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::change) struct Spot {
+pub(in crate::change) struct NodeAddresses {
     pub(in crate::change) hosts: Vec<String>,
     pub(in crate::change) ports: Vec<u16>,
     /// Its `run_id`, if it was asked.
     pub(in crate::change) run_id: Option<String>,
 }
 
-impl Spot {
+impl NodeAddresses {
     /// Where other sentinels find this one.
-    pub(in crate::change) fn of_sentinel(model: &Model, set: &SentinelSet, sentinel: &Sentinel) -> Self {
+    pub(in crate::change) fn for_sentinel(model: &Model, set: &SentinelSet, sentinel: &Sentinel) -> Self {
         let globals = set.globals(sentinel);
-        let own = |name: &str| {
+        let global = |name: &str| {
             let setting = globals.iter().find(|setting| setting.name == name)?;
             setting.text().filter(|text| !text.is_empty()).map(str::to_owned)
         };
-        let plain = |name: &str| set.setting(sentinel, name).and_then(Setting::port);
-        let announced = own("announce-port").and_then(|text| text.parse().ok()).filter(|port| *port != 0);
-        let ports = [Some(sentinel.port), plain("port"), plain("tls-port"), announced];
-        Spot {
+        let port_setting = |name: &str| set.setting(sentinel, name).and_then(Setting::port);
+        let announced = global("announce-port").and_then(|text| text.parse().ok()).filter(|port| *port != 0);
+        let ports = [Some(sentinel.port), port_setting("port"), port_setting("tls-port"), announced];
+        NodeAddresses {
             hosts: std::iter::once(model.host(sentinel.host).address.value.clone())
-                .chain(own("announce-ip"))
+                .chain(global("announce-ip"))
                 .collect(),
             ports: ports.into_iter().flatten().collect(),
             run_id: None,
@@ -61,72 +66,80 @@ impl Spot {
     }
 
     /// Whether a known instance is this node.
-    pub(in crate::change) fn is(&self, instance: &Instance) -> bool {
+    pub(in crate::change) fn matches(&self, instance: &KnownInstance) -> bool {
         let same_run = self.run_id.as_ref().is_some_and(|id| !id.is_empty() && *id == instance.run_id);
-        let there = self.hosts.iter().any(|host| same_host(host, &instance.host));
-        same_run || (there && self.ports.contains(&instance.port))
+        let same_address = self.hosts.iter().any(|host| same_host(host, &instance.host));
+        same_run || (same_address && self.ports.contains(&instance.port))
     }
 
     /// Whether a known instance may be this node: one has a host name and the other an address, and names are not
     /// resolved.
-    pub(in crate::change) fn may_be(&self, instance: &Instance) -> bool {
+    pub(in crate::change) fn may_match(&self, instance: &KnownInstance) -> bool {
         let is_ip = |text: &str| text.parse::<IpAddr>().is_ok();
         let mixed = self.hosts.iter().any(|host| is_ip(host) != is_ip(&instance.host));
         mixed && self.ports.contains(&instance.port)
     }
 }
 
-/// The result of matching.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::change) struct Spots<'k> {
+pub(in crate::change) struct InstanceMatches<'k> {
     /// The indexes of declared nodes that are not known.
     pub(in crate::change) missing: Vec<usize>,
     /// Known instances that are not declared.
-    pub(in crate::change) extra: Vec<&'k Instance>,
+    pub(in crate::change) extra: Vec<&'k KnownInstance>,
     /// Known instances that are declared, each with the index of its node.
-    pub(in crate::change) found: Vec<(&'k Instance, usize)>,
+    pub(in crate::change) found: Vec<(&'k KnownInstance, usize)>,
 }
 
 /// Matches known instances with declared nodes: first those that are certain, then those that may be the same.
-pub(in crate::change) fn matched<'k>(known: &'k [Instance], declared: &[Spot]) -> Spots<'k> {
-    let mut spots =
-        Spots { missing: (0..declared.len()).collect(), extra: known.iter().collect(), found: Vec::new() };
-    for fits in [Spot::is, Spot::may_be] {
-        let (missing, found) = (&mut spots.missing, &mut spots.found);
-        spots.extra.retain(|instance| {
-            let Some(at) = missing.iter().position(|at| fits(&declared[*at], instance)) else { return true };
-            found.push((*instance, missing.remove(at)));
+pub(in crate::change) fn match_instances<'k>(
+    known: &'k [KnownInstance],
+    declared: &[NodeAddresses],
+) -> InstanceMatches<'k> {
+    let mut result = InstanceMatches {
+        missing: (0..declared.len()).collect(),
+        extra: known.iter().collect(),
+        found: Vec::new(),
+    };
+    for is_match in [NodeAddresses::matches, NodeAddresses::may_match] {
+        let (missing, found) = (&mut result.missing, &mut result.found);
+        result.extra.retain(|instance| {
+            let Some(index) = missing.iter().position(|index| is_match(&declared[*index], instance)) else {
+                return true;
+            };
+            found.push((*instance, missing.remove(index)));
             false
         });
     }
-    spots
+    result
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn spot(host: &str, port: u16) -> Spot {
-        Spot { hosts: vec![host.to_owned()], ports: vec![port], run_id: None }
+    fn addresses(host: &str, port: u16) -> NodeAddresses {
+        NodeAddresses { hosts: vec![host.to_owned()], ports: vec![port], run_id: None }
     }
 
     #[test]
     fn certain_matches_come_first() {
-        let known = ["10.0.0.2", "10.0.0.1", "10.0.0.9"].map(|host| Instance::at(host, "6379").unwrap());
-        let declared = [spot("cache-b", 6379), spot("10.0.0.1", 6379), spot("10.0.0.3", 6379)];
-        let spots = matched(&known, &declared);
-        assert_eq!(spots.missing, [2]);
-        assert_eq!(spots.extra, [&known[2]]);
-        assert_eq!(spots.found, [(&known[1], 1), (&known[0], 0)]);
+        let known = ["10.0.0.2", "10.0.0.1", "10.0.0.9"]
+            .map(|host| KnownInstance::from_address(host, "6379").unwrap());
+        let declared = [addresses("cache-b", 6379), addresses("10.0.0.1", 6379), addresses("10.0.0.3", 6379)];
+        let result = match_instances(&known, &declared);
+        assert_eq!(result.missing, [2]);
+        assert_eq!(result.extra, [&known[2]]);
+        assert_eq!(result.found, [(&known[1], 1), (&known[0], 0)]);
     }
 
     #[test]
     fn a_server_with_the_same_run_id_matches_at_any_address() {
         let fields = [("ip", "172.17.0.2"), ("port", "6379"), ("runid", "ab")];
         let fields = fields.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let instance = Instance::of(&fields.into()).unwrap();
-        let same = Spot { run_id: Some("ab".to_owned()), ..spot("10.0.0.1", 7000) };
-        assert!(same.is(&instance) && !spot("10.0.0.1", 7000).is(&instance));
-        assert!(!spot("cache-a", 7000).may_be(&instance));
+        let instance = KnownInstance::from_fields(&fields.into()).unwrap();
+        let same = NodeAddresses { run_id: Some("ab".to_owned()), ..addresses("10.0.0.1", 7000) };
+        assert!(same.matches(&instance) && !addresses("10.0.0.1", 7000).matches(&instance));
+        assert!(!addresses("cache-a", 7000).may_match(&instance));
     }
 }

@@ -1,5 +1,5 @@
-//! What several servers have together: roles, the slots of clusters, and who watches whom. Servers decide themselves who is
-//! the primary, so this judges whether they agree, and does not compare them with the spec value by value.
+//! Compares what servers have in common: roles, cluster slots, and what sentinels monitor. The servers elect their
+//! primary, so this checks that they agree with each other.
 
 mod cluster;
 mod instances;
@@ -9,7 +9,7 @@ pub(in crate::change) mod watch;
 
 use std::collections::BTreeMap;
 
-use roles::Observed;
+use roles::ObservedServer;
 
 use crate::change::NodeReport;
 use crate::live::State;
@@ -21,23 +21,23 @@ pub(in crate::change) fn compare(
     states: &[(AnyNode<'_>, State)],
     reports: &mut [NodeReport<'_>],
 ) {
-    let mut groups: BTreeMap<&str, (&Deployment, Vec<Observed<'_>>)> = BTreeMap::new();
-    for (at, (node, state)) in states.iter().enumerate() {
+    let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
+    for (index, (node, state)) in states.iter().enumerate() {
         if let (AnyNode::Server(deployment, node), State::Server(answers)) = (node, state) {
             let (_, servers) =
                 groups.entry(&deployment.name.value).or_insert_with(|| (deployment, Vec::new()));
-            servers.push(Observed { at, node, answers });
+            servers.push(ObservedServer { index, node, answers });
         }
     }
     for (deployment, mut servers) in groups.into_values() {
         let mut found = roles::compare(model, deployment, &servers, reports);
         if matches!(deployment.topology, Topology::Cluster { .. }) {
             // If cluster mode is off, the settings show it already.
-            servers.retain(|one| !cluster::is_off(one.answers));
+            servers.retain(|server| !cluster::is_disabled(server.answers));
             found.extend(cluster::compare(model, deployment, &servers, reports));
         }
-        for (at, difference) in found {
-            if let Ok(differences) = &mut reports[at].outcome {
+        for (index, difference) in found {
+            if let Ok(differences) = &mut reports[index].outcome {
                 differences.push(difference);
             }
         }

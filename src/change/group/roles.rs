@@ -11,26 +11,26 @@ use crate::change::types::{Action, Change, Class, Side, Subject};
 
 /// A server that answered.
 #[derive(Clone, Copy)]
-pub(in crate::change) struct Observed<'s> {
+pub(in crate::change) struct ObservedServer<'s> {
     /// The index of its report.
-    pub(in crate::change) at: usize,
+    pub(in crate::change) index: usize,
     pub(in crate::change) node: &'s Node,
     pub(in crate::change) answers: &'s ServerState,
 }
 
 /// The role that a server reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Role {
+enum ReportedRole {
     Primary,
     Replica { host: String, port: u16, up: bool },
 }
 
-impl Role {
-    fn of(fields: &Fields) -> Option<Self> {
+impl ReportedRole {
+    fn from_info(fields: &Fields) -> Option<Self> {
         let field = |name: &str| fields.get(name).map(String::as_str);
         match field("role")? {
-            "master" | "primary" => Some(Role::Primary),
-            _ => Some(Role::Replica {
+            "master" | "primary" => Some(ReportedRole::Primary),
+            _ => Some(ReportedRole::Replica {
                 host: field("master_host")?.to_owned(),
                 port: field("master_port")?.parse().ok()?,
                 up: field("master_link_status") == Some("up"),
@@ -40,9 +40,9 @@ impl Role {
 
     fn side(&self) -> Side {
         Side::Text(match self {
-            Role::Primary => "primary".to_owned(),
-            Role::Replica { host, port, up: true, .. } => format!("replica of {host} {port}"),
-            Role::Replica { host, port, .. } => format!("replica of {host} {port}, link down"),
+            ReportedRole::Primary => "primary".to_owned(),
+            ReportedRole::Replica { host, port, up: true, .. } => format!("replica of {host} {port}"),
+            ReportedRole::Replica { host, port, .. } => format!("replica of {host} {port}, link down"),
         })
     }
 }
@@ -51,27 +51,30 @@ impl Role {
 pub(in crate::change) fn compare(
     model: &Model,
     deployment: &Deployment,
-    servers: &[Observed<'_>],
+    servers: &[ObservedServer<'_>],
     reports: &[NodeReport<'_>],
 ) -> Vec<(usize, Change)> {
     let mut out = Vec::new();
-    let mut roles: Vec<(Observed<'_>, Role)> = Vec::new();
-    for one in servers {
-        match Role::of(&one.answers.info) {
-            Some(role) => roles.push((*one, role)),
-            None => out.push((one.at, Change::unreadable(Subject::Role, "INFO has no role"))),
+    let mut roles: Vec<(ObservedServer<'_>, ReportedRole)> = Vec::new();
+    for server in servers {
+        match ReportedRole::from_info(&server.answers.info) {
+            Some(role) => roles.push((*server, role)),
+            None => out.push((server.index, Change::unreadable(Subject::Role, "INFO has no role"))),
         }
     }
     match &deployment.topology {
         Topology::Standalone => {
-            for (one, role) in roles.iter().filter(|(_, role)| *role != Role::Primary) {
+            for (server, role) in roles.iter().filter(|(_, role)| *role != ReportedRole::Primary) {
                 let action = "run `REPLICAOF NO ONE` once it has the data that you want".to_owned();
-                out.push((one.at, changed(deployment, "primary", role).action(Action::ByHand(action))));
+                out.push((server.index, changed(deployment, "primary", role).action(Action::ByHand(action))));
             }
         }
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            if let Some(first) = deployment.nodes.get(*primary) {
-                out.extend(Set { model, deployment, first, roles: &roles, reports }.compare());
+            if let Some(initial_primary) = deployment.nodes.get(*primary) {
+                out.extend(
+                    ReplicationComparison { model, deployment, initial_primary, roles: &roles, reports }
+                        .compare(),
+                );
             }
         }
         // `cluster` compares these.
@@ -80,56 +83,58 @@ pub(in crate::change) fn compare(
     out
 }
 
-fn changed(deployment: &Deployment, wanted: &str, role: &Role) -> Change {
+fn changed(deployment: &Deployment, wanted: &str, role: &ReportedRole) -> Change {
     let wanted = Side::Text(wanted.to_owned());
     Change::new(Subject::Role, Class::Changed, wanted, role.side()).at(Some(deployment.name.span))
 }
 
 /// A primary and its replicas.
-struct Set<'s> {
+struct ReplicationComparison<'s> {
     model: &'s Model,
     deployment: &'s Deployment,
-    /// The initial primary.
-    first: &'s Node,
-    roles: &'s [(Observed<'s>, Role)],
+    initial_primary: &'s Node,
+    roles: &'s [(ObservedServer<'s>, ReportedRole)],
     /// The differences of each server.
     reports: &'s [NodeReport<'s>],
 }
 
-impl Set<'_> {
+impl ReplicationComparison<'_> {
     fn compare(&self) -> Vec<(usize, Change)> {
         // Without a primary, there is nothing to compare the others with.
         let Some(primary) = self.primary() else { return self.without_primary() };
         let mut out = Vec::new();
         let address = self.address(primary);
-        let moved = primary.id != self.first.id;
-        for (one, role) in self.roles {
-            let is_primary = one.node.id == primary.id;
+        let failed_over = primary.id != self.initial_primary.id;
+        for (server, role) in self.roles {
+            let is_primary = server.node.id == primary.id;
             let wanted = format!("replica of {address}");
             match role {
-                Role::Primary if is_primary && moved => {
-                    let (wanted, live) = (self.initial_role(one.node), role.side());
+                ReportedRole::Primary if is_primary && failed_over => {
+                    let (wanted, live) = (self.initial_role(server.node), role.side());
                     let note = format!(
                         "the initial primary was {}; a failover or a command has changed it",
-                        self.first.id
+                        self.initial_primary.id
                     );
                     let difference = Change::new(Subject::Role, Class::Moved, wanted, live);
-                    out.push((one.at, difference.note(note).at(Some(self.deployment.name.span))));
+                    out.push((server.index, difference.note(note).at(Some(self.deployment.name.span))));
                 }
-                Role::Primary if is_primary => {}
-                Role::Primary => {
+                ReportedRole::Primary if is_primary => {}
+                ReportedRole::Primary => {
                     let note = "there are two primaries, or the real one is down and this one is empty: compare their data first";
                     let action = Action::ByHand(format!(
                         "save its writes, then run `REPLICAOF {address}` and `CONFIG REWRITE`"
                     ));
-                    out.push((one.at, changed(self.deployment, &wanted, role).action(action).note(note)));
+                    out.push((
+                        server.index,
+                        changed(self.deployment, &wanted, role).action(action).note(note),
+                    ));
                 }
-                Role::Replica { up, .. } if self.replicates_from(one, role, primary) => {
+                ReportedRole::Replica { up, .. } if self.replicates_from(server, role, primary) => {
                     // If the primary is down, this explains the link, so report the link only if the primary answered.
-                    let observed = self.roles.iter().find(|(one, _)| one.node.id == primary.id);
+                    let observed = self.roles.iter().find(|(server, _)| server.node.id == primary.id);
                     if let (false, Some((observed, _))) = (up, observed) {
-                        out.push((one.at, self.link_down(&wanted, role, one, observed)));
-                    } else if *up && moved && one.node.id == self.first.id {
+                        out.push((server.index, self.link_down(&wanted, role, server, observed)));
+                    } else if *up && failed_over && server.node.id == self.initial_primary.id {
                         let difference = Change::new(
                             Subject::Role,
                             Class::Moved,
@@ -137,15 +142,15 @@ impl Set<'_> {
                             role.side(),
                         );
                         let note = format!("{} is the primary now", primary.id);
-                        out.push((one.at, difference.note(note).at(Some(self.deployment.name.span))));
+                        out.push((server.index, difference.note(note).at(Some(self.deployment.name.span))));
                     }
                 }
-                Role::Replica { .. } => {
+                ReportedRole::Replica { .. } => {
                     let action = Action::ByHand(format!(
                         "make sure that {} has all data, then run `REPLICAOF {address}` and `CONFIG REWRITE`: the replica drops its own data",
                         primary.id
                     ));
-                    out.push((one.at, changed(self.deployment, &wanted, role).action(action)));
+                    out.push((server.index, changed(self.deployment, &wanted, role).action(action)));
                 }
             }
         }
@@ -156,36 +161,40 @@ impl Set<'_> {
     /// one. If no server has the role, one that could not be checked but has replicas.
     fn primary(&self) -> Option<&Node> {
         let replicas = |node: &Node| {
-            self.roles.iter().filter(|(one, role)| self.replicates_from(one, role, node)).count()
+            self.roles.iter().filter(|(server, role)| self.replicates_from(server, role, node)).count()
         };
-        let primaries = self.roles.iter().filter(|(_, role)| *role == Role::Primary).map(|(one, _)| one.node);
-        let best = primaries.max_by_key(|node| (replicas(node), node.id == self.first.id));
-        let answered = |node: &&Node| self.roles.iter().any(|(one, _)| one.node.id == node.id);
+        let primaries = self
+            .roles
+            .iter()
+            .filter(|(_, role)| *role == ReportedRole::Primary)
+            .map(|(server, _)| server.node);
+        let best = primaries.max_by_key(|node| (replicas(node), node.id == self.initial_primary.id));
+        let answered = |node: &&Node| self.roles.iter().any(|(server, _)| server.node.id == node.id);
         let unobserved = self.deployment.nodes.iter().filter(|node| !answered(node));
-        let lost = unobserved.filter(|node| replicas(node) > 0).max_by_key(|node| replicas(node));
-        // A primary without replicas may have restarted empty. Do not choose it if the replicas still follow a server
+        let unreachable = unobserved.filter(|node| replicas(node) > 0).max_by_key(|node| replicas(node));
+        // A primary without replicas may have restarted empty. Do not choose it if the replicas still point to a server
         // that is down.
-        best.filter(|node| replicas(node) > 0 || lost.is_none()).or(lost)
+        best.filter(|node| replicas(node) > 0 || unreachable.is_none()).or(unreachable)
     }
 
     /// Differences if no server of the deployment is a primary.
     fn without_primary(&self) -> Vec<(usize, Change)> {
         let all_answered = self.roles.len() == self.deployment.nodes.len();
         let mut out = Vec::new();
-        for (one, role) in self.roles {
-            if all_answered && one.node.id == self.first.id {
+        for (server, role) in self.roles {
+            if all_answered && server.node.id == self.initial_primary.id {
                 let action =
                     Action::ByHand("make one of them the primary: run `REPLICAOF NO ONE` on it".to_owned());
                 out.push((
-                    one.at,
+                    server.index,
                     changed(self.deployment, "primary", role).action(action).note("there is no primary"),
                 ));
-            } else if let Role::Replica { host, port, .. } = role {
-                let known = self.deployment.nodes.iter().any(|node| self.is_at(node, host, *port));
+            } else if let ReportedRole::Replica { host, port, .. } = role {
+                let known = self.deployment.nodes.iter().any(|node| self.has_address(node, host, *port));
                 if !known {
                     let note = "the spec seems to have no server at this address";
                     out.push((
-                        one.at,
+                        server.index,
                         changed(self.deployment, "primary, or replica of one", role).note(note),
                     ));
                 }
@@ -194,22 +203,28 @@ impl Set<'_> {
         out
     }
 
-    fn link_down(&self, wanted: &str, role: &Role, one: &Observed<'_>, primary: &Observed<'_>) -> Change {
+    fn link_down(
+        &self,
+        wanted: &str,
+        role: &ReportedRole,
+        server: &ObservedServer<'_>,
+        primary: &ObservedServer<'_>,
+    ) -> Change {
         let difference = changed(self.deployment, wanted, role);
-        let is_it = |host: &str, port| self.is_at(one.node, host, port);
-        if is_syncing(&one.answers.info, &primary.answers.info, is_it) {
+        let is_replica = |host: &str, port| self.has_address(server.node, host, port);
+        if is_syncing(&server.answers.info, &primary.answers.info, is_replica) {
             return syncing(difference);
         }
-        difference.action(fix_link(self.deployment, one, primary, self.reports))
+        difference.action(fix_link(self.deployment, server, primary, self.reports))
     }
 
     /// The role of a node at the first start.
     fn initial_role(&self, node: &Node) -> Side {
-        let is_first = node.id == self.first.id;
+        let is_first = node.id == self.initial_primary.id;
         Side::Text(if is_first {
             "primary".into()
         } else {
-            format!("replica of {}", self.address(self.first))
+            format!("replica of {}", self.address(self.initial_primary))
         })
     }
 
@@ -223,50 +238,54 @@ impl Set<'_> {
 
     /// Whether a server replicates from a node. If its address is not that of any node (a host name, another network),
     /// the replication ID decides.
-    fn replicates_from(&self, one: &Observed<'_>, role: &Role, node: &Node) -> bool {
-        let Role::Replica { host, port, up, .. } = role else { return false };
-        if self.is_at(node, host, *port) {
+    fn replicates_from(&self, server: &ObservedServer<'_>, role: &ReportedRole, node: &Node) -> bool {
+        let ReportedRole::Replica { host, port, up, .. } = role else { return false };
+        if self.has_address(node, host, *port) {
             return true;
         }
-        let is_known = self.deployment.nodes.iter().any(|other| self.is_at(other, host, *port));
-        let primary =
-            self.roles.iter().find(|(other, role)| other.node.id == node.id && *role == Role::Primary);
-        let history = |one: &Observed<'_>| one.answers.info.get("master_replid").cloned();
+        let is_known = self.deployment.nodes.iter().any(|other| self.has_address(other, host, *port));
+        let primary = self
+            .roles
+            .iter()
+            .find(|(other, role)| other.node.id == node.id && *role == ReportedRole::Primary);
+        let replication_id = |server: &ObservedServer<'_>| server.answers.info.get("master_replid").cloned();
         *up && !is_known
-            && primary.is_some_and(|(primary, _)| history(primary).is_some_and(|id| Some(id) == history(one)))
+            && primary.is_some_and(|(primary, _)| {
+                replication_id(primary).is_some_and(|id| Some(id) == replication_id(server))
+            })
     }
 
-    fn is_at(&self, node: &Node, host: &str, port: u16) -> bool {
-        hosts(self.model, self.deployment, node).any(|own| same_host(&own, host))
-            && ports(self.deployment, node).any(|own| own == port)
+    fn has_address(&self, node: &Node, host: &str, port: u16) -> bool {
+        hosts(self.model, self.deployment, node).any(|known| same_host(&known, host))
+            && ports(self.deployment, node).any(|known| known == port)
     }
 }
 
 /// What to do about a link that is down. The cause is probably the login, if it differs from the spec on either side.
 pub(in crate::change) fn fix_link(
     deployment: &Deployment,
-    replica: &Observed<'_>,
-    primary: &Observed<'_>,
+    replica: &ObservedServer<'_>,
+    primary: &ObservedServer<'_>,
     reports: &[NodeReport<'_>],
 ) -> Action {
     const LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
     let user = deployment.replication.as_ref().and_then(|login| login.user.as_ref());
     let user = user.map_or("default", |user| user.value.as_str());
-    let of_login = |one: &Change| match &one.subject {
-        Subject::Setting(name) => one.class.is_drift() && LOGIN.contains(&name.as_str()),
+    let is_replica_login = |change: &Change| match &change.subject {
+        Subject::Setting(name) => change.class.is_drift() && LOGIN.contains(&name.as_str()),
         _ => false,
     };
     // Additional users or passwords do not break a login.
-    let of_user = |one: &Change| match &one.subject {
-        Subject::User(name) => one.class == Class::Changed && name == user,
-        Subject::Setting(name) => one.class.is_drift() && name == "requirepass" && user == "default",
+    let is_primary_user = |change: &Change| match &change.subject {
+        Subject::User(name) => change.class == Class::Changed && name == user,
+        Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == "default",
         _ => false,
     };
-    let differ = |server: &Observed<'_>, is_it: &dyn Fn(&Change) -> bool| -> Vec<String> {
-        let found = reports[server.at].differences().iter().filter(|one| is_it(one));
-        found.map(|one| format!("`{}` on {}", one.subject, server.node.id)).collect()
+    let differ = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {
+        let found = reports[server.index].differences().iter().filter(|change| is_cause(change));
+        found.map(|change| format!("`{}` on {}", change.subject, server.node.id)).collect()
     };
-    let mut causes = [differ(replica, &of_login), differ(primary, &of_user)].concat();
+    let mut causes = [differ(replica, &is_replica_login), differ(primary, &is_primary_user)].concat();
     causes.dedup();
     Action::ByHand(if causes.is_empty() {
         "check the logs of both servers: an address, a password or a certificate may be wrong".to_owned()
@@ -276,16 +295,16 @@ pub(in crate::change) fn fix_link(
 }
 
 /// The note for a replica that is getting its first copy of the data.
-const SYNCING: &str = "it is copying the data of its primary (first sync)";
+const SYNC_NOTE: &str = "it is copying the data of its primary (first sync)";
 
 /// How many seconds a replica may take after its start to connect to its primary.
-const STARTING: i64 = 10;
+const STARTUP_GRACE_SECONDS: i64 = 10;
 
 /// A link that is down because the replica is getting its first copy of the data. This is an expected change.
 pub(in crate::change) fn syncing(difference: Change) -> Change {
     let live = Side::Text(format!("{}, sync in progress", difference.wanted));
     let action = Action::ByHand("nothing to do: wait until the replica has all data".to_owned());
-    Change { class: Class::Moved, live, ..difference }.action(action).note(SYNCING)
+    Change { class: Class::Moved, live, ..difference }.action(action).note(SYNC_NOTE)
 }
 
 /// Whether a replica is getting its first copy of the data. It reports this only once data arrives. Before that, the
@@ -293,13 +312,13 @@ pub(in crate::change) fn syncing(difference: Change) -> Change {
 pub(in crate::change) fn is_syncing(
     replica: &Fields,
     primary: &Fields,
-    is_it: impl Fn(&str, u16) -> bool,
+    is_replica: impl Fn(&str, u16) -> bool,
 ) -> bool {
     let receives = replica.get("master_sync_in_progress").is_some_and(|state| state == "1");
     let seconds = |name: &str| replica.get(name).and_then(|text| text.parse::<i64>().ok());
     let times = seconds("uptime_in_seconds").zip(seconds("master_link_down_since_seconds"));
-    // Before its first link, a replica has lost it since -1 seconds, or since 1970 on 6.x.
-    let starts = times.is_some_and(|(up, down)| up < STARTING && !(0..=up).contains(&down));
+    // Before the first link, the down time is -1, or the time since 1970 on 6.x.
+    let starts = times.is_some_and(|(up, down)| up < STARTUP_GRACE_SECONDS && !(0..=up).contains(&down));
     // slave0:ip=10.0.1.12,port=6379,state=wait_bgsave,offset=0,lag=0
     let mut listed = primary.iter().filter(|(name, _)| name.starts_with("slave")).map(|(_, line)| line);
     receives
@@ -307,13 +326,17 @@ pub(in crate::change) fn is_syncing(
         || listed.any(|line| {
             let part = |key: &str| line.split(',').find_map(|part| part.strip_prefix(key));
             let waits = part("state=").is_some_and(|state| state != "online");
-            let at = part("ip=").zip(part("port=").and_then(|port| port.parse().ok()));
-            waits && at.is_some_and(|(host, port)| is_it(host, port))
+            let address = part("ip=").zip(part("port=").and_then(|port| port.parse().ok()));
+            waits && address.is_some_and(|(host, port)| is_replica(host, port))
         })
 }
 
-/// The address of a server for sentinels.
-pub(in crate::change) fn place(model: &Model, deployment: &Deployment, node: &Node) -> (String, u16) {
+/// The address in `sentinel monitor`.
+pub(in crate::change) fn monitored_address(
+    model: &Model,
+    deployment: &Deployment,
+    node: &Node,
+) -> (String, u16) {
     (model.host(node.host).address.value.clone(), link_port(deployment, node))
 }
 
@@ -335,10 +358,9 @@ pub(in crate::change) fn ports(deployment: &Deployment, node: &Node) -> impl Ite
 }
 
 /// Whether two texts are the same host. Names are not resolved.
-pub(in crate::change) fn same_host(one: &str, other: &str) -> bool {
-    let ip = |text: &str| text.parse::<IpAddr>().ok();
-    match (ip(one), ip(other)) {
-        (Some(one), Some(other)) => one.to_canonical() == other.to_canonical(),
-        _ => one.eq_ignore_ascii_case(other),
+pub(in crate::change) fn same_host(a: &str, b: &str) -> bool {
+    match (a.parse::<IpAddr>(), b.parse::<IpAddr>()) {
+        (Ok(a), Ok(b)) => a.to_canonical() == b.to_canonical(),
+        _ => a.eq_ignore_ascii_case(b),
     }
 }

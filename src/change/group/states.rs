@@ -6,31 +6,31 @@ use crate::live::{SentinelState, ServerState, State};
 use crate::model::{AnyNode, Deployment, Node, Sentinel, SentinelSet};
 
 /// What is known about a node.
-pub(in crate::change) enum Answer<'s, T> {
-    /// It was not asked.
-    NotAsked,
+pub(in crate::change) enum Observation<'s, T> {
+    NotQueried,
     /// It could not be checked, which is reported already.
     Failed,
-    /// Its state.
     State(&'s T),
 }
 
-impl<'s, T> Answer<'s, T> {
+impl<'s, T> Observation<'s, T> {
     fn find(states: &ByName<'s, T>, name: (&str, &str)) -> Self {
-        states.get(&name).map_or(Answer::NotAsked, |state| state.map_or(Answer::Failed, Answer::State))
+        states
+            .get(&name)
+            .map_or(Observation::NotQueried, |state| state.map_or(Observation::Failed, Observation::State))
     }
 
     pub(in crate::change) fn state(self) -> Option<&'s T> {
-        if let Answer::State(state) = self { Some(state) } else { None }
+        if let Observation::State(state) = self { Some(state) } else { None }
     }
 
     pub(in crate::change) fn has_failed(&self) -> bool {
-        matches!(self, Answer::Failed)
+        matches!(self, Observation::Failed)
     }
 }
 
 /// The states of the nodes that were asked.
-pub(in crate::change) struct States<'s> {
+pub(in crate::change) struct StateIndex<'s> {
     servers: ByName<'s, ServerState>,
     sentinels: ByName<'s, SentinelState>,
 }
@@ -38,8 +38,8 @@ pub(in crate::change) struct States<'s> {
 /// States by group and node; `None` for a node that could not be checked.
 type ByName<'s, T> = BTreeMap<(&'s str, &'s str), Option<&'s T>>;
 
-impl<'s> States<'s> {
-    pub(in crate::change) fn of(states: &'s [(AnyNode<'_>, State)]) -> Self {
+impl<'s> StateIndex<'s> {
+    pub(in crate::change) fn new(states: &'s [(AnyNode<'_>, State)]) -> Self {
         let (mut servers, mut sentinels) = (BTreeMap::new(), BTreeMap::new());
         for (node, state) in states {
             match node {
@@ -54,18 +54,22 @@ impl<'s> States<'s> {
                 AnyNode::Memcached(..) => {}
             }
         }
-        States { servers, sentinels }
+        StateIndex { servers, sentinels }
     }
 
-    pub(in crate::change) fn server(&self, deployment: &Deployment, node: &Node) -> Answer<'s, ServerState> {
-        Answer::find(&self.servers, (deployment.name.value.as_str(), node.id.0.as_str()))
+    pub(in crate::change) fn server(
+        &self,
+        deployment: &Deployment,
+        node: &Node,
+    ) -> Observation<'s, ServerState> {
+        Observation::find(&self.servers, (deployment.name.value.as_str(), node.id.0.as_str()))
     }
 
     pub(in crate::change) fn sentinel(
         &self,
         set: &SentinelSet,
         sentinel: &Sentinel,
-    ) -> Answer<'s, SentinelState> {
-        Answer::find(&self.sentinels, (set.name.value.as_str(), sentinel.id.0.as_str()))
+    ) -> Observation<'s, SentinelState> {
+        Observation::find(&self.sentinels, (set.name.value.as_str(), sentinel.id.0.as_str()))
     }
 }

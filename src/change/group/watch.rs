@@ -8,13 +8,13 @@ use crate::live::{Around, Fields, Refusal, SentinelState, ServerState, State};
 use crate::model::{AnyNode, Deployment, Model, Node, Sentinel, SentinelSet, Watch};
 use crate::servers::catalog::sentinel::{Scope, directive, directives};
 
-use super::instances::{Instance, Spot, Spots, matched};
-use super::roles::{self, place};
-use super::states::{Answer, States};
+use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
+use super::roles::{self, monitored_address};
+use super::states::{Observation, StateIndex};
 use crate::change::NodeReport;
-use crate::change::sentinel::{is, value};
+use crate::change::sentinel::{has_name, value_or_default};
 use crate::change::types::{Action, Change, Class, Command, Side, Subject};
-use crate::change::users::word;
+use crate::change::users::quote_arg;
 
 /// Adds the differences for each deployment that a sentinel should watch.
 pub(in crate::change) fn compare(
@@ -22,34 +22,41 @@ pub(in crate::change) fn compare(
     states: &[(AnyNode<'_>, State)],
     reports: &mut [NodeReport<'_>],
 ) {
-    let by_name = States::of(states);
+    let by_name = StateIndex::new(states);
     for (report, (node, state)) in reports.iter_mut().zip(states) {
         let (AnyNode::Sentinel(set, sentinel), State::Sentinel(answers)) = (node, state) else { continue };
         let (Ok(differences), Ok(watched)) = (&mut report.outcome, &answers.watched) else { continue };
         for (deployment, primary, watch) in model.watches(set) {
-            let Some(first) = deployment.nodes.get(primary) else { continue };
-            let view = View { model, set, sentinel, deployment, first, watch, answers, states: &by_name };
+            let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
+            let view = WatchComparison {
+                model,
+                set,
+                sentinel,
+                deployment,
+                initial_primary,
+                watch,
+                answers,
+                states: &by_name,
+            };
             view.compare(watched.get(&watch.master_name), differences);
         }
     }
 }
 
 /// One sentinel's view of one deployment.
-struct View<'s> {
+struct WatchComparison<'s> {
     model: &'s Model,
     set: &'s SentinelSet,
     sentinel: &'s Sentinel,
     deployment: &'s Deployment,
-    /// The initial primary.
-    first: &'s Node,
+    initial_primary: &'s Node,
     watch: &'s Watch,
     answers: &'s SentinelState,
-    states: &'s States<'s>,
+    states: &'s StateIndex<'s>,
 }
 
 /// The node that a sentinel considers to be the primary.
-enum Primary<'s> {
-    /// This node.
+enum MonitoredPrimary<'s> {
     Node(&'s Node),
     /// Probably one of the nodes, but host names cannot be compared with addresses.
     Unclear,
@@ -57,7 +64,7 @@ enum Primary<'s> {
     NotInSpec,
 }
 
-impl<'s> View<'s> {
+impl<'s> WatchComparison<'s> {
     fn compare(&self, fields: Option<&Fields>, out: &mut Vec<Change>) {
         let Some(fields) = fields else {
             out.push(self.not_watched());
@@ -67,12 +74,12 @@ impl<'s> View<'s> {
         let primary = self.known_primary(fields);
         out.extend(self.address(fields, &primary));
         out.extend(self.state(fields));
-        let Some(around) = self.answers.around.get(&self.watch.master_name) else { return };
-        if let Primary::Node(primary) = primary {
-            self.replicas(primary, around, out);
+        let Some(peers) = self.answers.around.get(&self.watch.master_name) else { return };
+        if let MonitoredPrimary::Node(primary) = primary {
+            self.replicas(primary, peers, out);
         }
-        self.sentinels(around, out);
-        out.extend(self.majority(fields, around));
+        self.sentinels(peers, out);
+        out.extend(self.majority(fields, peers));
     }
 
     /// The subject for a part of the watched deployment.
@@ -92,27 +99,28 @@ impl<'s> View<'s> {
             .at(Some(self.watch.set.span))
     }
 
-    /// Commands that make the sentinel watch the current primary with the options in the spec, after those in `first`.
-    fn monitor(&self, first: &[Command]) -> Action {
+    /// Commands that make the sentinel watch the current primary with the options in the spec, after those in `preceding`.
+    fn monitor(&self, preceding: &[Command]) -> Action {
         let Some(primary) = self.only_primary() else {
             let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
             reachable. Then run this again";
             return Action::ByHand(advice.to_owned());
         };
-        let (host, port) = place(self.model, self.deployment, primary);
+        let (host, port) = monitored_address(self.model, self.deployment, primary);
         let port = port.to_string();
         let name = self.watch.master_name.as_str();
         let quorum = self.watch.quorum.value.to_string();
-        let mut commands = first.to_vec();
+        let mut commands = preceding.to_vec();
         commands.push(Command::new(["SENTINEL", "MONITOR", name, &host, &port, &quorum]));
         let set = |option: &str| Command::new(["SENTINEL", "SET", name, option]);
         // Settings of the deployment take precedence over the credentials of the set.
-        let by_hand = |option: &str| self.watch.settings.get(option).is_some();
+        let is_overridden = |option: &str| self.watch.settings.get(option).is_some();
         let auth = self.set.auth.as_ref();
-        if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !by_hand("auth-user")) {
+        if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user"))
+        {
             commands.push(Command::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
         }
-        if let Some(login) = auth.filter(|_| !by_hand("auth-pass")) {
+        if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
             commands.push(set("auth-pass").password("", &login.password.value));
         }
         let facts = |name: &str| directive(self.set.target, name)?.at(self.answers.identity.version);
@@ -163,8 +171,8 @@ impl<'s> View<'s> {
             if directive.scope != Scope::Primary {
                 continue;
             }
-            let declared = self.watch.settings.list().find(|setting| is(directive, &setting.name));
-            let wanted = value(declared, facts);
+            let declared = self.watch.settings.list().find(|setting| has_name(directive, &setting.name));
+            let wanted = value_or_default(declared, facts);
             if live(facts.name) == wanted {
                 continue;
             }
@@ -183,30 +191,32 @@ impl<'s> View<'s> {
 
     fn scripts_allowed(&self) -> bool {
         let settings = self.set.globals(self.sentinel);
-        settings.iter().any(|one| one.name == "deny-scripts-reconfig" && one.text() == Some("no"))
+        settings.iter().any(|setting| setting.name == "deny-scripts-reconfig" && setting.text() == Some("no"))
     }
 
-    fn known_primary(&self, fields: &Fields) -> Primary<'s> {
-        let Some(primary) = Instance::of(fields) else { return Primary::NotInSpec };
+    fn known_primary(&self, fields: &Fields) -> MonitoredPrimary<'s> {
+        let Some(primary) = KnownInstance::from_fields(fields) else { return MonitoredPrimary::NotInSpec };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().collect();
-        let spots: Vec<Spot> = nodes.iter().map(|node| self.spot(node)).collect();
-        match spots.iter().position(|spot| spot.is(&primary)) {
-            Some(at) => Primary::Node(nodes[at]),
-            None if spots.iter().any(|spot| spot.may_be(&primary)) => Primary::Unclear,
-            None => Primary::NotInSpec,
+        let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
+        match declared.iter().position(|addresses| addresses.matches(&primary)) {
+            Some(index) => MonitoredPrimary::Node(nodes[index]),
+            None if declared.iter().any(|addresses| addresses.may_match(&primary)) => {
+                MonitoredPrimary::Unclear
+            }
+            None => MonitoredPrimary::NotInSpec,
         }
     }
 
     /// The addresses of a server of the deployment.
-    fn spot(&self, node: &Node) -> Spot {
-        Spot {
+    fn node_addresses(&self, node: &Node) -> NodeAddresses {
+        NodeAddresses {
             hosts: roles::hosts(self.model, self.deployment, node).collect(),
             ports: roles::ports(self.deployment, node).collect(),
             run_id: self.server(node).state().and_then(|answers| answers.info.get("run_id").cloned()),
         }
     }
 
-    fn server(&self, node: &Node) -> Answer<'s, ServerState> {
+    fn server(&self, node: &Node) -> Observation<'s, ServerState> {
         self.states.server(self.deployment, node)
     }
 
@@ -217,23 +227,23 @@ impl<'s> View<'s> {
     }
 
     /// Compares the address of the primary. Another primary than the initial one is an expected change.
-    fn address(&self, fields: &Fields, primary: &Primary<'_>) -> Option<Change> {
-        let place = |node: &Node| {
-            let (host, port) = place(self.model, self.deployment, node);
+    fn address(&self, fields: &Fields, primary: &MonitoredPrimary<'_>) -> Option<Change> {
+        let address_of = |node: &Node| {
+            let (host, port) = monitored_address(self.model, self.deployment, node);
             format!("{host} {port}")
         };
         let remove = Command::new(["SENTINEL", "REMOVE", &self.watch.master_name]);
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
         let live = format!("{} {}", field("ip"), field("port"));
         match primary {
-            Primary::Unclear => None,
-            Primary::NotInSpec => {
-                let difference = self.changed("address", place(self.first), live);
+            MonitoredPrimary::Unclear => None,
+            MonitoredPrimary::NotInSpec => {
+                let difference = self.changed("address", address_of(self.initial_primary), live);
                 Some(
                     difference.action(self.monitor(&[remove])).note("the spec has no server at this address"),
                 )
             }
-            Primary::Node(node) => {
+            MonitoredPrimary::Node(node) => {
                 let others = self.deployment.nodes.iter().filter(|other| other.id != node.id);
                 let primaries: Vec<&Node> =
                     others.filter(|other| self.is_primary(other) == Some(true)).collect();
@@ -241,16 +251,17 @@ impl<'s> View<'s> {
                     // After a failover, it takes a moment until every sentinel knows the new primary.
                     [other] if self.is_primary(node) == Some(false) && !is_failing_over(fields) => {
                         let note = format!("{} is the primary, and this sentinel does not know it", other.id);
-                        let difference = self.changed("address", place(other), live);
+                        let difference = self.changed("address", address_of(other), live);
                         Some(difference.action(self.monitor(&[remove])).note(note))
                     }
-                    _ if node.id == self.first.id => None,
+                    _ if node.id == self.initial_primary.id => None,
                     _ => {
                         let note = format!(
                             "the initial primary was {}; sentinels may choose another one",
-                            self.first.id
+                            self.initial_primary.id
                         );
-                        let difference = self.changed("address", place(self.first), live).note(note);
+                        let difference =
+                            self.changed("address", address_of(self.initial_primary), live).note(note);
                         Some(Change { class: Class::Moved, ..difference })
                     }
                 }
@@ -261,7 +272,7 @@ impl<'s> View<'s> {
     /// Whether the sentinel reaches the primary.
     fn state(&self, fields: &Fields) -> Option<Change> {
         let flags = fields.get("flags").map_or("", String::as_str);
-        if let Some(down) = down(flags) {
+        if let Some(down) = down_flags(flags) {
             let action =
                 "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
             return Some(self.changed("state", "up", down).action(Action::ByHand(action)));
@@ -272,8 +283,8 @@ impl<'s> View<'s> {
         })
     }
 
-    fn replicas(&self, primary: &Node, around: &Around, out: &mut Vec<Change>) {
-        let known = match instances(&around.replicas) {
+    fn replicas(&self, primary: &Node, peers: &Around, out: &mut Vec<Change>) {
+        let known = match instances(&peers.replicas) {
             Ok(known) => known,
             Err(refusal) => {
                 out.push(Change::unreadable(self.subject("replicas"), format!("SENTINEL SLAVES: {refusal}")));
@@ -281,18 +292,18 @@ impl<'s> View<'s> {
             }
         };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().filter(|node| node.id != primary.id).collect();
-        let spots: Vec<Spot> = nodes.iter().map(|node| self.spot(node)).collect();
-        let Spots { missing, extra, found } = matched(&known, &spots);
+        let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
+        let InstanceMatches { missing, extra, found } = match_instances(&known, &declared);
         let part = |node: &Node| format!("replica {}", node.id);
-        for at in missing {
-            if self.is_expected(nodes[at], primary) {
-                out.push(self.missing(&part(nodes[at])));
+        for index in missing {
+            if self.is_expected(nodes[index], primary) {
+                out.push(self.missing(&part(nodes[index])));
             }
         }
-        for (instance, at) in found {
+        for (instance, index) in found {
             // If we cannot reach the server either, this is reported already.
-            let unobserved = self.server(nodes[at]).has_failed();
-            out.extend(self.unreached(&part(nodes[at]), instance, unobserved));
+            let unobserved = self.server(nodes[index]).has_failed();
+            out.extend(self.unreachable(&part(nodes[index]), instance, unobserved));
         }
         out.extend(extra.into_iter().map(|instance| self.extra("replica", instance)));
     }
@@ -305,23 +316,23 @@ impl<'s> View<'s> {
             return false;
         }
         match self.server(node) {
-            Answer::NotAsked => true,
-            Answer::Failed => false,
-            Answer::State(answers) => {
+            Observation::NotQueried => true,
+            Observation::Failed => false,
+            Observation::State(answers) => {
                 let info = &answers.info;
-                let follows = info.get("master_host").zip(info.get("master_port"));
-                let follows = follows.and_then(|(host, port)| Instance::at(host, port));
+                let upstream = info.get("master_host").zip(info.get("master_port"));
+                let upstream = upstream.and_then(|(host, port)| KnownInstance::from_address(host, port));
                 let up = info.get("master_link_status").is_some_and(|status| status == "up");
-                up && follows.is_some_and(|instance| {
-                    let primary = self.spot(primary);
-                    primary.is(&instance) || primary.may_be(&instance)
+                up && upstream.is_some_and(|instance| {
+                    let primary = self.node_addresses(primary);
+                    primary.matches(&instance) || primary.may_match(&instance)
                 })
             }
         }
     }
 
-    fn sentinels(&self, around: &Around, out: &mut Vec<Change>) {
-        let known = match instances(&around.sentinels) {
+    fn sentinels(&self, peers: &Around, out: &mut Vec<Change>) {
+        let known = match instances(&peers.sentinels) {
             Ok(known) => known,
             Err(refusal) => {
                 let why = format!("SENTINEL SENTINELS: {refusal}");
@@ -329,29 +340,30 @@ impl<'s> View<'s> {
                 return;
             }
         };
-        let others: Vec<&Sentinel> = self.set.nodes.iter().filter(|one| one.id != self.sentinel.id).collect();
-        let spots: Vec<Spot> =
-            others.iter().map(|one| Spot::of_sentinel(self.model, self.set, one)).collect();
-        let Spots { missing, extra, found } = matched(&known, &spots);
-        let part = |one: &Sentinel| format!("sentinel {}", one.id);
-        let answer = |one: &Sentinel| self.states.sentinel(self.set, one);
-        for at in missing {
+        let others: Vec<&Sentinel> =
+            self.set.nodes.iter().filter(|peer| peer.id != self.sentinel.id).collect();
+        let declared: Vec<NodeAddresses> =
+            others.iter().map(|peer| NodeAddresses::for_sentinel(self.model, self.set, peer)).collect();
+        let InstanceMatches { missing, extra, found } = match_instances(&known, &declared);
+        let part = |peer: &Sentinel| format!("sentinel {}", peer.id);
+        let observation = |peer: &Sentinel| self.states.sentinel(self.set, peer);
+        for index in missing {
             // If we cannot reach the other sentinel, or it does not watch the deployment, this is reported already.
             let watches = |answers: &SentinelState| {
                 answers.watched.as_ref().is_ok_and(|watched| watched.contains_key(&self.watch.master_name))
             };
-            let is_expected = match answer(others[at]) {
-                Answer::NotAsked => true,
-                Answer::Failed => false,
-                Answer::State(answers) => watches(answers),
+            let is_expected = match observation(others[index]) {
+                Observation::NotQueried => true,
+                Observation::Failed => false,
+                Observation::State(answers) => watches(answers),
             };
             if is_expected {
-                out.push(self.missing(&part(others[at])));
+                out.push(self.missing(&part(others[index])));
             }
         }
-        for (instance, at) in found {
-            let unobserved = answer(others[at]).has_failed();
-            out.extend(self.unreached(&part(others[at]), instance, unobserved));
+        for (instance, index) in found {
+            let unobserved = observation(others[index]).has_failed();
+            out.extend(self.unreachable(&part(others[index]), instance, unobserved));
         }
         out.extend(extra.into_iter().map(|instance| self.extra("sentinel", instance)));
     }
@@ -362,7 +374,7 @@ impl<'s> View<'s> {
         let action = format!(
             "wait a minute. If that does not help, `SENTINEL RESET {}` makes this sentinel search again. Run it only while the \
             primary is up, and on one sentinel at a time",
-            word(&self.watch.master_name)
+            quote_arg(&self.watch.master_name)
         );
         Change::new(self.subject(part), Class::Changed, wanted, Side::Absent)
             .action(Action::ByHand(action))
@@ -370,16 +382,16 @@ impl<'s> View<'s> {
             .at(Some(self.watch.set.span))
     }
 
-    fn unreached(&self, part: &str, instance: &Instance, unobserved: bool) -> Option<Change> {
-        let down = down(&instance.flags).filter(|_| !unobserved)?;
+    fn unreachable(&self, part: &str, instance: &KnownInstance, unobserved: bool) -> Option<Change> {
+        let down = down_flags(&instance.flags).filter(|_| !unobserved)?;
         let note = "this sentinel cannot reach it";
         Some(self.changed(part, "up", down).note(note))
     }
 
     /// A replica or a sentinel that is not in the spec. Sentinels never forget these on their own.
-    fn extra(&self, kind: &str, instance: &Instance) -> Change {
-        let reset = format!("`SENTINEL RESET {}`", word(&self.watch.master_name));
-        let (live, action) = match down(&instance.flags) {
+    fn extra(&self, kind: &str, instance: &KnownInstance) -> Change {
+        let reset = format!("`SENTINEL RESET {}`", quote_arg(&self.watch.master_name));
+        let (live, action) = match down_flags(&instance.flags) {
             Some(down) => {
                 let action = format!(
                     "run {reset} on one sentinel after the other to make them forget it. Do this only while the primary is up, \
@@ -399,8 +411,8 @@ impl<'s> View<'s> {
     }
 
     /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
-    fn majority(&self, fields: &Fields, around: &Around) -> Option<Change> {
-        match &around.quorum {
+    fn majority(&self, fields: &Fields, peers: &Around) -> Option<Change> {
+        match &peers.quorum {
             Ok(_) => None,
             Err(Refusal::Said(words)) if words.starts_with("NOQUORUM") => {
                 let declared =
@@ -418,8 +430,8 @@ impl<'s> View<'s> {
 /// `replica-announced no`.
 const OFF: crate::model::Assigned = crate::model::Assigned::Value(crate::servers::value::Value::Bool(false));
 
-fn instances(answer: &Result<Vec<Fields>, Refusal>) -> Result<Vec<Instance>, &Refusal> {
-    Ok(answer.as_ref()?.iter().filter_map(Instance::of).collect())
+fn instances(observation: &Result<Vec<Fields>, Refusal>) -> Result<Vec<KnownInstance>, &Refusal> {
+    Ok(observation.as_ref()?.iter().filter_map(KnownInstance::from_fields).collect())
 }
 
 fn is_failing_over(fields: &Fields) -> bool {
@@ -427,7 +439,7 @@ fn is_failing_over(fields: &Fields) -> bool {
 }
 
 /// The flags that show that an instance is not reachable.
-fn down(flags: &str) -> Option<String> {
+fn down_flags(flags: &str) -> Option<String> {
     let is_bad = |flag: &&str| ["s_down", "o_down", "disconnected"].contains(flag);
     let bad: Vec<&str> = flags.split(',').filter(is_bad).collect();
     (!bad.is_empty()).then(|| bad.join(", "))

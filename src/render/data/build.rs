@@ -1,4 +1,4 @@
-//! The records of a model, each made once.
+//! Builds the template data from a model.
 
 use std::collections::BTreeMap;
 
@@ -10,46 +10,41 @@ use crate::servers::catalog::Engine;
 use crate::spec::ArtifactEngine;
 
 use super::super::sentinel_conf;
-use super::super::server_conf::is_the_servers;
-use super::{Deployment, Host, Node, Shared, Tls, Watch};
+use super::super::server_conf::is_server_managed;
+use super::{Deployment, Host, Node, SharedValue, Tls, Watch};
 
-/// What artifacts are made of.
+/// The template data of all deployments and Sentinel sets.
 #[derive(Debug, Default)]
 pub(in crate::render) struct Architecture {
     /// The deployments of Redis, Valkey and memcached, by name.
-    pub(in crate::render) deployments: Vec<Built>,
+    pub(in crate::render) deployments: Vec<GroupData>,
     /// The sets of sentinels, by name.
-    pub(in crate::render) sentinels: Vec<Built>,
+    pub(in crate::render) sentinels: Vec<GroupData>,
 }
 
 /// A deployment or a set of sentinels.
 #[derive(Debug)]
-pub(in crate::render) struct Built {
-    /// The kind of its servers.
+pub(in crate::render) struct GroupData {
     pub(in crate::render) kind: ArtifactEngine,
-    /// Its name.
     pub(in crate::render) name: String,
-    /// Its folder.
     pub(in crate::render) folder: String,
     /// The record, with all nodes.
-    pub(in crate::render) record: Shared<Deployment>,
-    /// Its nodes.
-    pub(in crate::render) nodes: Vec<(NodeId, Shared<Node>)>,
+    pub(in crate::render) record: SharedValue<Deployment>,
+    pub(in crate::render) nodes: Vec<(NodeId, SharedValue<Node>)>,
 }
 
 impl Architecture {
-    /// The records of those deployments and sets of sentinels whose folders are wanted.
-    pub(in crate::render) fn of(model: &Model, wanted: impl Fn(&str) -> bool) -> Self {
-        let redis = model.deployments.iter().filter(|d| wanted(&d.name)).map(|d| of_deployment(model, d));
-        let memcached = model.memcached.iter().filter(|d| wanted(&d.name)).map(|d| of_memcached(model, d));
-        let sets = model.sentinels.iter().filter(|set| wanted(&sentinel_conf::folder(set)));
-        let mut deployments: Vec<Built> = redis.chain(memcached).collect();
+    /// `wanted` selects deployments and Sentinel sets by their directory.
+    pub(in crate::render) fn new(model: &Model, wanted: impl Fn(&str) -> bool) -> Self {
+        let redis = model.deployments.iter().filter(|d| wanted(&d.name)).map(|d| from_deployment(model, d));
+        let memcached = model.memcached.iter().filter(|d| wanted(&d.name)).map(|d| from_memcached(model, d));
+        let sets = model.sentinels.iter().filter(|set| wanted(&sentinel_conf::dir_name(set)));
+        let mut deployments: Vec<GroupData> = redis.chain(memcached).collect();
         deployments.sort_by(|a, b| a.name.cmp(&b.name));
-        Architecture { deployments, sentinels: sets.map(|set| of_sentinels(model, set)).collect() }
+        Architecture { deployments, sentinels: sets.map(|set| from_sentinels(model, set)).collect() }
     }
 
-    /// Everything that is in it.
-    pub(in crate::render) fn all(&self) -> impl Iterator<Item = &Built> {
+    pub(in crate::render) fn all(&self) -> impl Iterator<Item = &GroupData> {
         self.deployments.iter().chain(&self.sentinels)
     }
 }
@@ -72,15 +67,15 @@ impl From<&ModelHost> for Host {
     }
 }
 
-fn built(kind: ArtifactEngine, mut record: Deployment, nodes: Vec<Node>) -> Built {
-    let shared = |node: Node| (NodeId(node.name.clone()), Shared::new(&node));
-    let nodes: Vec<(NodeId, Shared<Node>)> = nodes.into_iter().map(shared).collect();
+fn group_data(kind: ArtifactEngine, mut record: Deployment, nodes: Vec<Node>) -> GroupData {
+    let shared = |node: Node| (NodeId(node.name.clone()), SharedValue::new(&node));
+    let nodes: Vec<(NodeId, SharedValue<Node>)> = nodes.into_iter().map(shared).collect();
     record.nodes = nodes.iter().map(|(_, node)| node.clone()).collect();
     let (name, folder) = (record.name.clone(), record.folder.clone());
-    Built { kind, name, folder, record: Shared::new(&record), nodes }
+    GroupData { kind, name, folder, record: SharedValue::new(&record), nodes }
 }
 
-fn of_deployment(model: &Model, deployment: &ModelDeployment) -> Built {
+fn from_deployment(model: &Model, deployment: &ModelDeployment) -> GroupData {
     let kind = engine_of(deployment);
     let record = Deployment {
         name: deployment.name.value.clone(),
@@ -95,13 +90,13 @@ fn of_deployment(model: &Model, deployment: &ModelDeployment) -> Built {
             _ => 0,
         },
         watches: match &deployment.topology {
-            Topology::Sentinel { watch, .. } => vec![watched(deployment, watch)],
+            Topology::Sentinel { watch, .. } => vec![watch_data(deployment, watch)],
             _ => Vec::new(),
         },
         users: deployment.users.iter().map(|user| user.name.value.clone()).collect(),
         nodes: Vec::new(),
     };
-    let nodes = deployment.nodes.iter().enumerate().map(|(at, node)| {
+    let nodes = deployment.nodes.iter().enumerate().map(|(index, node)| {
         let mut data = server(model, &record, node);
         let settings = deployment.settings(node);
         fill_settings(&mut data, settings, deployment);
@@ -112,19 +107,19 @@ fn of_deployment(model: &Model, deployment: &ModelDeployment) -> Built {
             replication: tls.replication,
             cluster_bus: tls.cluster_bus,
         });
-        let (primary, shard) = deployment.topology.place(at);
-        data.role = Some(if primary == at { "primary" } else { "replica" });
+        let (primary, shard) = deployment.topology.place(index);
+        data.role = Some(if primary == index { "primary" } else { "replica" });
         data.primary =
-            deployment.nodes.get(primary).filter(|_| primary != at).map(|primary| primary.id.0.clone());
+            deployment.nodes.get(primary).filter(|_| primary != index).map(|primary| primary.id.0.clone());
         data.shard = shard.map(|shard| shard.id.0);
         data.slots = shard.map(|shard| shard.slots.to_string());
         data
     });
     let nodes = nodes.collect();
-    built(kind, record, nodes)
+    group_data(kind, record, nodes)
 }
 
-fn watched(deployment: &ModelDeployment, watch: &ModelWatch) -> Watch {
+fn watch_data(deployment: &ModelDeployment, watch: &ModelWatch) -> Watch {
     Watch {
         set: watch.set.value.clone(),
         deployment: deployment.name.value.clone(),
@@ -133,12 +128,12 @@ fn watched(deployment: &ModelDeployment, watch: &ModelWatch) -> Watch {
     }
 }
 
-/// A node with what all servers have.
+/// A node with the fields that all engines share.
 fn server(model: &Model, deployment: &Deployment, node: &ModelNode) -> Node {
-    bare(model, deployment, &node.id, node.host, node.port)
+    base_node(model, deployment, &node.id, node.host, node.port)
 }
 
-fn bare(model: &Model, deployment: &Deployment, id: &NodeId, host: HostId, port: u16) -> Node {
+fn base_node(model: &Model, deployment: &Deployment, id: &NodeId, host: HostId, port: u16) -> Node {
     Node {
         name: id.0.clone(),
         deployment: deployment.name.clone(),
@@ -170,7 +165,7 @@ fn fill_settings<'s>(
     settings: impl Iterator<Item = &'s Setting>,
     deployment: &ModelDeployment,
 ) {
-    for setting in settings.filter(|setting| !is_the_servers(setting)) {
+    for setting in settings.filter(|setting| !is_server_managed(setting)) {
         fill_setting(node, setting, deployment.target.versions.last);
     }
     node.data_dir = node.settings.get("dir").cloned();
@@ -186,7 +181,7 @@ fn fill_setting(node: &mut Node, setting: &Setting, version: crate::servers::cat
             node.secrets.insert(setting.name.clone(), reference.to_string());
             return;
         }
-        // An empty password says that there is none, which is no secret; another one is never shown.
+        // Literal values of secret settings are never passed to templates.
         _ if setting.is_secret() => return,
         Assigned::Value(value) => printed(value),
         Assigned::Values(values) => values.iter().map(printed).collect::<Vec<_>>().join(&b'\n'),
@@ -199,7 +194,7 @@ fn fill_setting(node: &mut Node, setting: &Setting, version: crate::servers::cat
     node.settings.insert(setting.name.clone(), String::from_utf8_lossy(&text).into_owned());
 }
 
-fn of_memcached(model: &Model, deployment: &Memcached) -> Built {
+fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
     let record = Deployment {
         name: deployment.name.value.clone(),
         folder: deployment.name.value.clone(),
@@ -214,26 +209,26 @@ fn of_memcached(model: &Model, deployment: &Memcached) -> Built {
         nodes: Vec::new(),
     };
     let nodes = deployment.nodes.iter().map(|node| {
-        let mut data = bare(model, &record, &node.id, node.host, node.port);
+        let mut data = base_node(model, &record, &node.id, node.host, node.port);
         for option in node.own.list() {
             fill_setting(&mut data, option, deployment.target.versions.last);
         }
         data
     });
     let nodes = nodes.collect();
-    built(ArtifactEngine::Memcached, record, nodes)
+    group_data(ArtifactEngine::Memcached, record, nodes)
 }
 
-fn of_sentinels(model: &Model, set: &SentinelSet) -> Built {
+fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
     let watching = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
         Topology::Sentinel { watch, .. } if watch.set.value == set.name.value => {
-            Some(watched(deployment, watch))
+            Some(watch_data(deployment, watch))
         }
         _ => None,
     });
     let record = Deployment {
         name: set.name.value.clone(),
-        folder: sentinel_conf::folder(set),
+        folder: sentinel_conf::dir_name(set),
         kind: ArtifactEngine::Sentinel.name(),
         engine: set.target.engine.name(),
         version: set.target.versions.to_string(),
@@ -260,5 +255,5 @@ fn of_sentinels(model: &Model, set: &SentinelSet) -> Built {
         data
     });
     let nodes = nodes.collect();
-    built(ArtifactEngine::Sentinel, record, nodes)
+    group_data(ArtifactEngine::Sentinel, record, nodes)
 }

@@ -1,4 +1,4 @@
-//! What the template of a client sees.
+//! The template data for clients.
 
 use super::{FORMAT, record};
 use crate::diagnostic::At;
@@ -6,7 +6,7 @@ use crate::model::{self, AnyNode, Application, Grant, Model, Setting, Topology, 
 use crate::spec::{KeyPart, KeyTemplate, SecretRef};
 
 record! {
-    /// What a template sees with `per = "user"`.
+    /// The variables of a template with `per = "user"`.
     pub(in crate::render) struct PerUser {
         /// The version of these records: 1.
         pub(in crate::render) format: u32,
@@ -20,7 +20,7 @@ record! {
 }
 
 record! {
-    /// How a user reaches a deployment, and what it has there.
+    /// A user's connection to a deployment, and its keyspaces there.
     pub(in crate::render) struct Connection {
         /// The deployment's name.
         pub(in crate::render) deployment: String,
@@ -42,7 +42,7 @@ record! {
 }
 
 record! {
-    /// Servers with one login.
+    /// Servers that share credentials.
     pub(in crate::render) struct Endpoint {
         /// Where they listen.
         pub(in crate::render) addresses: Vec<Address>,
@@ -62,7 +62,7 @@ record! {
     pub(in crate::render) struct Address {
         /// An IP address or a host name.
         pub(in crate::render) host: String,
-        /// The port: that for TLS, if there is one.
+        /// The TLS port if there is one, otherwise the plaintext port.
         pub(in crate::render) port: u16,
     }
 }
@@ -120,11 +120,11 @@ record! {
 impl PerUser {
     /// The data of each user with keyspaces.
     pub(in crate::render) fn all(model: &Model) -> impl Iterator<Item = PerUser> {
-        model.applications().into_iter().map(|(user, all)| PerUser {
+        model.applications().into_iter().map(|(user, applications)| PerUser {
             format: FORMAT,
             spec: model.name.clone(),
             user: user.to_owned(),
-            connections: all.iter().map(|one| connection(model, one)).collect(),
+            connections: applications.iter().map(|application| connection(model, application)).collect(),
         })
     }
 }
@@ -139,15 +139,19 @@ fn connection(model: &Model, Application { deployment, user, spec, grants }: &Ap
     let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::Server(deployment, node)).collect();
     nodes.rotate_left(deployment.topology.place(0).0);
     // The spec may only know the hash of the password.
-    let own = SecretRef::Env("CACHE_PASSWORD".to_owned());
+    let fallback = SecretRef::Env("CACHE_PASSWORD".to_owned());
     let mut tags: Vec<Tag> =
-        grants.iter().flat_map(|grant| &grant.keyspace.tags).map(|one| tag(model, one, grants)).collect();
+        grants.iter().flat_map(|grant| &grant.keyspace.tags).map(|used| tag(model, used, grants)).collect();
     tags.sort_by(|a, b| a.name.cmp(&b.name));
     tags.dedup_by(|a, b| a.name == b.name);
     Connection {
         deployment: deployment.name.value.clone(),
         topology: deployment.topology.name(),
-        servers: endpoint(model, &nodes, user.plain_password().or(user.passwords.first().and(Some(&own)))),
+        servers: endpoint(
+            model,
+            &nodes,
+            user.plain_password().or(user.passwords.first().and(Some(&fallback))),
+        ),
         sentinels,
         master_name: watch.map(|watch| watch.master_name.clone()),
         pool_size: spec.pool(),
@@ -187,9 +191,9 @@ fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> Keyspace {
 }
 
 fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> Tag {
-    let has_it = |keyspace: &&model::Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
-    let written = || grants.iter().filter(|grant| grant.writes).map(|grant| grant.keyspace).filter(has_it);
-    let ttls = model.keyspaces.iter().filter(has_it).map(|keyspace| Some(keyspace.spec.ttl?.value.0));
+    let has_tag = |keyspace: &&model::Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
+    let written = || grants.iter().filter(|grant| grant.writes).map(|grant| grant.keyspace).filter(has_tag);
+    let ttls = model.keyspaces.iter().filter(has_tag).map(|keyspace| Some(keyspace.spec.ttl?.value.0));
     Tag {
         name: tag.name.clone(),
         key: parts(&tag.key).chain([Part { kind: "text", text: tag.suffix() }]).collect(),

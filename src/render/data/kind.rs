@@ -1,4 +1,4 @@
-//! How records of data are declared and described.
+//! The `record!` macro, which declares template data together with its reference documentation.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -7,25 +7,18 @@ use minijinja::Value;
 use minijinja::value::Serde;
 use serde::{Serialize, Serializer};
 
-/// A record, as people read about it.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::render) struct Record {
-    /// Its name.
+pub(in crate::render) struct RecordDoc {
     pub(in crate::render) name: &'static str,
-    /// What it holds, in a sentence.
     pub(in crate::render) about: &'static str,
-    /// Its fields, in the order of declaration.
-    pub(in crate::render) fields: &'static [Field],
+    pub(in crate::render) fields: &'static [FieldDoc],
 }
 
-/// A field of a record.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::render) struct Field {
-    /// Its name in templates.
+pub(in crate::render) struct FieldDoc {
     pub(in crate::render) name: &'static str,
-    /// What kind of value it holds, in words.
+    /// Returns the name of its type, as Markdown.
     pub(in crate::render) kind: fn() -> String,
-    /// What it says.
     pub(in crate::render) about: &'static str,
 }
 
@@ -44,19 +37,18 @@ macro_rules! record {
         }
 
         impl $(<$life>)? $name $(<$life>)? {
-            /// What people read about it.
-            pub(in crate::render) const RECORD: $crate::render::data::Record = $crate::render::data::Record {
+            pub(in crate::render) const RECORD: $crate::render::data::RecordDoc = $crate::render::data::RecordDoc {
                 name: stringify!($name),
                 about: concat!($($doc),+),
-                fields: &[$($crate::render::data::Field {
+                fields: &[$($crate::render::data::FieldDoc {
                     name: stringify!($field),
-                    kind: <$ty as $crate::render::data::Kind>::kind,
+                    kind: <$ty as $crate::render::data::DocumentedType>::kind,
                     about: concat!($($field_doc),+),
                 },)*],
             };
         }
 
-        impl $(<$life>)? $crate::render::data::Kind for $name $(<$life>)? {
+        impl $(<$life>)? $crate::render::data::DocumentedType for $name $(<$life>)? {
             fn kind() -> String {
                 format!("[{0}](#{1})", stringify!($name), stringify!($name).to_lowercase())
             }
@@ -66,15 +58,14 @@ macro_rules! record {
 
 pub(in crate::render) use record;
 
-/// A type of fields, in words.
-pub(in crate::render) trait Kind {
-    /// The words.
+/// Names a type in the reference documentation.
+pub(in crate::render) trait DocumentedType {
     fn kind() -> String;
 }
 
 macro_rules! kinds {
     ($($word:literal: $($ty:ty),+;)*) => {
-        $($(impl Kind for $ty {
+        $($(impl DocumentedType for $ty {
             fn kind() -> String {
                 $word.to_owned()
             }
@@ -88,60 +79,59 @@ kinds! {
     "true or false": bool;
 }
 
-impl<T: Kind + ?Sized> Kind for &T {
+impl<T: DocumentedType + ?Sized> DocumentedType for &T {
     fn kind() -> String {
         T::kind()
     }
 }
 
-impl<T: Kind> Kind for Option<T> {
+impl<T: DocumentedType> DocumentedType for Option<T> {
     fn kind() -> String {
         format!("{} or none", T::kind())
     }
 }
 
-impl<T: Kind> Kind for Vec<T> {
+impl<T: DocumentedType> DocumentedType for Vec<T> {
     fn kind() -> String {
         format!("list of {}", T::kind())
     }
 }
 
-impl<T: Kind> Kind for [T] {
+impl<T: DocumentedType> DocumentedType for [T] {
     fn kind() -> String {
         format!("list of {}", T::kind())
     }
 }
 
-impl<T: Kind> Kind for BTreeMap<String, T> {
+impl<T: DocumentedType> DocumentedType for BTreeMap<String, T> {
     fn kind() -> String {
         format!("table of {}", T::kind())
     }
 }
 
-/// A record made into a template's value once, for all who hold it.
+/// A record that is converted to a template value once, and is then cheap to clone.
 #[derive(Debug)]
-pub(in crate::render) struct Shared<T>(Value, PhantomData<fn() -> T>);
+pub(in crate::render) struct SharedValue<T>(Value, PhantomData<fn() -> T>);
 
-impl<T> Clone for Shared<T> {
+impl<T> Clone for SharedValue<T> {
     fn clone(&self) -> Self {
-        Shared(self.0.clone(), PhantomData)
+        SharedValue(self.0.clone(), PhantomData)
     }
 }
 
-impl<T: Serialize> Shared<T> {
-    /// Makes the value.
+impl<T: Serialize> SharedValue<T> {
     pub(in crate::render) fn new(record: &T) -> Self {
-        Shared(Value::from(Serde(record)), PhantomData)
+        SharedValue(Value::from(Serde(record)), PhantomData)
     }
 }
 
-impl<T> Serialize for Shared<T> {
+impl<T> Serialize for SharedValue<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.0.serialize(serializer)
     }
 }
 
-impl<T: Kind> Kind for Shared<T> {
+impl<T: DocumentedType> DocumentedType for SharedValue<T> {
     fn kind() -> String {
         T::kind()
     }

@@ -1,24 +1,23 @@
-//! What the spec's own templates see: records of plain data.
+//! The data that custom templates receive.
 //!
-//! A record is declared once, by [`record!`](crate::render::data::record): what is handed to templates and what
-//! docs/templates.md says about it follow from the declaration. The records of artifacts are stable: within a
-//! [`FORMAT`], fields are added and never taken away or given another meaning.
+//! Each record is declared once with [`record!`](crate::render::data::record), which also generates its section of
+//! docs/templates.md. Within a [`FORMAT`], fields may be added, but are never removed or redefined.
 
 mod build;
 mod client;
 mod kind;
 mod records;
 
-pub(super) use build::{Architecture, Built, engine_of};
+pub(super) use build::{Architecture, GroupData, engine_of};
 pub(super) use client::PerUser;
-pub(super) use kind::{Field, Kind, Record, Shared, record};
+pub(super) use kind::{DocumentedType, FieldDoc, RecordDoc, SharedValue, record};
 pub(super) use records::{Deployment, Host, Node, PerArchitecture, PerDeployment, PerNode, Tls, Watch};
 
-/// The version of what templates of artifacts see.
+/// The version of the template data.
 pub(super) const FORMAT: u32 = 1;
 
-/// The records that artifacts see, in the order that people read about them.
-pub(super) const RECORDS: &[Record] = &[
+/// All records, in the order of the documentation.
+pub(super) const RECORDS: &[RecordDoc] = &[
     PerNode::RECORD,
     PerDeployment::RECORD,
     PerArchitecture::RECORD,

@@ -1,37 +1,37 @@
-//! The records that templates of artifacts see.
+//! The template data for nodes, deployments and the whole spec.
 
 use std::collections::BTreeMap;
 
-use super::{Shared, record};
+use super::{SharedValue, record};
 
 record! {
-    /// What a template sees with `per = "node"`.
+    /// The variables of a template with `per = "node"`.
     pub(in crate::render) struct PerNode<'a> {
         /// The version of these records: 1.
         pub(in crate::render) format: u32,
         /// The spec's name.
         pub(in crate::render) spec: &'a str,
         /// The node.
-        pub(in crate::render) node: Shared<Node>,
+        pub(in crate::render) node: SharedValue<Node>,
         /// Its deployment or set of sentinels, with all nodes.
-        pub(in crate::render) deployment: Shared<Deployment>,
+        pub(in crate::render) deployment: SharedValue<Deployment>,
     }
 }
 
 record! {
-    /// What a template sees with `per = "deployment"`.
+    /// The variables of a template with `per = "deployment"`.
     pub(in crate::render) struct PerDeployment<'a> {
         /// The version of these records: 1.
         pub(in crate::render) format: u32,
         /// The spec's name.
         pub(in crate::render) spec: &'a str,
         /// The deployment or set of sentinels, with its nodes.
-        pub(in crate::render) deployment: Shared<Deployment>,
+        pub(in crate::render) deployment: SharedValue<Deployment>,
     }
 }
 
 record! {
-    /// What a template sees with `per = "architecture"`.
+    /// The variables of a template with `per = "architecture"`.
     pub(in crate::render) struct PerArchitecture<'a> {
         /// The version of these records: 1.
         pub(in crate::render) format: u32,
@@ -40,48 +40,47 @@ record! {
         /// The machines, by name.
         pub(in crate::render) hosts: Vec<Host>,
         /// The deployments of Redis, Valkey and memcached, by name.
-        pub(in crate::render) deployments: Vec<Shared<Deployment>>,
+        pub(in crate::render) deployments: Vec<SharedValue<Deployment>>,
         /// The sets of sentinels, by name.
-        pub(in crate::render) sentinels: Vec<Shared<Deployment>>,
+        pub(in crate::render) sentinels: Vec<SharedValue<Deployment>>,
     }
 }
 
 record! {
-    /// A server: of Redis, Valkey or memcached, or a sentinel.
+    /// A Redis, Valkey, memcached or Sentinel server.
     pub(in crate::render) struct Node {
-        /// Its name: the host's, or `HOST-PORT` in clusters and where several of a deployment share a host.
+        /// The host name, or `HOST-PORT` in clusters and if several nodes of a deployment share a host.
         pub(in crate::render) name: String,
         /// The name of its deployment or set of sentinels.
         pub(in crate::render) deployment: String,
-        /// The folder of its deployment in the output; its own files are in `FOLDER/NAME`.
+        /// The directory of its deployment in the output; its own files are in `FOLDER/NAME`.
         pub(in crate::render) folder: String,
         /// `redis`, `valkey`, `memcached` or `sentinel`.
         pub(in crate::render) kind: &'static str,
-        /// The product: `redis`, `valkey` or `memcached`; of a sentinel the one that it comes with.
+        /// `redis`, `valkey` or `memcached`. For Sentinel, the engine that it ships with.
         pub(in crate::render) engine: &'static str,
-        /// The version, as the spec has it.
+        /// The version as written in the spec.
         pub(in crate::render) version: String,
         /// `standalone`, `replicated`, `sentinel` or `cluster`; `standalone` for memcached and sentinels.
         pub(in crate::render) topology: &'static str,
         /// Its machine.
         pub(in crate::render) host: Host,
-        /// The port that clients use: the TLS port where no plain one is open.
+        /// The port for clients. This is the TLS port if the plaintext port is closed.
         pub(in crate::render) port: u16,
         /// How it uses TLS; none if it does not.
         pub(in crate::render) tls: Option<Tls>,
-        /// On the first day `primary` or `replica`; later the servers decide. None for memcached and sentinels.
+        /// The initial role: `primary` or `replica`. None for memcached and sentinels.
         pub(in crate::render) role: Option<&'static str>,
-        /// The name of the node that it follows on the first day; none for primaries.
+        /// The name of its initial primary; none for primaries.
         pub(in crate::render) primary: Option<String>,
         /// The number of its shard, in clusters.
         pub(in crate::render) shard: Option<u16>,
         /// The slots of its shard, such as `0-5460`, in clusters.
         pub(in crate::render) slots: Option<String>,
-        /// Its data folder; none for memcached.
+        /// Its data directory; none for memcached.
         pub(in crate::render) data_dir: Option<String>,
-        /// The settings that the spec makes and those that follow from it, by name, as the server prints them
-        /// (`maxmemory` in bytes). Those of several lines have a line break between each two. A switch of
-        /// memcached is `yes`. Secrets are not among them.
+        /// Declared and derived settings by name, as the server prints them (`maxmemory` in bytes). Multiple lines
+        /// are separated by line breaks. A memcached flag is `yes`. Secrets are not included.
         pub(in crate::render) settings: BTreeMap<String, String>,
         /// Where the secrets of its settings are found, by the setting's name: `env:NAME` or `file:PATH`.
         pub(in crate::render) secrets: BTreeMap<String, String>,
@@ -93,27 +92,26 @@ record! {
     pub(in crate::render) struct Deployment {
         /// Its name.
         pub(in crate::render) name: String,
-        /// Its folder in the output: its name, and `sentinels-NAME` for sentinels.
+        /// Its directory in the output: its name, and `sentinels-NAME` for sentinels.
         pub(in crate::render) folder: String,
         /// `redis`, `valkey`, `memcached` or `sentinel`.
         pub(in crate::render) kind: &'static str,
-        /// The product: `redis`, `valkey` or `memcached`; of sentinels the one that they come with.
+        /// `redis`, `valkey` or `memcached`. For Sentinel, the engine that it ships with.
         pub(in crate::render) engine: &'static str,
-        /// The version, as the spec has it.
+        /// The version as written in the spec.
         pub(in crate::render) version: String,
         /// `standalone`, `replicated`, `sentinel` or `cluster`; `standalone` for memcached and sentinels.
         pub(in crate::render) topology: &'static str,
-        /// Whether clients can speak TLS.
+        /// Whether clients can use TLS.
         pub(in crate::render) tls: bool,
         /// How many shards a cluster has; 0 for others.
         pub(in crate::render) shards: usize,
-        /// How sentinels watch: a deployment has one such record at most, a set one for each deployment that it
-        /// watches.
+        /// A deployment has at most one entry. A set of sentinels has one for each deployment that it monitors.
         pub(in crate::render) watches: Vec<Watch>,
         /// The names of its ACL users.
         pub(in crate::render) users: Vec<String>,
         /// Its nodes, in the order of the spec's hosts; a cluster's by shard.
-        pub(in crate::render) nodes: Vec<Shared<Node>>,
+        pub(in crate::render) nodes: Vec<SharedValue<Node>>,
     }
 }
 
@@ -130,15 +128,15 @@ record! {
 }
 
 record! {
-    /// How a server speaks TLS.
+    /// How a server uses TLS.
     pub(in crate::render) struct Tls {
-        /// The port that speaks TLS.
+        /// The port that uses TLS.
         pub(in crate::render) port: u16,
-        /// Whether a plain port is open beside it.
+        /// Whether a plaintext port is open too.
         pub(in crate::render) plain_too: bool,
-        /// Whether replication speaks TLS.
+        /// Whether replication uses TLS.
         pub(in crate::render) replication: bool,
-        /// Whether the cluster bus speaks TLS.
+        /// Whether the cluster bus uses TLS.
         pub(in crate::render) cluster_bus: bool,
     }
 }

@@ -1,6 +1,6 @@
-//! The filters that quote: one for each kind of place that a value can go to.
+//! Filters that quote a value for a file format.
 //!
-//! There is no automatic escaping, for it knows HTML and no file here is HTML.
+//! Auto-escaping is off, because it only supports HTML.
 
 use minijinja::value::{Value, ValueKind};
 use minijinja::{Environment, Error, ErrorKind};
@@ -10,141 +10,139 @@ use crate::servers::text::conf::quote_conf;
 use crate::servers::text::shell::quote;
 use crate::servers::text::systemd::quote_exec;
 
-/// A filter of ours.
-pub(in crate::render) struct Filter {
-    /// Its name.
+pub(in crate::render) struct QuotingFilter {
     pub(in crate::render) name: &'static str,
-    /// What it makes of a value.
+    /// Its description in docs/templates.md.
     pub(in crate::render) about: &'static str,
     run: fn(&Value) -> Result<String, Error>,
 }
 
-/// Every one of them.
-pub(in crate::render) const FILTERS: &[Filter] = &[
-    Filter {
+pub(in crate::render) const FILTERS: &[QuotingFilter] = &[
+    QuotingFilter {
         name: "shell",
-        about: "One word of POSIX sh, in quotes where it needs them.",
-        run: |value| quoted("shell", value, |text| quote(text).map(std::borrow::Cow::into_owned)),
+        about: "One word of POSIX sh, quoted if necessary.",
+        run: |value| quote_scalar("shell", value, |text| quote(text).map(std::borrow::Cow::into_owned)),
     },
-    Filter {
+    QuotingFilter {
         name: "json",
         about: "Any value as JSON on one line, which is also valid YAML.",
         run: |value| {
             serde_json::to_string(value)
                 .map(|json| escape::json(&json))
-                .map_err(|error| unfit("json", &error))
+                .map_err(|error| filter_error("json", &error))
         },
     },
-    Filter {
+    QuotingFilter {
         name: "python",
         about: "A string, number, boolean or `none` as a Python literal.",
         run: |value| match value.kind() {
             ValueKind::None => Ok("None".to_owned()),
             ValueKind::Bool => Ok(if value.is_true() { "True" } else { "False" }.to_owned()),
             ValueKind::Number => Ok(value.to_string()),
-            _ => quoted("python", value, |text| {
+            _ => quote_scalar("python", value, |text| {
                 Ok::<_, std::convert::Infallible>(escape::string_literal(text))
             }),
         },
     },
-    Filter {
+    QuotingFilter {
         name: "systemd",
-        about: "One argument of `ExecStart=` and its like, with `%` and `$` doubled.",
-        run: |value| quoted("systemd", value, quote_exec),
+        about: "One argument of `ExecStart=` and similar settings, with `%` and `$` doubled.",
+        run: |value| quote_scalar("systemd", value, quote_exec),
     },
-    Filter {
+    QuotingFilter {
         name: "redis_conf",
         about: "One argument of a line of redis.conf, valkey.conf or sentinel.conf; true and false are `yes` and `no`.",
         run: |value| {
             let quote = |text: &str| quote_conf(text.as_bytes()).map(std::borrow::Cow::into_owned);
             match bool::try_from(value.clone()) {
                 Ok(yes) if value.kind() == ValueKind::Bool => Ok(if yes { "yes" } else { "no" }.to_owned()),
-                _ => quoted("redis_conf", value, quote),
+                _ => quote_scalar("redis_conf", value, quote),
             }
         },
     },
-    Filter {
+    QuotingFilter {
         name: "one_line",
-        about: "A text that stays on its line, for comments: control characters are written as escapes.",
-        run: |value| quoted("one_line", value, |text| Ok::<_, std::convert::Infallible>(one_line(text))),
+        about: "A single line for comments, with control characters escaped.",
+        run: |value| {
+            quote_scalar("one_line", value, |text| Ok::<_, std::convert::Infallible>(one_line(text)))
+        },
     },
 ];
 
-/// Makes the filters known.
-pub(super) fn add_to(environment: &mut Environment<'_>) {
+pub(super) fn register(environment: &mut Environment<'_>) {
     for filter in FILTERS {
         environment.add_filter(filter.name, |value: &Value| (filter.run)(value));
     }
 }
 
-/// Quotes what is one word: a text, a number, a truth value.
-fn quoted<E: std::fmt::Display>(
+/// Quotes a string, number or boolean, and rejects other values.
+fn quote_scalar<E: std::fmt::Display>(
     filter: &str,
     value: &Value,
     quote: impl Fn(&str) -> Result<String, E>,
 ) -> Result<String, Error> {
     match value.kind() {
-        ValueKind::Bool => quote(truth(value)).map_err(|error| unfit(filter, &error)),
+        ValueKind::Bool => quote(bool_text(value)).map_err(|error| filter_error(filter, &error)),
         ValueKind::String | ValueKind::Number => {
-            quote(&value.to_string()).map_err(|error| unfit(filter, &error))
+            quote(&value.to_string()).map_err(|error| filter_error(filter, &error))
         }
-        kind => Err(unfit(filter, &format!("it takes a text or a number, and this is {kind}"))),
+        kind => Err(filter_error(filter, &format!("expected a string or number, found {kind}"))),
     }
 }
 
-/// A truth value as files have it, not as Python does.
-pub(super) fn truth(value: &Value) -> &'static str {
+/// minijinja would print `True` and `False`, like Python.
+pub(super) fn bool_text(value: &Value) -> &'static str {
     if value.is_true() { "true" } else { "false" }
 }
 
-fn unfit(filter: &str, why: &dyn std::fmt::Display) -> Error {
-    Error::new(ErrorKind::InvalidOperation, format!("`|{filter}`: {why}"))
+fn filter_error(filter: &str, cause: &dyn std::fmt::Display) -> Error {
+    Error::new(ErrorKind::InvalidOperation, format!("`|{filter}`: {cause}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn filled(text: &str) -> Result<String, String> {
+    fn render(text: &str) -> Result<String, String> {
         let mut environment = Environment::new();
-        add_to(&mut environment);
+        register(&mut environment);
         let data = minijinja::context! { word => "it's 5% $x", list => ["a\"", "b"], lines => "a\nport 1" };
         environment.render_str(text, data).map_err(|error| error.detail().unwrap_or_default().to_owned())
     }
 
     #[test]
-    fn each_quotes_for_its_place() {
-        assert_eq!(filled("{{ word|shell }}").unwrap(), r"'it'\''s 5% $x'");
-        assert_eq!(filled("{{ word|json }} {{ list|json }}").unwrap(), r#""it's 5% $x" ["a\"","b"]"#);
-        assert_eq!(filled("{{ word|systemd }} {{ 7|systemd }}").unwrap(), "\"it's 5%% $$x\" 7");
-        assert_eq!(filled("{{ lines|redis_conf }}").unwrap(), r#""a\nport 1""#);
-        assert_eq!(filled("{{ lines|one_line }}").unwrap(), r"a\nport 1");
+    fn each_filter_quotes_for_its_format() {
+        assert_eq!(render("{{ word|shell }}").unwrap(), r"'it'\''s 5% $x'");
+        assert_eq!(render("{{ word|json }} {{ list|json }}").unwrap(), r#""it's 5% $x" ["a\"","b"]"#);
+        assert_eq!(render("{{ word|systemd }} {{ 7|systemd }}").unwrap(), "\"it's 5%% $$x\" 7");
+        assert_eq!(render("{{ lines|redis_conf }}").unwrap(), r#""a\nport 1""#);
+        assert_eq!(render("{{ lines|one_line }}").unwrap(), r"a\nport 1");
     }
 
     #[test]
-    fn truth_values_are_written_as_files_have_them() {
-        assert_eq!(filled("{{ true|redis_conf }} {{ false|redis_conf }}").unwrap(), "yes no");
+    fn booleans_use_the_spelling_of_the_format() {
+        assert_eq!(render("{{ true|redis_conf }} {{ false|redis_conf }}").unwrap(), "yes no");
         assert_eq!(
-            filled("{{ true|shell }} {{ false|systemd }} {{ true|one_line }}").unwrap(),
+            render("{{ true|shell }} {{ false|systemd }} {{ true|one_line }}").unwrap(),
             "true false true"
         );
-        let environment = crate::render::templates::own::environment().unwrap();
+        let environment = crate::render::templates::custom::environment().unwrap();
         assert_eq!(environment.render_str("{{ true }} {{ 1 > 2 }}", ()).unwrap(), "true false");
     }
 
     #[test]
     fn templates_cannot_print_the_state_of_the_engine() {
-        let environment = crate::render::templates::own::environment().unwrap();
+        let environment = crate::render::templates::custom::environment().unwrap();
         assert!(environment.render_str("{{ debug() }}", ()).is_err());
     }
 
     #[test]
-    fn values_that_are_not_words_are_refused() {
+    fn non_scalar_values_are_rejected() {
         assert_eq!(
-            filled("{{ list|shell }}").unwrap_err(),
-            "`|shell`: it takes a text or a number, and this is sequence"
+            render("{{ list|shell }}").unwrap_err(),
+            "`|shell`: expected a string or number, found sequence"
         );
-        assert!(filled("{{ none|systemd }}").unwrap_err().contains("and this is none"));
-        assert!(filled("{{ \"a\\u0000\"|shell }}").unwrap_err().contains("NUL"));
+        assert!(render("{{ none|systemd }}").unwrap_err().contains("found none"));
+        assert!(render("{{ \"a\\u0000\"|shell }}").unwrap_err().contains("NUL"));
     }
 }

@@ -1,123 +1,150 @@
-//! Finds out what rendering would change, without changing anything.
+//! Finds out what writing would change, without changing anything.
 
-use std::fmt;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeSet;
+use std::path::Path;
 
-use super::error::TreeError;
-use super::folders::Folders;
-use super::owned::OwnedFiles;
-use super::way;
-use crate::render::{Artifact, MANIFEST, Versions};
+use super::OutputError;
+use super::dir::OutputDir;
+use super::previous::PreviousRuns;
+use crate::model::Model;
+use crate::render::conflicts::parents;
+use crate::render::manifest::versions;
+use crate::render::{Artifact, Bytes, MANIFEST};
 
-/// How a file differs from the rendered one.
-#[derive(PartialEq, Eq)]
-pub enum Difference {
-    /// It does not exist.
-    Missing,
-    /// Its content differs.
-    Content {
-        /// The current content.
-        old: Vec<u8>,
-        /// Either of them contains secrets, or may do so, and must not be shown.
-        secret: bool,
-    },
-    /// Only its mode differs.
-    Mode {
-        /// The current mode.
-        old: u32,
-    },
+/// How an output directory differs from the rendered files. Only `new_manifest` is about the manifest.
+#[derive(Debug, Default)]
+pub struct OutputComparison<'a> {
+    /// Files that are missing or have other content.
+    pub changed: Vec<ChangedFile<'a>>,
+    /// Files that differ only in their mode, with the mode on disk.
+    pub wrong_mode: Vec<(&'a Artifact, u32)>,
+    pub unchanged: usize,
+    /// Files that are no longer rendered. Writing removes them.
+    pub obsolete: BTreeSet<String>,
+    /// Files that are no longer rendered, but were edited by hand. Writing keeps them.
+    pub abandoned: Vec<String>,
+    /// The directories of files that are no longer rendered, even if an interrupted run has removed the files.
+    pub(super) obsolete_dirs: BTreeSet<String>,
+    /// Whether the manifest is missing or has other content.
+    pub new_manifest: bool,
+    pub version_changes: Vec<VersionChange>,
 }
 
-impl fmt::Debug for Difference {
-    /// Hides the content, which may contain secrets.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Difference::Missing => f.write_str("Missing"),
-            Difference::Content { old, secret } => {
-                write!(f, "Content({} bytes, secret: {secret})", old.len())
-            }
-            Difference::Mode { old } => write!(f, "Mode({old:04o})"),
-        }
-    }
-}
-
-/// An output folder that rendered files are compared with.
 #[derive(Debug)]
-pub struct Comparison {
-    root: PathBuf,
-    owned: OwnedFiles,
-    folders: Folders,
-    /// The content of the last file. The buffer is reused.
-    old: Vec<u8>,
+pub struct ChangedFile<'a> {
+    pub old: Option<ExistingFile>,
+    pub new: &'a Artifact,
 }
 
-/// Opens an output folder for comparison. It does not have to exist.
-pub fn compare(root: &Path) -> Result<Comparison, TreeError> {
-    let folders = Folders::of(root)?;
-    let owned = if folders.has_root() { OwnedFiles::read(root)? } else { OwnedFiles::default() };
-    Ok(Comparison { root: root.to_owned(), owned, folders, old: Vec::new() })
+#[derive(Debug)]
+pub struct ExistingFile {
+    pub bytes: Bytes,
+    pub mode: u32,
+    pub provenance: Provenance,
+    /// Whether a manifest says that it was rendered with secrets.
+    pub has_secrets: bool,
 }
 
-impl Comparison {
-    /// Refuses a folder with the files of another spec.
-    pub fn is_for(&self, spec: &str) -> Result<(), TreeError> {
-        self.owned.belong_to(spec)
+/// Who wrote the content of an existing file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Provenance {
+    /// A manifest lists it with this checksum.
+    Rendered,
+    /// A manifest lists it with another checksum.
+    Edited,
+    /// No manifest lists it.
+    Unmanaged,
+}
+
+/// A deployment whose engine or version differs from the last run.
+#[derive(Debug)]
+pub struct VersionChange {
+    pub deployment: String,
+    pub old: String,
+    pub new: String,
+}
+
+impl OutputComparison<'_> {
+    /// The paths of the changed files that exist with this provenance.
+    pub fn overwritten(&self, provenance: Provenance) -> impl Iterator<Item = &str> {
+        self.changed
+            .iter()
+            .filter(move |file| file.old.as_ref().is_some_and(|old| old.provenance == provenance))
+            .map(|file| file.new.path.as_str())
     }
 
-    /// The servers that need another version than before, one line for each deployment.
-    pub fn upgrades(&self, versions: &Versions) -> Vec<String> {
-        self.owned.upgrades(versions)
+    /// Whether nothing is left at `path` after removing the obsolete files. This lets a file become a directory, and
+    /// the reverse.
+    fn frees(&self, dir: &OutputDir, path: &str) -> bool {
+        self.obsolete.contains(path)
+            || (self.obsolete_dirs.contains(path)
+                && dir.list(path).is_ok_and(|entries| entries.iter().all(|entry| self.frees(dir, entry))))
     }
+}
 
-    /// Compares a file with the existing one.
-    pub fn with(&mut self, artifact: &Artifact) -> Result<Option<Difference>, TreeError> {
-        self.owned.rendered(&artifact.path);
-        // Files of an earlier run are not in the way.
-        let ours = |error| way::made(&self.root, &self.owned, error).map(drop);
-        if !self.folders.has_folder_of(&artifact.path).or_else(|error| ours(error).map(|()| false))? {
-            return Ok(Some(Difference::Missing));
+/// Compares the rendered files of `model` with the directory `root`, which does not have to exist.
+pub fn compare<'a>(
+    root: &Path,
+    model: &Model,
+    files: &'a [Artifact],
+) -> Result<OutputComparison<'a>, OutputError> {
+    if let Some(dir) = OutputDir::open(root)? {
+        return compare_dir(&dir, model, files);
+    }
+    let changed = files.iter().filter(|file| file.path != MANIFEST).map(|new| ChangedFile { old: None, new });
+    Ok(OutputComparison { changed: changed.collect(), new_manifest: true, ..OutputComparison::default() })
+}
+
+pub(super) fn compare_dir<'a>(
+    dir: &OutputDir,
+    model: &Model,
+    files: &'a [Artifact],
+) -> Result<OutputComparison<'a>, OutputError> {
+    let previous = PreviousRuns::read(dir, &model.name)?;
+    let mut comparison = OutputComparison::default();
+
+    let rendered: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).collect();
+    for path in previous.paths().filter(|path| !rendered.contains(path)) {
+        comparison.obsolete_dirs.extend(parents(path).map(str::to_owned));
+        match dir.read(path) {
+            Ok(None) => {}
+            Ok(Some((bytes, _))) if previous.provenance(path, &bytes) == Provenance::Rendered => {
+                comparison.obsolete.insert(path.to_owned());
+            }
+            Ok(Some(_)) | Err(OutputError::WrongFileType { .. }) => {
+                comparison.abandoned.push(path.to_owned())
+            }
+            Err(error) => return Err(error),
         }
-        let found = self.folders.look_into(&artifact.path, &mut self.old);
-        let Some(mode) = found.or_else(|error| ours(error).map(|()| None))? else {
-            return Ok(Some(Difference::Missing));
+    }
+
+    for new in files {
+        let old = match dir.read(&new.path) {
+            Err(OutputError::WrongFileType { .. }) if comparison.frees(dir, dir.first_non_dir(&new.path)) => {
+                None
+            }
+            old => old?,
         };
-        if self.old != *artifact.bytes {
-            let secret = artifact.secrets.iter().any(|slot| slot.filled)
-                || self.owned.holds_secrets(&artifact.path)
-                || (artifact.path != MANIFEST && is_private(mode));
-            return Ok(Some(Difference::Content { old: std::mem::take(&mut self.old), secret }));
+        match old {
+            old if new.path == MANIFEST => {
+                comparison.new_manifest = old.is_none_or(|(bytes, _)| bytes != new.bytes)
+            }
+            Some((bytes, mode)) if bytes != new.bytes => {
+                let provenance = previous.provenance(&new.path, &bytes);
+                let old =
+                    ExistingFile { bytes, mode, provenance, has_secrets: previous.has_secrets(&new.path) };
+                comparison.changed.push(ChangedFile { old: Some(old), new });
+            }
+            Some((_, mode)) if mode != new.mode => comparison.wrong_mode.push((new, mode)),
+            Some(_) => comparison.unchanged += 1,
+            None => comparison.changed.push(ChangedFile { old: None, new }),
         }
-        Ok(modes_differ(mode, artifact.mode).then_some(Difference::Mode { old: mode }))
     }
 
-    /// Existing files of an earlier run that are no longer rendered, by path.
-    pub fn left(&self) -> Vec<String> {
-        let is_there = |path: &&str| std::fs::symlink_metadata(self.root.join(path)).is_ok();
-        self.owned.left().into_iter().filter(is_there).map(str::to_owned).collect()
+    for (deployment, new) in versions(model) {
+        if let Some(old) = previous.versions.get(&deployment).filter(|old| **old != new) {
+            comparison.version_changes.push(VersionChange { deployment, old: old.clone(), new });
+        }
     }
-}
-
-/// Whether a mode differs. Version control only keeps the executable bit, so only that counts, except that private
-/// files must be private.
-fn modes_differ(old: u32, new: u32) -> bool {
-    (old ^ new) & 0o100 != 0 || (is_private(new) && !is_private(old))
-}
-
-fn is_private(mode: u32) -> bool {
-    (mode & 0o070, mode & 0o007) == (0, 0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_checkout_keeps_one_bit_of_a_mode() {
-        assert!(!modes_differ(0o644, 0o640));
-        assert!(!modes_differ(0o664, 0o644));
-        assert!(modes_differ(0o644, 0o755));
-        assert!(modes_differ(0o755, 0o640));
-        assert!(modes_differ(0o644, 0o600));
-        assert!(!modes_differ(0o600, 0o600));
-    }
+    Ok(comparison)
 }

@@ -1,39 +1,18 @@
-//! The output folder. Whatever happens, every file is either the complete old or the complete new one, and files of
-//! others are never touched.
+//! Compares rendered files with an output directory, and writes them to it. It does not decide what is rendered, and
+//! does not print.
 //!
-//! A run writes new files to a work folder inside the output folder, with the same layout, and moves them into place
-//! when all are written. Before the first move, it writes a pending manifest with the files that it is about to own,
-//! so the run after a killed one knows them. The real manifest moves last. This module also compares for `render
-//! --check`. It does not decide what is rendered, and does not print.
-//!
-//! Only the manifest is synced to the disk. If a power failure damages other files, the next run notices, because it
-//! compares contents, and renders them again. Syncing each file would take minutes for a large fleet.
+//! Only files that a manifest lists are replaced or removed, and symlinks below the directory are never followed.
 
-mod commit;
 mod compare;
+mod dir;
 mod error;
-mod folders;
-mod lock;
-mod manifest;
-mod owned;
-mod path;
-mod stage;
-mod way;
-mod whole;
+mod previous;
+mod write;
 
-pub use compare::{Comparison, Difference, compare};
-pub use error::TreeError;
+pub use compare::{ChangedFile, ExistingFile, OutputComparison, Provenance, VersionChange, compare};
+pub use error::OutputError;
 pub(crate) use error::reason;
-pub use stage::{Staging, Summary};
-pub(crate) use whole::{replace_by_way_of, write_by_way_of};
+pub use write::write;
 
-/// The name of the work folder.
-const WORK: &str = ".cachewright";
-/// The folder for new files in the work folder, with the layout of the output folder.
-const STAGED: &str = "staged";
-/// The prefix of pending manifests.
-const PENDING: &str = "pending-";
-/// Their suffix.
-const PENDING_END: &str = ".json";
-/// The suffix of a pending manifest while it is being written.
-const UNFINISHED_END: &str = ".new";
+/// Holds staged files and pending manifests. It is inside the output directory, so that renames are atomic.
+const WORK_DIR: &str = ".cachewright";

@@ -19,7 +19,6 @@ pub mod shell;
 mod span;
 pub mod sysctl;
 pub mod systemd;
-pub mod template;
 
 pub use error::{Format, Problem, SyntaxError, Unrepresentable};
 pub use span::{Span, Word};

@@ -5,8 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use cachewright::diagnostic::Sources;
-use cachewright::render::tree::{Staging, compare};
-use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, emit, emit_to};
+use cachewright::render::tree::{compare, write};
+use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, emit};
 use cachewright::spec::SecretRef;
 
 use super::specs::Planted;
@@ -47,16 +47,10 @@ fn rendering_with_secrets() {
         );
         hides("artifacts", &artifacts);
         let out = planted.folder.path().join("out");
-        let mut staging = Staging::open(&out).unwrap();
-        let manifest = emit_to(&checked, &options, |artifact| staging.add(&artifact)).unwrap();
-        hides("the manifest", &manifest);
-        hides("the staged files", &staging);
-        hides("the summary", &staging.commit(&manifest).unwrap());
-        let mut comparison = compare(&out).unwrap();
+        hides("the written files", &write(&out, &checked, &artifacts).unwrap());
         let bare = emit(&checked, &RenderOptions::default()).unwrap();
-        let differences: Vec<_> = bare.iter().map(|artifact| comparison.with(artifact).unwrap()).collect();
-        assert!(differences.iter().any(Option::is_some));
-        hides("differences", &differences);
+        let comparison = compare(&out, &checked, &bare).unwrap();
+        assert!(comparison.changed.iter().any(|file| file.old.as_ref().unwrap().has_secrets));
         hides("the comparison", &comparison);
         let panic = catch_unwind(AssertUnwindSafe(|| assert_eq!(artifacts, bare))).unwrap_err();
         hides("a panic", panic.downcast_ref::<String>().unwrap());

@@ -83,11 +83,11 @@ fn colours_and_control_characters() {
     place.rendered(&one);
     std::fs::write(place.out().join("s/a/redis.conf"), "port 1\x1b[2J\n").unwrap();
     let plain = place.check(&one);
-    assert!(!plain.out.contains('\x1b') && plain.out.contains("-port 1\\u{1b}[2J"), "{}", plain.out);
+    assert!(!plain.out.contains('\x1b') && plain.out.contains("-port 1␛[2J"), "{}", plain.out);
     let colored =
         finish(program().args(["--color", "always", "render", "--check", "-o"]).arg(place.out()).arg(&one));
     assert_eq!(colored.code, Some(1));
-    assert!(colored.out.contains("\x1b[31m-port 1\\u{1b}[2J\x1b[0m"), "{}", colored.out);
+    assert!(colored.out.contains("\x1b[31m-port 1␛[2J\x1b[0m"), "{}", colored.out);
 }
 
 #[test]
@@ -177,7 +177,8 @@ fn secrets_are_not_shown_however_they_are_written() {
     std::fs::write(place.path("templates/x.j2"), "{{ node.name }}\n").unwrap();
     let one = place.spec("one.toml", &super::with_artifact("x"));
     place.rendered(&one);
-    let lines = "\"masterauth\" hunter2\nREDIS_PASSWORD=hunter2\n# url redis://:hunter2@h\nmaxclients 7\n";
+    let lines =
+        "\"masterauth\" hunter2\nREDIS_PASSWORD=hunter2\n# url redis://:hunter2@h\nhunter2\nmaxclients 7\n";
     for file in ["redis.conf", "redis-s-6379.service"] {
         std::fs::write(place.out().join("s/a-6379").join(file), lines).unwrap();
     }
@@ -190,13 +191,7 @@ fn secrets_are_not_shown_however_they_are_written() {
     let run = place.check(&one);
     assert_eq!(run.code, Some(1), "{run:?}");
     assert!(!run.out.contains("hunter"), "{}", run.out);
-    for shown in [
-        "-maxclients 7",
-        "-masterauth •••",
-        "-REDIS_PASSWORD=•••",
-        "-# url redis://•••@h",
-        "s/a-6379/x: differs; not shown",
-    ] {
+    for shown in ["-maxclients 7", "-masterauth •••", "-•••", "s/a-6379/x: differs; not shown"] {
         assert!(run.out.contains(shown), "no {shown}: {}", run.out);
     }
 }

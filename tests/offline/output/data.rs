@@ -5,13 +5,10 @@ use super::{Place, spec};
 #[test]
 fn changes_of_data_files_are_announced() {
     let changes = [
-        (
-            "hz = 10",
-            "hz = 10, appendonly = true, dbfilename = \"x\"",
-            "`appendonly`, `dbfilename` changed, so the server may read other data",
-        ),
-        ("config =", "data-dir = \"/srv/x\"\nconfig =", "a-6379, then start it"),
-        ("hz = 10", "hz = 10, databases = 4", "with keys in database 4 or above does not start"),
+        ("hz = 10", "hz = 10, appendonly = true", "`appendonly` changed: run `CONFIG SET appendonly yes`"),
+        ("hz = 10", "hz = 10, dbfilename = \"x\"", "`dbfilename` changed: the next start looks for"),
+        ("config =", "data-dir = \"/srv/x\"\nconfig =", "`dir` changed: the next start looks for"),
+        ("hz = 10", "hz = 10, databases = 4", "with keys in a database above the limit does not start"),
     ];
     for (old, new, expected) in changes {
         let place = Place::new();

@@ -271,15 +271,13 @@ fn one_writer_at_a_time() {
     let one = place.spec("one.toml", &spec(2, 10));
     place.rendered(&one);
     let before = place.tree();
-    std::fs::create_dir(place.out().join(WORK)).unwrap();
-    let lock = std::fs::File::create(place.out().join(WORK).join("lock")).unwrap();
+    let lock = std::fs::File::open(place.out()).unwrap();
     lock.lock().unwrap();
     let two = place.spec("two.toml", &spec(2, 20));
     refused(&place.render(&two), &["another cachewright is writing", "lock"]);
     // Checking does not have to wait.
     assert_eq!(place.check(&one).code, Some(0));
     drop(lock);
-    std::fs::remove_dir_all(place.out().join(WORK)).unwrap();
     assert_eq!(place.tree(), before);
     place.rendered(&two);
 }
@@ -287,7 +285,7 @@ fn one_writer_at_a_time() {
 /// An attacker could prepare a checkout with links in place of all names that a run uses itself.
 #[test]
 fn links_in_the_work_folder_are_not_followed() {
-    for name in ["lock", "staged", ".gitignore", "pending-0.new", "pending-1.new", "pending-0.json"] {
+    for name in ["staged", ".gitignore", "pending-0.json"] {
         let place = Place::new();
         let one = place.spec("one.toml", &spec(2, 10));
         let precious = place.spec("precious", "mine\n");
@@ -296,7 +294,7 @@ fn links_in_the_work_folder_are_not_followed() {
             std::fs::create_dir_all(&work).unwrap();
             symlink(&target, work.join(name)).unwrap();
             let run = place.render(&one);
-            if matches!(name, "lock" | "pending-0.json") {
+            if name == "pending-0.json" {
                 refused(&run, &[name, "is a symbolic link, but a file should be there"]);
             } else {
                 assert_eq!(run.code, Some(0), "{name}: {run:?}");
@@ -309,13 +307,13 @@ fn links_in_the_work_folder_are_not_followed() {
 }
 
 #[test]
-fn a_pipe_as_the_lock_file_does_not_block() {
+fn a_pipe_as_a_pending_manifest_does_not_block() {
     let place = Place::new();
     let one = place.spec("one.toml", &spec(2, 10));
     std::fs::create_dir_all(place.out().join(WORK)).unwrap();
-    let lock = place.out().join(WORK).join("lock");
-    assert!(Command::new("mkfifo").arg(&lock).status().unwrap().success());
-    refused(&place.render(&one), &["lock", "is a pipe, but a file should be there"]);
+    let pipe = place.out().join(WORK).join("pending-0.json");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    refused(&place.render(&one), &["pending-0.json", "is a pipe, but a file should be there"]);
 }
 
 #[test]
@@ -323,9 +321,8 @@ fn incomplete_manifests_of_killed_runs_are_removed() {
     let place = Place::new();
     let one = place.spec("one.toml", &spec(2, 10));
     std::fs::create_dir_all(place.out().join(WORK)).unwrap();
-    for number in [0, 3] {
-        std::fs::write(place.out().join(WORK).join(format!("pending-{number}.new")), "{").unwrap();
-    }
+    std::fs::create_dir(place.out().join(WORK).join("staged")).unwrap();
+    std::fs::write(place.out().join(WORK).join("staged/manifest.json"), "{").unwrap();
     place.rendered(&one);
     assert_eq!(place.tree(), place.clean(&one));
 }

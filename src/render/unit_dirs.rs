@@ -1,4 +1,4 @@
-//! The folders of a host that a unit leaves open to its server, and how systemd is to prepare them.
+//! Decides which directories a systemd unit creates for its server and lets it access.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +7,12 @@ use serde::Serialize;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::systemd::write_path_list;
 
-/// The folders in a unit, each value as written after the `=`.
+/// The directory settings of a unit, each as written after the `=`.
 #[derive(Debug, Clone, Serialize)]
-pub(super) struct Folders {
-    /// The data folder, where systemd makes it (`StateDirectory=`).
+pub(super) struct UnitDirs {
+    /// The data directory, if systemd can create it (`StateDirectory=`).
     state: Option<String>,
-    /// Folders for sockets and the like below /run (`RuntimeDirectory=`).
+    /// Directories for sockets and the like below /run (`RuntimeDirectory=`).
     runtime: Option<String>,
     /// All others that it writes to; they are created when the host is set up (`ReadWritePaths=`).
     writable: Option<String>,
@@ -22,38 +22,37 @@ pub(super) struct Folders {
     private_tmp: &'static str,
 }
 
-impl Folders {
-    /// For a server with this data folder, if it has one, that writes to `written` and reads `read`; paths
-    /// of folders, which may be relative to the data folder.
+impl UnitDirs {
+    /// `written` and `read` are the directories that the server writes to and reads. They may be relative to `data`.
     pub(super) fn new(
         data: Option<&str>,
         written: impl IntoIterator<Item = String>,
         read: impl IntoIterator<Item = String>,
     ) -> Result<Self, Unrepresentable> {
-        let data = data.map(|data| normal("/", data));
+        let data = data.map(|data| normalize("/", data));
         let base = data.as_deref().unwrap_or("/");
-        let written: BTreeSet<String> = written.into_iter().map(|path| normal(base, &path)).collect();
-        let read: Vec<String> = read.into_iter().map(|path| normal(base, &path)).collect();
+        let written: BTreeSet<String> = written.into_iter().map(|path| normalize(base, &path)).collect();
+        let read: Vec<String> = read.into_iter().map(|path| normalize(base, &path)).collect();
         let (mut state, mut runtime, mut writable) = (None, Vec::new(), Vec::new());
         if let Some(data) = &data {
-            match below(data, "/var/lib").filter(|rest| is_plain(rest)) {
+            match relative_to(data, "/var/lib").filter(|rest| is_plain(rest)) {
                 Some(rest) => state = Some(rest.to_owned()),
                 None => writable.push(data.as_str()),
             }
         }
-        for folder in &written {
-            if data.as_deref().is_some_and(|data| is_in(folder, data)) || is_in(folder, "/dev") {
+        for dir in &written {
+            if data.as_deref().is_some_and(|data| is_in(dir, data)) || is_in(dir, "/dev") {
                 continue;
             }
-            match below(folder, "/run").filter(|rest| is_plain(rest) && !rest.starts_with("user/")) {
+            match relative_to(dir, "/run").filter(|rest| is_plain(rest) && !rest.starts_with("user/")) {
                 Some(rest) => runtime.push(rest),
-                None => writable.push(folder.as_str()),
+                None => writable.push(dir.as_str()),
             }
         }
         let all = || data.iter().chain(&written);
         let at_home = |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_in(path, home));
         let at_tmp = |path: &String| ["/tmp", "/var/tmp"].iter().any(|tmp| is_in(path, tmp));
-        Ok(Folders {
+        Ok(UnitDirs {
             state,
             runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
             writable: if writable.is_empty() { None } else { Some(write_path_list(&writable)?) },
@@ -67,20 +66,19 @@ impl Folders {
     }
 }
 
-/// The folder that a file is in.
 pub(super) fn parent(file: &str) -> String {
     match file.rsplit_once('/') {
         Some(("", _)) => "/".to_owned(),
-        Some((folder, _)) => folder.to_owned(),
+        Some((dir, _)) => dir.to_owned(),
         None => ".".to_owned(),
     }
 }
 
-/// An absolute path without what makes no difference. /var/run is a link to /run wherever systemd runs.
-pub(super) fn normal(base: &str, path: &str) -> String {
-    let whole = if path.starts_with('/') { path.to_owned() } else { format!("{base}/{path}") };
+/// Makes a path absolute, and resolves `.` and `..`. With systemd, /var/run is always a symlink to /run.
+pub(super) fn normalize(base: &str, path: &str) -> String {
+    let absolute = if path.starts_with('/') { path.to_owned() } else { format!("{base}/{path}") };
     let mut parts: Vec<&str> = Vec::new();
-    for part in whole.split('/') {
+    for part in absolute.split('/') {
         match part {
             "" | "." => {}
             ".." => drop(parts.pop()),
@@ -93,16 +91,16 @@ pub(super) fn normal(base: &str, path: &str) -> String {
     format!("/{}", parts.join("/"))
 }
 
-/// What is left of a path strictly below a folder.
-fn below<'p>(path: &'p str, folder: &str) -> Option<&'p str> {
-    path.strip_prefix(folder)?.strip_prefix('/').filter(|rest| !rest.is_empty())
+/// `path` relative to `dir`, if it is strictly below it.
+fn relative_to<'p>(path: &'p str, dir: &str) -> Option<&'p str> {
+    path.strip_prefix(dir)?.strip_prefix('/').filter(|rest| !rest.is_empty())
 }
 
-fn is_in(path: &str, folder: &str) -> bool {
-    path == folder || below(path, folder).is_some()
+fn is_in(path: &str, dir: &str) -> bool {
+    path == dir || relative_to(path, dir).is_some()
 }
 
-/// Whether a path can be in a list of relative paths, in which `:` has a meaning.
+/// Whether a path needs no quoting in `StateDirectory=` and `RuntimeDirectory=`, where `:` is special.
 fn is_plain(path: &str) -> bool {
     path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.+@/".contains(&byte))
 }
@@ -111,45 +109,45 @@ fn is_plain(path: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn folders(data: &str, written: &[&str], read: &[&str]) -> Folders {
+    fn unit_dirs(data: &str, written: &[&str], read: &[&str]) -> UnitDirs {
         let list = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect::<Vec<_>>();
-        Folders::new(Some(data), list(written), list(read)).unwrap()
+        UnitDirs::new(Some(data), list(written), list(read)).unwrap()
     }
 
     #[test]
-    fn systemd_creates_state_and_runtime_folders() {
-        let one = folders(
+    fn systemd_creates_state_and_runtime_dirs() {
+        let dirs = unit_dirs(
             "/var/lib/redis/a",
             &["/var/lib/redis/a/x", "/var/run/redis", "/run/b", "/var/log/redis", "/dev", "sub", "../b"],
             &[],
         );
-        assert_eq!(one.state.as_deref(), Some("redis/a"));
-        assert_eq!(one.runtime.as_deref(), Some("b redis"));
-        assert_eq!(one.writable.as_deref(), Some("/var/lib/redis/b /var/log/redis"));
-        assert_eq!((one.protect_home, one.private_tmp), ("yes", "yes"));
+        assert_eq!(dirs.state.as_deref(), Some("redis/a"));
+        assert_eq!(dirs.runtime.as_deref(), Some("b redis"));
+        assert_eq!(dirs.writable.as_deref(), Some("/var/lib/redis/b /var/log/redis"));
+        assert_eq!((dirs.protect_home, dirs.private_tmp), ("yes", "yes"));
     }
 
     #[test]
     fn paths_that_systemd_cannot_create_stay_writable() {
-        assert_eq!(folders("/var/lib", &[], &[]).writable.as_deref(), Some("/var/lib"));
-        assert_eq!(folders("/var/lib/a:b", &[], &[]).writable.as_deref(), Some("/var/lib/a:b"));
+        assert_eq!(unit_dirs("/var/lib", &[], &[]).writable.as_deref(), Some("/var/lib"));
+        assert_eq!(unit_dirs("/var/lib/a:b", &[], &[]).writable.as_deref(), Some("/var/lib/a:b"));
         assert_eq!(
-            folders("/var/lib/a b", &["/run"], &[]).writable.as_deref(),
+            unit_dirs("/var/lib/a b", &["/run"], &[]).writable.as_deref(),
             Some("\"/var/lib/a b\" /run")
         );
-        assert!(Folders::new(Some("/srv/\"a\""), [], []).is_err());
+        assert!(UnitDirs::new(Some("/srv/\"a\""), [], []).is_err());
     }
 
     #[test]
-    fn nothing_that_is_needed_is_hidden() {
-        let one = folders("/home/me/data", &[], &[]);
-        assert_eq!((one.protect_home, one.private_tmp), ("no", "yes"));
-        let one = folders("/srv/a", &["/tmp"], &["/root/tls"]);
-        assert_eq!((one.protect_home, one.private_tmp), ("read-only", "no"));
+    fn required_paths_stay_accessible() {
+        let dirs = unit_dirs("/home/me/data", &[], &[]);
+        assert_eq!((dirs.protect_home, dirs.private_tmp), ("no", "yes"));
+        let dirs = unit_dirs("/srv/a", &["/tmp"], &["/root/tls"]);
+        assert_eq!((dirs.protect_home, dirs.private_tmp), ("read-only", "no"));
     }
 
     #[test]
-    fn paths_without_what_makes_no_difference() {
+    fn paths_are_normalized() {
         for (path, short) in [
             ("/a/b.c", "/a/b.c"),
             ("/a..b/c", "/a..b/c"),
@@ -162,7 +160,7 @@ mod tests {
             ("/var/run/a", "/run/a"),
             ("/var/runner", "/var/runner"),
         ] {
-            assert_eq!(normal("/base", path), short);
+            assert_eq!(normalize("/base", path), short);
         }
     }
 

@@ -1,0 +1,192 @@
+//! Collects the files and errors of one rendering.
+
+use std::collections::BTreeMap;
+
+use crate::diagnostic::Span;
+use crate::model::{HostId, Model, NodeId, SentinelSet};
+
+use super::artifact::{Artifact, Install, PRIVATE_MODE, SecretSlot};
+use super::bytes::Bytes;
+use super::error::{Problem, RenderError};
+use super::secret::SecretResolver;
+use super::templates::{BuiltInTemplates, CustomRenderer};
+use super::{Layout, RenderOptions, conflicts};
+
+/// The state that all renderers share.
+pub(super) struct Renderer<'a> {
+    pub(super) model: &'a Model,
+    pub(super) templates: BuiltInTemplates,
+    pub(super) custom: CustomRenderer<'a>,
+    pub(super) resolver: SecretResolver<'a>,
+    files: Vec<Artifact>,
+    hosts: Option<NodeHosts<'a>>,
+    errors: Vec<RenderError>,
+    /// The paths of declared artifacts, and where each is declared.
+    declared: Vec<(String, Span)>,
+}
+
+/// The host of each node, by deployment directory and node. Only used for the host layout.
+#[derive(Debug)]
+struct NodeHosts<'a>(BTreeMap<(String, &'a NodeId), &'a str>);
+
+/// The parts of a file's output path.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct FileLocation<'a> {
+    /// The directory of the deployment or set of sentinels.
+    pub(super) dir: &'a str,
+    /// The node, for files of one node.
+    pub(super) node: Option<&'a NodeId>,
+    pub(super) file: &'a str,
+}
+
+impl<'a> Renderer<'a> {
+    pub(super) fn new(model: &'a Model, options: &RenderOptions<'a>) -> Result<Self, Vec<RenderError>> {
+        let failed = |problem| {
+            vec![RenderError { artifact: "*".to_owned(), deployment: String::new(), node: None, problem }]
+        };
+        Ok(Renderer {
+            model,
+            templates: BuiltInTemplates::new().map_err(failed)?,
+            custom: CustomRenderer::new(&model.own.folder).map_err(failed)?,
+            resolver: SecretResolver(options.secrets),
+            files: Vec::new(),
+            hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
+            declared: Vec::new(),
+            errors: Vec::new(),
+        })
+    }
+
+    /// The path of a file below the output directory.
+    pub(super) fn path(&self, location: FileLocation<'_>) -> String {
+        let (dir, file) = (location.dir, location.file);
+        match (self.host(location), location.node) {
+            (Some(host), Some(node)) => [host, dir, &node.0, file].join("/"),
+            (None, Some(node)) => [dir, &node.0, file].join("/"),
+            (_, None) => [dir, file].join("/"),
+        }
+    }
+
+    /// `None` unless the host layout is used.
+    fn host(&self, location: FileLocation<'_>) -> Option<&'a str> {
+        self.hosts.as_ref()?.get(location.dir, location.node?)
+    }
+
+    /// Adds a file. If it contains a secret, it is private whatever `mode` is.
+    pub(super) fn add(
+        &mut self,
+        location: FileLocation<'_>,
+        install: Install,
+        mode: u32,
+        bytes: impl Into<Bytes>,
+        secrets: Vec<SecretSlot>,
+    ) {
+        let names = [Some(location.dir), location.node.map(|node| node.0.as_str()), self.host(location)];
+        for name in names.into_iter().flatten() {
+            if !is_safe_name(name) {
+                return self.fail(location, Problem::UnsafeName { name: name.to_owned() });
+            }
+        }
+        let mode = if secrets.iter().any(|slot| slot.filled) { PRIVATE_MODE } else { mode };
+        self.files.push(Artifact {
+            path: self.path(location),
+            bytes: bytes.into(),
+            install,
+            mode,
+            deployment: location.dir.to_owned(),
+            node: location.node.cloned(),
+            secrets,
+        });
+    }
+
+    /// Adds a file that belongs to no deployment.
+    pub(super) fn add_global(&mut self, path: &str, mode: u32, bytes: impl Into<Bytes>) {
+        self.files.push(Artifact {
+            path: path.to_owned(),
+            bytes: bytes.into(),
+            install: Install::Replace,
+            mode,
+            deployment: String::new(),
+            node: None,
+            secrets: Vec::new(),
+        });
+    }
+
+    /// Like [`Self::add_global`], but for the result of a template.
+    pub(super) fn try_add_global(&mut self, path: &str, mode: u32, rendered: Result<String, Problem>) {
+        match rendered {
+            Ok(text) => self.add_global(path, mode, text),
+            Err(problem) => self.fail_global(path, problem),
+        }
+    }
+
+    pub(super) fn fail_global(&mut self, path: &str, problem: Problem) {
+        let (artifact, deployment) = (path.to_owned(), String::new());
+        self.errors.push(RenderError { artifact, deployment, node: None, problem });
+    }
+
+    /// Records where the spec declares a path, for reporting conflicts.
+    pub(super) fn declare(&mut self, path: String, span: Span) {
+        self.declared.push((path, span));
+    }
+
+    pub(super) fn fail(&mut self, location: FileLocation<'_>, problem: Problem) {
+        self.errors.push(RenderError {
+            artifact: self.path(location),
+            deployment: location.dir.to_owned(),
+            node: location.node.cloned(),
+            problem,
+        });
+    }
+
+    /// Adds an error in a file that every node of a deployment has, once.
+    pub(super) fn fail_all(&mut self, location: FileLocation<'_>, problem: Problem) {
+        self.errors.push(RenderError {
+            artifact: match self.hosts {
+                Some(_) => format!("*/{}/*/{}", location.dir, location.file),
+                None => format!("{}/*/{}", location.dir, location.file),
+            },
+            deployment: location.dir.to_owned(),
+            node: None,
+            problem,
+        });
+    }
+
+    /// Returns the files sorted by path, or all errors.
+    pub(super) fn finish(mut self) -> Result<Vec<Artifact>, Vec<RenderError>> {
+        self.files.sort_by(|a, b| a.path.cmp(&b.path));
+        let host_dirs = self.hosts.iter().flat_map(|hosts| hosts.0.values().copied()).collect();
+        self.errors.extend(conflicts::find(&self.files, &self.declared, &host_dirs));
+        if self.errors.is_empty() { Ok(self.files) } else { Err(self.errors) }
+    }
+}
+
+impl<'a> NodeHosts<'a> {
+    fn new(model: &'a Model) -> Self {
+        let mut hosts = BTreeMap::new();
+        let mut insert = |dir: &str, node: &'a NodeId, host: HostId| {
+            hosts.insert((dir.to_owned(), node), model.host(host).name.value.as_str());
+        };
+        for deployment in &model.deployments {
+            deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
+        }
+        for set in &model.sentinels {
+            let dir = SentinelSet::folder(&set.name);
+            set.nodes.iter().for_each(|node| insert(&dir, &node.id, node.host));
+        }
+        for deployment in &model.memcached {
+            deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
+        }
+        NodeHosts(hosts)
+    }
+
+    fn get(&self, dir: &str, node: &NodeId) -> Option<&'a str> {
+        self.0.get(&(dir.to_owned(), node)).copied()
+    }
+}
+
+/// Whether a name is a single, visible path component on any file system.
+fn is_safe_name(name: &str) -> bool {
+    !name.is_empty()
+        && !name.starts_with('.')
+        && !name.contains(|c: char| c.is_control() || matches!(c, '/' | '\\' | ':'))
+}
