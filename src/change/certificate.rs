@@ -23,8 +23,8 @@ pub(super) fn compare(
     now: OffsetDateTime,
 ) -> Option<Change> {
     let Some(until) = valid_until(&served.der) else {
-        let why = "could not parse its certificate";
-        return Some(Change::unreadable(Subject::Certificate, why).at(Some(spec.span)));
+        let reason = "could not parse its certificate";
+        return Some(Change::unreadable(Subject::Certificate, reason).at(Some(spec.span)));
     };
     let path = spec.value.cert_file.as_ref();
     let text = |until: OffsetDateTime| Side::Text(format!("valid until {}", until.date()));

@@ -13,7 +13,7 @@ use super::group::roles;
 use super::memcached;
 use super::secrets::Secrets;
 use super::sentinel::{LOGLEVEL, has_name, loglevel, value_or_default};
-use super::users::{Declared, channels_open, wanted};
+use super::users::{DeclaredUsers, channels_open, wanted};
 
 /// The expected state of `node`. It is reported with the engine and version of `compared_with`, so that only settings
 /// and users differ.
@@ -71,7 +71,7 @@ fn server(
         let names = row.directive.revisions.iter().map(|facts| facts.name);
         settings.extend(names.map(|name| (name, printed.clone())));
     }
-    let users = Declared::of_server(deployment, node, deployment.target.engine);
+    let users = DeclaredUsers::for_server(deployment, node, deployment.target.engine);
     // Versions differ in the channels that a user has without a rule. Before 6.2 there were no rules for channels.
     let old = &deployment.target;
     let old = Identity { engine: old.engine, version: old.versions.last, ..identity.clone() };
@@ -91,7 +91,7 @@ fn server(
 
 /// Users as `ACL LIST` prints them, with an explicit rule for channels if there is one.
 fn acl_list(
-    users: &Declared<'_>,
+    users: &DeclaredUsers<'_>,
     version: Version,
     channels: Option<&AclRule>,
     secrets: &Secrets<'_>,
@@ -150,7 +150,7 @@ fn sentinel(
         watched.insert(watch.master_name.clone(), fields);
     }
     let has_users = behaviour(set.target, version).is_some_and(|traits| traits.users);
-    let users = Declared::of_sentinel(set, sentinel, set.target.engine);
+    let users = DeclaredUsers::for_sentinel(set, sentinel, set.target.engine);
     SentinelState {
         info: BTreeMap::new(),
         watched: Ok(watched),

@@ -32,27 +32,27 @@ pub(super) fn add(
     secrets: &Secrets<'_>,
 ) {
     for ((node, state), report) in states.iter().zip(reports) {
-        let (AnyNode::Server(deployment, node), State::Server(answers)) = (node, state) else { continue };
+        let (AnyNode::Server(deployment, node), State::Server(reported)) = (node, state) else { continue };
         let Ok(differences) = &mut report.outcome else { continue };
         let host = &model.host(node.host).name.value;
         let Some(paths) = ConfPaths::new(deployment, node) else { continue };
-        let files = HostFiles::read(deployment, answers, |path| copies(host, path), &paths);
+        let files = HostFiles::read(deployment, reported, |path| copies(host, path), &paths);
         // The spec has settings for another engine.
-        if answers.identity.engine != deployment.target.engine {
+        if reported.identity.engine != deployment.target.engine {
             continue;
         }
         let missing = [(&files.rendered, &paths.rendered), (&files.working, &paths.working)];
         let missing = missing.into_iter().filter(|(file, _)| file.is_none()).map(|(_, path)| path.as_str());
         let missing: Vec<&str> = missing.collect();
         if !missing.is_empty() {
-            let why = format!("no copy of {host}{}", missing.join(&format!(", nor of {host}")));
-            differences.push(Change::unreadable(Subject::Files, why));
+            let reason = format!("no copy of {host}{}", missing.join(&format!(", nor of {host}")));
+            differences.push(Change::unreadable(Subject::Files, reason));
         }
         // The working file says little without the rendered one.
         if files.rendered.is_none() {
             continue;
         }
-        let server = FileComparison { deployment, node, answers, files, secrets };
+        let server = FileComparison { deployment, node, reported, files, secrets };
         server.compare(differences);
     }
 }
@@ -87,12 +87,12 @@ struct ConfValues(BTreeMap<&'static str, Value>);
 impl HostFiles {
     fn read(
         deployment: &Deployment,
-        answers: &ServerState,
+        reported: &ServerState,
         read_copy: impl Fn(&str) -> Option<Vec<u8>>,
         paths: &ConfPaths,
     ) -> Self {
         let target =
-            Target { versions: VersionRange::exactly(answers.identity.version), ..deployment.target };
+            Target { versions: VersionRange::exactly(reported.identity.version), ..deployment.target };
         let load = |bytes: &[u8]| {
             ConfValues(judge_conf(&ConfDoc::parse(bytes), &target, ConfReader::Server).settings.values)
         };
@@ -124,15 +124,15 @@ const SECRETS_COMMENT: &[u8] = b"# Secrets, added by start.sh";
 struct FileComparison<'s> {
     deployment: &'s Deployment,
     node: &'s Node,
-    answers: &'s ServerState,
+    reported: &'s ServerState,
     files: HostFiles,
     secrets: &'s Secrets<'s>,
 }
 
 impl FileComparison<'_> {
     fn compare(&self, differences: &mut Vec<Change>) {
-        let Ok(printed) = &self.answers.settings else { return };
-        for row in readable(self.deployment, self.node, self.answers.identity.version) {
+        let Ok(printed) = &self.reported.settings else { return };
+        for row in readable(self.deployment, self.node, self.reported.identity.version) {
             if matches!(row.expected, Expected::Local(Surroundings::Role, _)) {
                 continue;
             }
@@ -180,7 +180,7 @@ impl FileComparison<'_> {
             };
             return Some((source, shown(&working)));
         }
-        let (engine, version) = (self.answers.identity.engine, self.answers.identity.version);
+        let (engine, version) = (self.reported.identity.engine, self.reported.identity.version);
         let live = observed(row.directive, engine, version, live)?;
         (live != working).then(|| (Standing::RunningOnly, shown(&working)))
     }
@@ -213,7 +213,7 @@ impl FileComparison<'_> {
         if let Some(value) = file.0.get(row.facts.name) {
             return Some(self.canonical(row, value));
         }
-        let identity = &self.answers.identity;
+        let identity = &self.reported.identity;
         let defaults = Defaults::of(self.deployment.target, VersionRange::exactly(identity.version));
         Some(self.canonical(row, defaults.get(row.directive)?))
     }
@@ -221,7 +221,7 @@ impl FileComparison<'_> {
     /// A value as a running server reports it: with defaults for classes that the file does not name, and with one
     /// database in a cluster.
     fn canonical(&self, row: &Row<'_>, value: &Value) -> Value {
-        let identity = &self.answers.identity;
+        let identity = &self.reported.identity;
         let target = Target { versions: VersionRange::exactly(identity.version), ..self.deployment.target };
         let in_cluster = matches!(self.deployment.topology, crate::model::Topology::Cluster { .. });
         let value = crate::servers::value::runtime_value(row.directive.name, value, in_cluster, &target);

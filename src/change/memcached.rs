@@ -27,12 +27,12 @@ const TEMP_LRU: &str = "temp_lru";
 const TEMPORARY_TTL: &str = "temporary_ttl";
 
 /// All differences of a memcached.
-pub(super) fn compare(deployment: &Memcached, node: &Node, answers: &MemcachedState) -> Vec<Change> {
+pub(super) fn compare(deployment: &Memcached, node: &Node, reported: &MemcachedState) -> Vec<Change> {
     let mut differences = Vec::new();
-    differences.extend(server::version(&answers.identity, &deployment.target, deployment.version_span));
-    let comparison = MemcachedComparison { node, answers };
-    let expected = expected(node, answers.identity.version);
-    match &answers.settings {
+    differences.extend(server::version(&reported.identity, &deployment.target, deployment.version_span));
+    let comparison = MemcachedComparison { node, reported };
+    let expected = expected(node, reported.identity.version);
+    match &reported.settings {
         Some(rows) => {
             differences.extend(expected.values().filter_map(|row| comparison.difference(row, rows)));
             differences.extend(comparison.runtime_only_changes(rows));
@@ -40,13 +40,13 @@ pub(super) fn compare(deployment: &Memcached, node: &Node, answers: &MemcachedSt
         None => {
             let rows: BTreeMap<String, String> = STATS_FALLBACK
                 .iter()
-                .filter_map(|(stat, row)| Some(((*row).to_owned(), answers.stats.get(*stat)?.clone())))
+                .filter_map(|(stat, row)| Some(((*row).to_owned(), reported.stats.get(*stat)?.clone())))
                 .collect();
             let known = expected.values().filter(|row| rows.contains_key(row.name));
             differences.extend(known.filter_map(|row| comparison.difference(row, &rows)));
-            let why = "only conn-limit, memory-limit and threads are compared: before 1.6.40, `stats settings` crashes a \
+            let reason = "only conn-limit, memory-limit and threads are compared: before 1.6.40, `stats settings` crashes a \
             memcached that was started with -N. If none was, pass --without-napi-ids";
-            differences.push(Change::unreadable(Subject::Setting("*".to_owned()), why));
+            differences.push(Change::unreadable(Subject::Setting("*".to_owned()), reason));
         }
     }
     differences
@@ -112,7 +112,7 @@ pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, 
 
 struct MemcachedComparison<'s> {
     node: &'s Node,
-    answers: &'s MemcachedState,
+    reported: &'s MemcachedState,
 }
 
 impl MemcachedComparison<'_> {
@@ -129,8 +129,8 @@ impl MemcachedComparison<'_> {
         let Some(live) = rows.get(row.name) else {
             // Some builds lack the row. If the spec does not set the option, this is no difference.
             row.declared.as_ref()?;
-            let why = "the server does not show it: its build may lack it";
-            return Some(Change::unreadable(subject, why).at(span));
+            let reason = "the server does not show it: its build may lack it";
+            return Some(Change::unreadable(subject, reason).at(span));
         };
         let shown = match is_same(&row.printed, live) {
             true if Self::is_turned_off(row, rows) => "off".to_owned(),
@@ -201,7 +201,7 @@ impl MemcachedComparison<'_> {
     /// The wanted value of an option.
     fn wanted(&self, name: &str) -> String {
         let given = self.node.own.get(name).and_then(|option| option.text());
-        let default = || option(name).and_then(|option| option.at(self.answers.identity.version)?.default);
+        let default = || option(name).and_then(|option| option.at(self.reported.identity.version)?.default);
         given.or_else(default).unwrap_or_default().to_owned()
     }
 }

@@ -77,7 +77,7 @@ pub fn compare<'m>(
     let states = distinct.as_deref().unwrap_or(states);
     let compare = |(node, state): &(AnyNode<'m>, State)| NodeReport {
         node: *node,
-        outcome: compare_one(model, node, state, &secrets),
+        outcome: compare_node(model, node, state, &secrets),
         accepted: Vec::new(),
     };
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(compare).collect();
@@ -96,7 +96,7 @@ pub fn compare<'m>(
 }
 
 /// The differences of one node that show without comparing it with others.
-fn compare_one(
+fn compare_node(
     model: &Model,
     node: &AnyNode<'_>,
     state: &State,
@@ -105,18 +105,18 @@ fn compare_one(
     let unexpected = |identity: &Identity| Err(live::Error::UnknownServer(identity.to_string()));
     match (node, state) {
         (_, State::Unknown(error)) => Err(error.clone()),
-        (AnyNode::Server(deployment, node), State::Server(answers)) if !answers.identity.sentinel => {
-            Ok(server::compare(deployment, node, answers, secrets))
+        (AnyNode::Server(deployment, node), State::Server(reported)) if !reported.identity.sentinel => {
+            Ok(server::compare(deployment, node, reported, secrets))
         }
-        (AnyNode::Sentinel(set, node), State::Sentinel(answers)) if answers.identity.sentinel => {
-            Ok(sentinel::compare(model, set, node, answers, secrets))
+        (AnyNode::Sentinel(set, node), State::Sentinel(reported)) if reported.identity.sentinel => {
+            Ok(sentinel::compare(model, set, node, reported, secrets))
         }
-        (AnyNode::Memcached(deployment, node), State::Memcached(answers)) => {
-            Ok(memcached::compare(deployment, node, answers))
+        (AnyNode::Memcached(deployment, node), State::Memcached(reported)) => {
+            Ok(memcached::compare(deployment, node, reported))
         }
-        (_, State::Server(answers)) => unexpected(&answers.identity),
-        (_, State::Sentinel(answers)) => unexpected(&answers.identity),
-        (_, State::Memcached(answers)) => unexpected(&answers.identity),
+        (_, State::Server(reported)) => unexpected(&reported.identity),
+        (_, State::Sentinel(reported)) => unexpected(&reported.identity),
+        (_, State::Memcached(reported)) => unexpected(&reported.identity),
     }
 }
 
@@ -135,9 +135,9 @@ fn without_duplicates<'m>(states: &[(AnyNode<'m>, State)]) -> Option<Vec<(AnyNod
         for index in &indexes {
             let others = indexes.iter().filter(|other| *other != index).map(|other| states[*other].0.name());
             let others: Vec<String> = others.collect();
-            let why =
+            let reason =
                 format!("it is the same server as {}: check the addresses and `--via`", others.join(", "));
-            all[*index].1 = State::Unknown(live::Error::UnknownServer(why));
+            all[*index].1 = State::Unknown(live::Error::UnknownServer(reason));
         }
     }
     distinct

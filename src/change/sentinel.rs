@@ -19,19 +19,19 @@ pub(super) fn compare(
     model: &Model,
     set: &SentinelSet,
     sentinel: &Sentinel,
-    answers: &SentinelState,
+    reported: &SentinelState,
     secrets: &Secrets<'_>,
 ) -> Vec<Change> {
-    let identity = &answers.identity;
+    let identity = &reported.identity;
     let mut differences = Vec::new();
     differences.extend(server::version(identity, &set.target, set.version_span));
     // The facts about the directives are for another engine.
     if identity.engine == set.target.engine {
         let comparison = SentinelComparison { set, sentinel, identity, secrets };
-        comparison.settings(answers, &mut differences);
-        comparison.users(answers, &mut differences);
+        comparison.settings(reported, &mut differences);
+        comparison.users(reported, &mut differences);
     }
-    unknown_primaries(model, set, answers, &mut differences);
+    unknown_primaries(model, set, reported, &mut differences);
     differences
 }
 
@@ -39,10 +39,10 @@ pub(super) fn compare(
 fn unknown_primaries(
     model: &Model,
     set: &SentinelSet,
-    answers: &SentinelState,
+    reported: &SentinelState,
     differences: &mut Vec<Change>,
 ) {
-    let watched = match &answers.watched {
+    let watched = match &reported.watched {
         Ok(watched) => watched,
         Err(refusal) => {
             let subject = Subject::Watch("*".to_owned());
@@ -76,12 +76,12 @@ struct SentinelComparison<'s> {
 
 impl SentinelComparison<'_> {
     /// Compares what `SENTINEL CONFIG GET` shows: some of its own directives, and `loglevel` in newer versions.
-    fn settings(&self, answers: &SentinelState, differences: &mut Vec<Change>) {
+    fn settings(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
         let traits = behaviour(self.identity.engine, self.identity.version);
         if !traits.is_some_and(|traits| traits.config_command) {
             return;
         }
-        let printed = match &answers.settings {
+        let printed = match &reported.settings {
             Ok(printed) => printed,
             Err(refusal) => {
                 let subject = Subject::Setting("*".to_owned());
@@ -153,7 +153,7 @@ impl SentinelComparison<'_> {
     }
 
     /// Compares its users, if the version has any. Users in `user` lines or an `aclfile` are not compared.
-    fn users(&self, answers: &SentinelState, differences: &mut Vec<Change>) {
+    fn users(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
         let traits = behaviour(self.identity.engine, self.identity.version);
         let setting = |name| self.set.setting(self.sentinel, name);
         let has_declared_users = !self.set.users.is_empty();
@@ -161,9 +161,10 @@ impl SentinelComparison<'_> {
         if (has_raw_users && !has_declared_users) || !traits.is_some_and(|traits| traits.users) {
             return;
         }
-        match &answers.users {
+        match &reported.users {
             Ok(lines) => {
-                let declared = users::Declared::of_sentinel(self.set, self.sentinel, self.identity.engine);
+                let declared =
+                    users::DeclaredUsers::for_sentinel(self.set, self.sentinel, self.identity.engine);
                 users::compare(&declared, self.identity, &lines.0, self.secrets, false, differences);
             }
             Err(refusal) => {

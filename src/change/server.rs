@@ -40,7 +40,7 @@ pub(super) fn compare(
     let requirepass_differs = changes.iter().any(requirepass);
     match &server.users {
         Ok(lines) => {
-            let declared = users::Declared::of_server(deployment, node, identity.engine);
+            let declared = users::DeclaredUsers::for_server(deployment, node, identity.engine);
             users::compare(&declared, identity, &lines.0, secrets, requirepass_differs, &mut changes);
         }
         Err(refusal) => {

@@ -6,30 +6,30 @@ use crate::servers::errors::see_page;
 use super::types::{Action, Change, Class, Side, Subject};
 
 /// Why a server does not serve its clients.
-pub(super) fn compare(answers: &ServerState) -> Vec<Change> {
-    let info = &answers.info;
+pub(super) fn compare(reported: &ServerState) -> Vec<Change> {
+    let info = &reported.info;
     let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
     if field_is("loading", "1") {
         let done = info.get("loading_loaded_perc").map_or("0", String::as_str);
-        let why = format!("it is still loading its data ({done}% done): run `drift` again later");
-        return vec![Change::unreadable(Subject::State, why)];
+        let reason = format!("it is still loading its data ({done}% done): run `drift` again later");
+        return vec![Change::unreadable(Subject::State, reason)];
     }
-    refused_writes(answers)
+    refused_writes(reported)
         .into_iter()
-        .map(|(error, why, fix)| write_error_change(error, why, &fix))
+        .map(|(error, reason, fix)| write_error_change(error, reason, &fix))
         .collect()
 }
 
 /// Each error with which a server refuses writes, with its reason and what to do.
-pub fn refused_writes(answers: &ServerState) -> Vec<(&'static str, String, String)> {
-    let info = &answers.info;
+pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, String)> {
+    let info = &reported.info;
     let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
     // Replicas always accept writes from their primary.
     if !field_is("role", "master") {
         return Vec::new();
     }
     let setting = |name: &str| {
-        let value = answers.settings.as_ref().ok().and_then(|settings| settings.get(name));
+        let value = reported.settings.as_ref().ok().and_then(|settings| settings.get(name));
         String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
     };
     let disk = || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
@@ -46,26 +46,26 @@ pub fn refused_writes(answers: &ServerState) -> Vec<(&'static str, String, Strin
     if let (Some(linked), Some(wanted)) = replicas
         && linked < wanted
     {
-        let why = format!("`min-replicas-to-write` is {wanted}, and {linked} replicas are linked");
+        let reason = format!("`min-replicas-to-write` is {wanted}, and {linked} replicas are linked");
         let fix =
             "bring the missing replicas back, or set `min-replicas-to-write` as in the spec if it differs";
         let fix = fix.to_owned();
-        refusals.push(("NOREPLICAS", why, fix));
+        refusals.push(("NOREPLICAS", reason, fix));
     }
     if field_is("maxmemory_policy", "noeviction") && is_full(info) {
-        let why = "its data fills `maxmemory`, and `maxmemory-policy` is noeviction".to_owned();
+        let reason = "its data fills `maxmemory`, and `maxmemory-policy` is noeviction".to_owned();
         let fix = "raise `maxmemory` if the host has the memory, or delete keys that are no longer needed"
             .to_owned();
-        refusals.push(("OOM", why, fix));
+        refusals.push(("OOM", reason, fix));
     }
     refusals
 }
 
 /// A server that refuses writes with an error.
-fn write_error_change(error: &str, why: String, fix: &str) -> Change {
+fn write_error_change(error: &str, reason: String, fix: &str) -> Change {
     let fix = format!("{fix}{}", see_page(error));
     let [wanted, live] = ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(Side::Text);
-    Change::new(Subject::State, Class::Changed, wanted, live).note(why).action(Action::ByHand(fix))
+    Change::new(Subject::State, Class::Changed, wanted, live).note(reason).action(Action::ByHand(fix))
 }
 
 /// Whether the memory is full, calculated as the server does before a write (`getMaxmemoryState` in evict.c).

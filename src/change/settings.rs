@@ -15,7 +15,7 @@ use super::types::{Action, Change, Class, Command, Side, Subject};
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
 
 /// The note for a server without a password.
-pub(super) const LETS_IN: &str = "anyone who reaches the port can use the server";
+pub(super) const ANONYMOUS_ACCESS: &str = "anyone who reaches the port can use the server";
 
 pub(super) struct SettingsComparison<'s> {
     pub(super) deployment: &'s Deployment,
@@ -30,9 +30,9 @@ impl SettingsComparison<'_> {
     pub(super) fn compare(&self, printed: &Settings, changes: &mut Vec<Change>) {
         // The spec has settings for another engine.
         if self.identity.engine != self.deployment.target.engine {
-            let why =
+            let reason =
                 format!("not compared: the settings in the spec are for {}", self.deployment.target.engine);
-            changes.push(Change::unreadable(Subject::Setting("*".to_owned()), why));
+            changes.push(Change::unreadable(Subject::Setting("*".to_owned()), reason));
             return;
         }
         for row in readable(self.deployment, self.node, self.identity.version) {
@@ -147,7 +147,7 @@ fn missing_requirepass(row: &Row<'_>, set: Command) -> Change {
         user: Some("default".to_owned()),
         commands: vec![Command { without_login: true, ..set }],
     };
-    let difference = setting_change(row, Side::Secret, Side::Absent, action).note(LETS_IN);
+    let difference = setting_change(row, Side::Secret, Side::Absent, action).note(ANONYMOUS_ACCESS);
     Change { lets_in: true, ..difference }
 }
 

@@ -313,8 +313,8 @@ impl Change {
     }
 
     /// Something that could not be read or compared, and why.
-    pub(super) fn unreadable(subject: Subject, why: impl Into<String>) -> Self {
-        Change::new(subject, Class::Unreadable, Side::Unknown, Side::Unknown).note(why)
+    pub(super) fn unreadable(subject: Subject, reason: impl Into<String>) -> Self {
+        Change::new(subject, Class::Unreadable, Side::Unknown, Side::Unknown).note(reason)
     }
 
     #[must_use]

@@ -14,13 +14,13 @@ use crate::servers::value::Value;
 use crate::spec::UserPassword;
 
 use super::secrets::{Secrets, missing};
-use super::settings::LETS_IN;
+use super::settings::ANONYMOUS_ACCESS;
 use super::types::{Action, Change, Class, Command, Side, Subject};
 
 /// The user of a connection that has not logged in.
 const DEFAULT_USER: &str = "default";
 
-/// How many commands to name if rights differ.
+/// How many commands to name if permissions differ.
 const MAX_LISTED_COMMANDS: usize = 5;
 
 /// A user that the server should have.
@@ -43,7 +43,7 @@ struct EffectiveUser {
 }
 
 /// The users of a server or a sentinel in the spec.
-pub(super) struct Declared<'d> {
+pub(super) struct DeclaredUsers<'d> {
     /// The users, including `default`, or empty if there is only the built-in default user.
     pub(super) users: &'d [User],
     /// The password of the built-in default user.
@@ -56,10 +56,10 @@ pub(super) struct Declared<'d> {
     pub(super) catalog: Catalog,
 }
 
-impl<'d> Declared<'d> {
+impl<'d> DeclaredUsers<'d> {
     /// The users of a server.
-    pub(super) fn of_server(deployment: &'d Deployment, node: &'d Node, engine: Engine) -> Self {
-        Declared {
+    pub(super) fn for_server(deployment: &'d Deployment, node: &'d Node, engine: Engine) -> Self {
+        DeclaredUsers {
             users: &deployment.users,
             requirepass: deployment.setting(node, "requirepass"),
             channels: deployment.setting(node, "acl-pubsub-default"),
@@ -69,8 +69,8 @@ impl<'d> Declared<'d> {
     }
 
     /// The users of a sentinel.
-    pub(super) fn of_sentinel(set: &'d SentinelSet, sentinel: &'d Sentinel, engine: Engine) -> Self {
-        Declared {
+    pub(super) fn for_sentinel(set: &'d SentinelSet, sentinel: &'d Sentinel, engine: Engine) -> Self {
+        DeclaredUsers {
             users: &set.users,
             requirepass: set.setting(sentinel, "requirepass"),
             channels: set.setting(sentinel, "acl-pubsub-default"),
@@ -83,7 +83,7 @@ impl<'d> Declared<'d> {
 /// Adds a difference for each user that differs. With `requirepass_differs`, the password of the default user is reported
 /// already.
 pub(super) fn compare(
-    declared: &Declared<'_>,
+    declared: &DeclaredUsers<'_>,
     identity: &Identity,
     lines: &[Vec<u8>],
     secrets: &Secrets<'_>,
@@ -101,7 +101,7 @@ pub(super) fn compare(
         let user = wanted.remove(&name);
         let subject = Subject::User(name.clone());
         match (user, live) {
-            (_, Err(why)) => differences.push(Change::unreadable(subject, why)),
+            (_, Err(reason)) => differences.push(Change::unreadable(subject, reason)),
             (Some(user), Ok(live)) => {
                 let skip_passwords = requirepass_differs && name == DEFAULT_USER;
                 differences.extend(server.difference(subject, &user, &live, skip_passwords));
@@ -123,8 +123,8 @@ pub(super) fn compare(
         }
     }
     // A line that cannot be parsed may be for any user.
-    if let Some(why) = incomplete {
-        differences.push(Change::unreadable(Subject::User("*".to_owned()), why));
+    if let Some(reason) = incomplete {
+        differences.push(Change::unreadable(Subject::User("*".to_owned()), reason));
         return;
     }
     for (name, user) in wanted {
@@ -163,13 +163,13 @@ impl AclComparison {
             .missing
             .as_ref()
             .filter(|_| !skip_passwords)
-            .map(|why| Change::unreadable(subject.clone(), why.clone()).at(declared.span));
+            .map(|reason| Change::unreadable(subject.clone(), reason.clone()).at(declared.span));
         if !permission_notes.is_empty() {
             let mut notes = permission_notes;
             let differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
             notes.extend(differ.then(|| "its passwords differ".to_owned()));
             let lets_in = name == DEFAULT_USER && is_open(&actual) && !is_open(&wanted);
-            notes.extend(lets_in.then(|| LETS_IN.to_owned()));
+            notes.extend(lets_in.then(|| ANONYMOUS_ACCESS.to_owned()));
             let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
             let add_separately =
@@ -192,7 +192,7 @@ impl AclComparison {
         missing.into_iter().chain(other_passwords(&subject, declared, &wanted, &actual)).collect()
     }
 
-    /// How to give a user the rights in the spec.
+    /// How to give a user the permissions in the spec.
     fn action(
         &self,
         name: &str,
@@ -213,7 +213,7 @@ impl AclComparison {
         Action::AfterCheck { risk, user: Some(name.to_owned()), commands }
     }
 
-    /// The commands that give a user the rights in the spec and its missing passwords.
+    /// The commands that give a user the permissions in the spec and its missing passwords.
     fn setuser_commands(
         &self,
         name: &str,
@@ -329,7 +329,7 @@ pub(super) fn listed(names: &[String]) -> String {
 
 /// The users that the server should have, by name.
 pub(super) fn wanted(
-    declared: &Declared<'_>,
+    declared: &DeclaredUsers<'_>,
     version: Version,
     secrets: &Secrets<'_>,
 ) -> BTreeMap<String, ExpectedUser> {
@@ -341,30 +341,30 @@ pub(super) fn wanted(
 
 fn expected_user(user: &User, secrets: &Secrets<'_>) -> ExpectedUser {
     let mut rules: Vec<AclRule> = user.rules.iter().map(|rule| rule.value.clone()).collect();
-    let mut why = None;
+    let mut reason = None;
     let mut hashes = Vec::new();
     for password in &user.passwords {
         let secret = secrets.get(&password.value.secret);
         match secret.as_ref().map(|secret| password_hash(&password.value, secret)) {
             Some(Some(hash)) => hashes.push(AclRule::AddHash(Sensitive(hash))),
-            Some(None) => why = Some(format!("not compared: {} is not a SHA-256", password.value.secret)),
-            None => why = Some(missing(&password.value.secret)),
+            Some(None) => reason = Some(format!("not compared: {} is not a SHA-256", password.value.secret)),
+            None => reason = Some(missing(&password.value.secret)),
         }
     }
     // Any password removes `nopass`, even if it is missing on this machine.
-    if why.is_some() && hashes.is_empty() {
+    if reason.is_some() && hashes.is_empty() {
         hashes.push(AclRule::ResetPass);
     }
     let rules_without_passwords = rules.clone();
     let index = password_place(&rules);
     rules.splice(index..index, hashes);
     let passwords = user.passwords.iter().map(|password| with_hash(&password.value, secrets)).collect();
-    ExpectedUser { rules, span: Some(user.name.span), missing: why, rules_without_passwords, passwords }
+    ExpectedUser { rules, span: Some(user.name.span), missing: reason, rules_without_passwords, passwords }
 }
 
-/// The default user of a server without declared users. It has all rights, and `requirepass` as its password if there
+/// The default user of a server without declared users. It has all permissions, and `requirepass` as its password if there
 /// is one.
-fn built_in_user(declared: &Declared<'_>, version: Version, secrets: &Secrets<'_>) -> ExpectedUser {
+fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secrets<'_>) -> ExpectedUser {
     let has_channels = version >= Version::new(6, 2, 0);
     let requirepass = declared.requirepass;
     let reference = requirepass.and_then(|setting| match &setting.value {
@@ -372,12 +372,12 @@ fn built_in_user(declared: &Declared<'_>, version: Version, secrets: &Secrets<'_
         _ => None,
     });
     let mut rules = vec![AclRule::On];
-    let mut why = None;
+    let mut reason = None;
     match &reference {
         None => rules.push(AclRule::NoPass),
         Some(reference) => match secrets.get(reference) {
             Some(secret) => rules.push(AclRule::AddHash(Sensitive(sha256_hex(&secret.0)))),
-            None => why = Some(missing(reference)),
+            None => reason = Some(missing(reference)),
         },
     }
     let mut all = vec![AclRule::AllKeys];
@@ -390,7 +390,7 @@ fn built_in_user(declared: &Declared<'_>, version: Version, secrets: &Secrets<'_
     rules.extend(all);
     let span = requirepass.and_then(|setting| setting.value_span).unwrap_or(declared.span);
     let passwords = reference.into_iter().map(|reference| with_hash(&reference.into(), secrets)).collect();
-    ExpectedUser { rules, span: Some(span), missing: why, rules_without_passwords, passwords }
+    ExpectedUser { rules, span: Some(span), missing: reason, rules_without_passwords, passwords }
 }
 
 /// Where a password is, with its hash if this machine has it.
@@ -453,7 +453,7 @@ fn is_open(state: &EffectiveUser) -> bool {
     state.permissions.enabled && state.permissions.free && !state.permissions.root.has_no_commands()
 }
 
-/// Whether clients could lose their login or rights.
+/// Whether clients could lose their login or permissions.
 fn may_disconnect(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &EffectiveUser) -> bool {
     let (to, from) = (&wanted.permissions, &actual.permissions);
     let can_log_in = from.enabled && (from.free || !actual.hashes.is_empty());
@@ -482,8 +482,9 @@ fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, Strin
         })
         .collect();
     let incomplete = users.is_empty() || users.len() != lines.len();
-    let why = incomplete.then(|| format!("{} of ACL LIST cannot be parsed", counted(broken.max(1), "line")));
-    (users, why)
+    let reason =
+        incomplete.then(|| format!("{} of ACL LIST cannot be parsed", counted(broken.max(1), "line")));
+    (users, reason)
 }
 
 /// Whether new users may use all channels.

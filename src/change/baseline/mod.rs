@@ -10,17 +10,15 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, nearest};
 use crate::model::{AnyNode, Model};
 use crate::spec::{AcceptSpec, BaselineSpec, Date, read_baseline};
 
-/// A baseline.
 #[derive(Debug)]
 pub struct Baseline {
-    /// Its text.
     pub sources: Sources,
-    entries: Vec<Entry>,
+    entries: Vec<BaselineEntry>,
 }
 
 /// A difference that is accepted on one or more nodes.
 #[derive(Debug, Clone)]
-struct Entry {
+struct BaselineEntry {
     nodes: Vec<(String, Span)>,
     subject: String,
     live: String,
@@ -29,12 +27,9 @@ struct Entry {
     span: Span,
 }
 
-/// A difference that is accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Accepted {
-    /// The difference.
     pub difference: Change,
-    /// Why it is accepted.
     pub reason: String,
     /// The last day on which it is accepted.
     pub until: Date,
@@ -58,22 +53,23 @@ impl Baseline {
     /// Moves accepted differences out of the drift, and returns problems with entries. Entries of nodes that could not be
     /// checked are not reported.
     pub fn apply(&self, model: &Model, reports: &mut [NodeReport<'_>], today: Date) -> Vec<Diagnostic> {
-        let mut of_node: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (at, entry) in self.entries.iter().enumerate() {
-            entry.nodes.iter().for_each(|(node, _)| of_node.entry(node).or_default().push(at));
+        let mut entries_by_node: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (index, entry) in self.entries.iter().enumerate() {
+            entry.nodes.iter().for_each(|(node, _)| entries_by_node.entry(node).or_default().push(index));
         }
         let mut used: BTreeSet<(usize, String)> = BTreeSet::new();
         for report in reports.iter_mut() {
             let name = report.node.name();
             let Ok(differences) = &mut report.outcome else { continue };
-            let Some(own) = of_node.get(name.as_str()) else { continue };
-            differences.retain(|one| {
+            let Some(indexes) = entries_by_node.get(name.as_str()) else { continue };
+            differences.retain(|change| {
                 let matching: Vec<usize> =
-                    own.iter().copied().filter(|at| self.entries[*at].accepts(one)).collect();
-                used.extend(matching.iter().map(|at| (*at, name.clone())));
-                let entry = matching.iter().map(|at| &self.entries[*at]).find(|entry| entry.until >= today);
+                    indexes.iter().copied().filter(|index| self.entries[*index].accepts(change)).collect();
+                used.extend(matching.iter().map(|index| (*index, name.clone())));
+                let entry =
+                    matching.iter().map(|index| &self.entries[*index]).find(|entry| entry.until >= today);
                 report.accepted.extend(entry.map(|entry| Accepted {
-                    difference: one.clone(),
+                    difference: change.clone(),
                     reason: entry.reason.clone(),
                     until: entry.until,
                 }));
@@ -90,11 +86,11 @@ impl Baseline {
         today: Date,
         used: &BTreeSet<(usize, String)>,
     ) -> Vec<Diagnostic> {
-        let all: BTreeSet<String> = AnyNode::all(model).map(|node| node.name()).collect();
+        let declared: BTreeSet<String> = AnyNode::all(model).map(|node| node.name()).collect();
         let observed: BTreeSet<String> =
             reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
         let mut warnings = Vec::new();
-        for (at, entry) in self.entries.iter().enumerate() {
+        for (index, entry) in self.entries.iter().enumerate() {
             if entry.until < today {
                 let text = format!(
                     "`{}` was accepted until {}: fix it or set a later date",
@@ -103,12 +99,13 @@ impl Baseline {
                 warnings.push(Diagnostic::new(BASELINE_EXPIRED, entry.span, text));
             }
             for (node, span) in &entry.nodes {
-                let (rule, text) = if !all.contains(node) {
-                    let near = nearest(node, all.iter().map(String::as_str));
-                    let hint = near.map_or_else(String::new, |near| format!("; did you mean `{near}`?"));
+                let (rule, text) = if !declared.contains(node) {
+                    let similar = nearest(node, declared.iter().map(String::as_str));
+                    let hint =
+                        similar.map_or_else(String::new, |similar| format!("; did you mean `{similar}`?"));
                     (BASELINE_UNKNOWN_NODE, format!("the spec has no node `{node}`{hint}"))
-                } else if observed.contains(node) && !used.contains(&(at, node.clone())) {
-                    let Entry { subject, live, .. } = entry;
+                } else if observed.contains(node) && !used.contains(&(index, node.clone())) {
+                    let BaselineEntry { subject, live, .. } = entry;
                     let text = format!(
                         "`{subject}` is no longer `{live}` on {node}, or is not drift: remove the node from the entry"
                     );
@@ -123,7 +120,7 @@ impl Baseline {
     }
 }
 
-impl Entry {
+impl BaselineEntry {
     /// Whether it is for this difference and this value. What could not be read has no value.
     fn accepts(&self, difference: &Change) -> bool {
         difference.class != Class::Unreadable
@@ -132,13 +129,13 @@ impl Entry {
     }
 }
 
-fn entries(spec: &BaselineSpec) -> Vec<Entry> {
+fn entries(spec: &BaselineSpec) -> Vec<BaselineEntry> {
     let list = spec.accept.iter().flat_map(|list| &list.value);
     // Incomplete entries have been reported already.
-    list.filter_map(|one| {
-        let AcceptSpec { nodes, subject, live, reason, until } = &one.value;
+    list.filter_map(|entry| {
+        let AcceptSpec { nodes, subject, live, reason, until } = &entry.value;
         let nodes = nodes.as_ref()?.value.iter().map(|node| (node.value.clone(), node.span)).collect();
-        Some(Entry {
+        Some(BaselineEntry {
             nodes,
             subject: subject.as_ref()?.value.clone(),
             live: live.as_ref()?.value.clone(),

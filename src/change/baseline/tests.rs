@@ -17,7 +17,10 @@ fn text(text: &str) -> Side {
 }
 
 /// The remaining drift, the number of accepted differences, and the remarks.
-fn applied(baseline: &str, outcomes: Vec<Result<Vec<Change>, Error>>) -> (Vec<String>, usize, Vec<String>) {
+fn apply_baseline(
+    baseline: &str,
+    outcomes: Vec<Result<Vec<Change>, Error>>,
+) -> (Vec<String>, usize, Vec<String>) {
     let model = compile_example(SPEC, &[]).model.unwrap();
     let mut reports: Vec<NodeReport<'_>> = AnyNode::all(&model)
         .zip(outcomes)
@@ -25,9 +28,9 @@ fn applied(baseline: &str, outcomes: Vec<Result<Vec<Change>, Error>>) -> (Vec<St
         .collect();
     let baseline = Baseline::read("b.toml", baseline).unwrap();
     let warnings = baseline.apply(&model, &mut reports, TODAY);
-    let left = |report: &NodeReport<'_>| {
+    let remaining = |report: &NodeReport<'_>| {
         let name = report.node.name();
-        let list = report.differences().iter().map(move |one| format!("{name} {}", one.subject));
+        let list = report.differences().iter().map(move |change| format!("{name} {}", change.subject));
         list.collect::<Vec<_>>()
     };
     let line = |warning: &Diagnostic| {
@@ -38,7 +41,7 @@ fn applied(baseline: &str, outcomes: Vec<Result<Vec<Change>, Error>>) -> (Vec<St
         )
     };
     (
-        reports.iter().flat_map(left).collect(),
+        reports.iter().flat_map(remaining).collect(),
         reports.iter().map(|report| report.accepted.len()).sum(),
         warnings.iter().map(line).collect(),
     )
@@ -53,24 +56,27 @@ fn entry(nodes: &str, subject: &str, live: &str, until: &str) -> String {
 #[test]
 fn only_the_same_value_is_accepted() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\", \"s/b\"", "hz", "20", "2027-01-01"));
-    let (left, accepted, warnings) =
-        applied(&baseline, vec![Ok(vec![changed("hz", text("20"))]), Ok(vec![changed("hz", text("30"))])]);
-    assert_eq!((left, accepted), (vec!["s/b hz".to_owned()], 1));
+    let (remaining, accepted, warnings) = apply_baseline(
+        &baseline,
+        vec![Ok(vec![changed("hz", text("20"))]), Ok(vec![changed("hz", text("30"))])],
+    );
+    assert_eq!((remaining, accepted), (vec!["s/b hz".to_owned()], 1));
     assert_eq!(warnings, ["3 stale"]);
 }
 
 #[test]
 fn expired_entries_accept_nothing() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\"", "hz", "20", "2026-12-31"));
-    let (left, accepted, warnings) = applied(&baseline, vec![Ok(vec![changed("hz", text("20"))])]);
-    assert_eq!((left.len(), accepted), (1, 0));
+    let (remaining, accepted, warnings) =
+        apply_baseline(&baseline, vec![Ok(vec![changed("hz", text("20"))])]);
+    assert_eq!((remaining.len(), accepted), (1, 0));
     assert_eq!(warnings, ["7 expired"]);
 }
 
 #[test]
 fn entries_of_unchecked_nodes_are_not_reported() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\", \"s/b\", \"s/bb\"", "hz", "20", "2027-01-01"));
-    let (_, accepted, warnings) = applied(&baseline, vec![Err(Error::NoAnswer)]);
+    let (_, accepted, warnings) = apply_baseline(&baseline, vec![Err(Error::NoAnswer)]);
     assert_eq!(accepted, 0);
     assert_eq!(warnings, ["3 unknown-node"]);
 }
@@ -79,8 +85,8 @@ fn entries_of_unchecked_nodes_are_not_reported() {
 fn unreadable_settings_are_never_accepted() {
     let unread = Change::unreadable(Subject::Setting("hz".to_owned()), "no");
     let baseline = format!("format = 1\n{}", entry("\"s/a\"", "hz", "(unknown)", "2027-01-01"));
-    let (left, accepted, _) = applied(&baseline, vec![Ok(vec![unread])]);
-    assert_eq!((left.len(), accepted), (1, 0));
+    let (remaining, accepted, _) = apply_baseline(&baseline, vec![Ok(vec![unread])]);
+    assert_eq!((remaining.len(), accepted), (1, 0));
 }
 
 #[test]
@@ -99,29 +105,29 @@ fn all_errors_in_a_baseline_are_found_in_one_run() {
 }
 
 #[test]
-fn what_is_written_accepts_what_differs_and_keeps_reasons() {
+fn written_baseline_accepts_current_drift_and_keeps_reasons() {
     let model = compile_example(SPEC, &[]).model.unwrap();
-    let of = |live: Side| Ok(vec![changed("hz", live), changed("requirepass", Side::Secret)]);
+    let outcome = |live: Side| Ok(vec![changed("hz", live), changed("requirepass", Side::Secret)]);
     let reports = |outcomes: [Result<Vec<Change>, Error>; 2]| -> Vec<NodeReport<'_>> {
         let nodes = AnyNode::all(&model).zip(outcomes);
         nodes.map(|(node, outcome)| NodeReport { node, outcome, accepted: Vec::new() }).collect()
     };
-    let mut now = reports([of(text("a \"b\"")), of(text(""))]);
-    let (written, count) = Baseline::text(None, &model, &now, false, TODAY);
+    let mut current = reports([outcome(text("a \"b\"")), outcome(text(""))]);
+    let (written, count) = Baseline::text(None, &model, &current, false, TODAY);
     assert_eq!(count, 4);
     insta::assert_snapshot!(written);
     assert!(Baseline::is_ours(written.as_bytes()));
     let filled = written.replace("reason = \"\"", "reason = \"known\"");
     let baseline = Baseline::read("b.toml", &filled).unwrap();
-    assert_eq!(baseline.apply(&model, &mut now, TODAY), []);
-    assert!(now.iter().all(|report| report.differences().is_empty() && report.accepted.len() == 2));
+    assert_eq!(baseline.apply(&model, &mut current, TODAY), []);
+    assert!(current.iter().all(|report| report.differences().is_empty() && report.accepted.len() == 2));
     assert_eq!(
-        Baseline::text(Some(&baseline), &model, &now, false, Date { year: 2030, ..TODAY }),
+        Baseline::text(Some(&baseline), &model, &current, false, Date { year: 2030, ..TODAY }),
         (filled.clone(), 4)
     );
     // Entries of nodes that could not be checked are kept.
-    now[1].outcome = Err(Error::NoAnswer);
-    now[1].accepted.clear();
-    let (again, count) = Baseline::text(Some(&baseline), &model, &now, false, TODAY);
+    current[1].outcome = Err(Error::NoAnswer);
+    current[1].accepted.clear();
+    let (again, count) = Baseline::text(Some(&baseline), &model, &current, false, TODAY);
     assert_eq!((count, again.matches("\"s/b\"").count()), (4, 2), "{again}");
 }

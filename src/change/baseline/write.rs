@@ -3,54 +3,55 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::{Baseline, Entry};
+use super::{Baseline, BaselineEntry};
 use crate::change::NodeReport;
 use crate::diagnostic::Span;
 use crate::model::{AnyNode, Model};
 use crate::spec::Date;
 
 /// The start of every baseline that we write. Other files are not overwritten.
-const MARK: &str = "# Known drift, for `cachewright drift --baseline`";
+const HEADER_PREFIX: &str = "# Known drift, for `cachewright drift --baseline`";
 /// The rest of the text above the entries.
-const HEAD: &str = "; written by `--write-baseline`, which keeps the\n\
+const HEADER_REST: &str = "; written by `--write-baseline`, which keeps the\n\
 # reasons of entries that still apply. Each entry needs a reason and is valid until its date.\n\
                     format = 1\n";
 
 impl Baseline {
     /// Whether `drift --write-baseline` wrote a text.
     pub fn is_ours(text: &[u8]) -> bool {
-        text.starts_with(MARK.as_bytes())
+        text.starts_with(HEADER_PREFIX.as_bytes())
     }
 
     /// The text of a baseline that accepts all current drift, and the number of differences in it. Differences that
-    /// `before` accepted keep their reasons and dates, the others get an empty reason and the date `until`. Entries in
-    /// `before` for nodes that could not be checked are kept.
+    /// `previous` accepted keep their reasons and dates, the others get an empty reason and the date `until`. Entries in
+    /// `previous` for nodes that could not be checked are kept.
     pub fn text(
-        before: Option<&Baseline>,
+        previous: Option<&Baseline>,
         model: &Model,
         reports: &[NodeReport<'_>],
         deny_moved: bool,
         until: Date,
     ) -> (String, usize) {
-        let mut entries: Vec<Entry> = Vec::new();
+        let mut entries: Vec<BaselineEntry> = Vec::new();
         let mut count = 0;
-        let mut add = |node: String, entry: Entry| {
+        let mut add = |node: String, entry: BaselineEntry| {
             count += 1;
-            let same = |one: &&mut Entry| {
-                (&one.subject, &one.live, &one.reason, one.until)
+            let same = |other: &&mut BaselineEntry| {
+                (&other.subject, &other.live, &other.reason, other.until)
                     == (&entry.subject, &entry.live, &entry.reason, entry.until)
             };
             match entries.iter_mut().find(same) {
-                Some(one) => one.nodes.push((node, entry.span)),
-                None => entries.push(Entry { nodes: vec![(node, entry.span)], ..entry }),
+                Some(existing) => existing.nodes.push((node, entry.span)),
+                None => entries.push(BaselineEntry { nodes: vec![(node, entry.span)], ..entry }),
             }
         };
         for report in reports {
             let node = report.node.name();
-            let known = report.accepted.iter().map(|one| (&one.difference, one.reason.as_str(), one.until));
-            let counted = report.differences().iter().filter(|one| one.class.counts(deny_moved));
-            for (difference, reason, until) in known.chain(counted.map(|one| (one, "", until))) {
-                let entry = Entry {
+            let accepted =
+                report.accepted.iter().map(|entry| (&entry.difference, entry.reason.as_str(), entry.until));
+            let drift = report.differences().iter().filter(|change| change.class.counts(deny_moved));
+            for (difference, reason, until) in accepted.chain(drift.map(|change| (change, "", until))) {
+                let entry = BaselineEntry {
                     nodes: Vec::new(),
                     subject: difference.subject.to_string(),
                     live: difference.live.to_string(),
@@ -65,22 +66,22 @@ impl Baseline {
             reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
         let unobserved: BTreeSet<String> =
             AnyNode::all(model).map(|node| node.name()).filter(|name| !observed.contains(name)).collect();
-        for entry in before.iter().flat_map(|before| &before.entries) {
+        for entry in previous.iter().flat_map(|previous| &previous.entries) {
             for (node, span) in entry.nodes.iter().filter(|(node, _)| unobserved.contains(node)) {
-                add(node.clone(), Entry { nodes: Vec::new(), span: *span, ..entry.clone() });
+                add(node.clone(), BaselineEntry { nodes: Vec::new(), span: *span, ..entry.clone() });
             }
         }
-        (written(&entries), count)
+        (to_toml(&entries), count)
     }
 }
 
-fn written(entries: &[Entry]) -> String {
-    let mut out = format!("{MARK}{HEAD}");
+fn to_toml(entries: &[BaselineEntry]) -> String {
+    let mut out = format!("{HEADER_PREFIX}{HEADER_REST}");
     for entry in entries {
         let text = |text: &str| toml::Value::String(text.to_owned()).to_string();
         let nodes: Vec<String> = entry.nodes.iter().map(|(node, _)| text(node)).collect();
         let nodes = match nodes.as_slice() {
-            [one] => format!("[{one}]"),
+            [node] => format!("[{node}]"),
             many => format!("[\n    {},\n]", many.join(",\n    ")),
         };
         let _ = write!(

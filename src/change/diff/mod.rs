@@ -19,7 +19,7 @@ use super::expected::expected;
 use super::group::watch;
 use super::secrets::Secrets;
 use super::types::{Action, Change, Class, Side, Subject};
-use super::{NodeReport, compare_one, plan};
+use super::{NodeReport, compare_node, plan};
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
@@ -120,7 +120,7 @@ pub fn diff<'m>(old: Rendered<'m>, new: Rendered<'m>) -> Diff<'m> {
     let states: Vec<(AnyNode<'m>, State)> = states.collect();
     let report = |(node, state): &(AnyNode<'m>, State)| NodeReport {
         node: *node,
-        outcome: compare_one(new.model, node, state, &secrets),
+        outcome: compare_node(new.model, node, state, &secrets),
         accepted: Vec::new(),
     };
     let mut reports: Vec<NodeReport<'m>> = states.iter().map(report).collect();

@@ -64,7 +64,7 @@ fn persists(state: &State) -> bool {
     settings.get("appendonly") == Some(b"yes") || settings.get("save").is_none_or(|save| !save.is_empty())
 }
 
-/// Whether append-only files are in a folder, where older versions do not look for them.
+/// Whether append-only files are in a directory, where older versions do not look for them.
 fn has_appendonlydir(target: &Target) -> bool {
     directive(target, "appenddirname").is_some_and(|found| found.at(target.versions.first).is_some())
 }

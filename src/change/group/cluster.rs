@@ -33,7 +33,7 @@ pub(in crate::change) fn compare(
     for server in servers {
         match member(*server) {
             Ok(member) => members.push(member),
-            Err(why) => out.push((server.index, Change::unreadable(Subject::Cluster, why))),
+            Err(reason) => out.push((server.index, Change::unreadable(Subject::Cluster, reason))),
         }
     }
     let observed: BTreeSet<&NodeId> = members.iter().map(|member| &member.server.node.id).collect();
@@ -44,7 +44,7 @@ pub(in crate::change) fn compare(
 }
 
 fn member(server: ObservedServer<'_>) -> Result<ClusterMember<'_>, String> {
-    let answer = match &server.answers.cluster_nodes {
+    let answer = match &server.reported.cluster_nodes {
         Some(Ok(text)) => text,
         Some(Err(refusal)) => return Err(format!("CLUSTER NODES: {refusal}")),
         None => return Err("it was not asked for its cluster nodes".to_owned()),
@@ -73,9 +73,9 @@ impl<'s> ClusterComparison<'s> {
         for member in &self.members {
             if !joined.contains(member.myself.id.as_str()) {
                 let live = if member.known.len() > 1 { "unknown to the others" } else { "alone" };
-                let why = if formed { "adds it" } else { "forms the cluster" };
+                let reason = if formed { "adds it" } else { "forms the cluster" };
                 let difference = self.changed(Subject::Cluster, "a node of the cluster", live);
-                out.push((member.server.index, difference.action(self.script("bootstrap.sh", why))));
+                out.push((member.server.index, difference.action(self.script("bootstrap.sh", reason))));
             }
         }
         let joined: Vec<&ClusterMember<'s>> =
@@ -101,8 +101,8 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// A rendered script that fixes a difference, and how.
-    fn script(&self, file: &str, why: &str) -> Action {
-        Action::ByHand(format!("run `{}/{file}`, which {why}", self.deployment.name.value))
+    fn script(&self, file: &str, reason: &str) -> Action {
+        Action::ByHand(format!("run `{}/{file}`, which {reason}", self.deployment.name.value))
     }
 
     /// The IDs of the nodes in the cluster: the largest group of nodes that know each other.
@@ -313,7 +313,7 @@ impl<'s> ClusterComparison<'s> {
 
     /// Reports a replica whose link to its primary is down although the primary is reachable.
     fn link(&self, member: &ClusterMember<'s>, joined: &[&ClusterMember<'s>]) -> Option<(usize, Change)> {
-        let info = &member.server.answers.info;
+        let info = &member.server.reported.info;
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
         let id = member.myself.follows.as_deref()?;
         let primary = joined.iter().find(|other| other.myself.id == id).filter(|_| is_down)?;
@@ -325,7 +325,7 @@ impl<'s> ClusterComparison<'s> {
         );
         let is_replica =
             |host: &str, port| port == member.myself.port && same_host(host, &member.myself.host);
-        let difference = if is_syncing(info, &primary.server.answers.info, is_replica) {
+        let difference = if is_syncing(info, &primary.server.reported.info, is_replica) {
             syncing(difference)
         } else {
             difference.action(fix_link(self.deployment, &member.server, &primary.server, self.reports))
@@ -348,7 +348,7 @@ impl<'s> ClusterComparison<'s> {
 
     fn state(&self, member: &ClusterMember<'s>) -> Option<(usize, Change)> {
         let index = member.server.index;
-        match member.server.answers.cluster_state.as_ref()? {
+        match member.server.reported.cluster_state.as_ref()? {
             Err(refusal) => {
                 Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {refusal}"))))
             }
@@ -379,7 +379,7 @@ impl<'s> ClusterComparison<'s> {
 
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).
 fn allows_migration(member: &ClusterMember<'_>) -> bool {
-    let settings = member.server.answers.settings.as_ref();
+    let settings = member.server.reported.settings.as_ref();
     !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
 }
 
@@ -399,7 +399,7 @@ fn ranges(slots: &[u16]) -> Slots {
 }
 
 /// Whether cluster mode is off on a server.
-pub(in crate::change) fn is_disabled(answers: &ServerState) -> bool {
-    let settings = answers.settings.as_ref();
+pub(in crate::change) fn is_disabled(reported: &ServerState) -> bool {
+    let settings = reported.settings.as_ref();
     settings.is_ok_and(|settings| settings.get("cluster-enabled") == Some(b"no".as_slice()))
 }

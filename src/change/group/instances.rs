@@ -41,7 +41,7 @@ impl KnownInstance {
 pub(in crate::change) struct NodeAddresses {
     pub(in crate::change) hosts: Vec<String>,
     pub(in crate::change) ports: Vec<u16>,
-    /// Its `run_id`, if it was asked.
+    /// Its `run_id`, if it was queried.
     pub(in crate::change) run_id: Option<String>,
 }
 

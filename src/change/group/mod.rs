@@ -23,17 +23,17 @@ pub(in crate::change) fn compare(
 ) {
     let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
     for (index, (node, state)) in states.iter().enumerate() {
-        if let (AnyNode::Server(deployment, node), State::Server(answers)) = (node, state) {
+        if let (AnyNode::Server(deployment, node), State::Server(reported)) = (node, state) {
             let (_, servers) =
                 groups.entry(&deployment.name.value).or_insert_with(|| (deployment, Vec::new()));
-            servers.push(ObservedServer { index, node, answers });
+            servers.push(ObservedServer { index, node, reported });
         }
     }
     for (deployment, mut servers) in groups.into_values() {
         let mut found = roles::compare(model, deployment, &servers, reports);
         if matches!(deployment.topology, Topology::Cluster { .. }) {
             // If cluster mode is off, the settings show it already.
-            servers.retain(|server| !cluster::is_disabled(server.answers));
+            servers.retain(|server| !cluster::is_disabled(server.reported));
             found.extend(cluster::compare(model, deployment, &servers, reports));
         }
         for (index, difference) in found {

@@ -15,7 +15,7 @@ pub(in crate::change) struct ObservedServer<'s> {
     /// The index of its report.
     pub(in crate::change) index: usize,
     pub(in crate::change) node: &'s Node,
-    pub(in crate::change) answers: &'s ServerState,
+    pub(in crate::change) reported: &'s ServerState,
 }
 
 /// The role that a server reports.
@@ -57,7 +57,7 @@ pub(in crate::change) fn compare(
     let mut out = Vec::new();
     let mut roles: Vec<(ObservedServer<'_>, ReportedRole)> = Vec::new();
     for server in servers {
-        match ReportedRole::from_info(&server.answers.info) {
+        match ReportedRole::from_info(&server.reported.info) {
             Some(role) => roles.push((*server, role)),
             None => out.push((server.index, Change::unreadable(Subject::Role, "INFO has no role"))),
         }
@@ -212,7 +212,7 @@ impl ReplicationComparison<'_> {
     ) -> Change {
         let difference = changed(self.deployment, wanted, role);
         let is_replica = |host: &str, port| self.has_address(server.node, host, port);
-        if is_syncing(&server.answers.info, &primary.answers.info, is_replica) {
+        if is_syncing(&server.reported.info, &primary.reported.info, is_replica) {
             return syncing(difference);
         }
         difference.action(fix_link(self.deployment, server, primary, self.reports))
@@ -248,7 +248,7 @@ impl ReplicationComparison<'_> {
             .roles
             .iter()
             .find(|(other, role)| other.node.id == node.id && *role == ReportedRole::Primary);
-        let replication_id = |server: &ObservedServer<'_>| server.answers.info.get("master_replid").cloned();
+        let replication_id = |server: &ObservedServer<'_>| server.reported.info.get("master_replid").cloned();
         *up && !is_known
             && primary.is_some_and(|(primary, _)| {
                 replication_id(primary).is_some_and(|id| Some(id) == replication_id(server))

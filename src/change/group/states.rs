@@ -29,7 +29,7 @@ impl<'s, T> Observation<'s, T> {
     }
 }
 
-/// The states of the nodes that were asked.
+/// The states of the nodes that were queried.
 pub(in crate::change) struct StateIndex<'s> {
     servers: ByName<'s, ServerState>,
     sentinels: ByName<'s, SentinelState>,

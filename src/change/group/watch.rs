@@ -24,8 +24,8 @@ pub(in crate::change) fn compare(
 ) {
     let by_name = StateIndex::new(states);
     for (report, (node, state)) in reports.iter_mut().zip(states) {
-        let (AnyNode::Sentinel(set, sentinel), State::Sentinel(answers)) = (node, state) else { continue };
-        let (Ok(differences), Ok(watched)) = (&mut report.outcome, &answers.watched) else { continue };
+        let (AnyNode::Sentinel(set, sentinel), State::Sentinel(reported)) = (node, state) else { continue };
+        let (Ok(differences), Ok(watched)) = (&mut report.outcome, &reported.watched) else { continue };
         for (deployment, primary, watch) in model.watches(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
             let view = WatchComparison {
@@ -35,7 +35,7 @@ pub(in crate::change) fn compare(
                 deployment,
                 initial_primary,
                 watch,
-                answers,
+                reported,
                 states: &by_name,
             };
             view.compare(watched.get(&watch.master_name), differences);
@@ -51,7 +51,7 @@ struct WatchComparison<'s> {
     deployment: &'s Deployment,
     initial_primary: &'s Node,
     watch: &'s Watch,
-    answers: &'s SentinelState,
+    reported: &'s SentinelState,
     states: &'s StateIndex<'s>,
 }
 
@@ -74,7 +74,7 @@ impl<'s> WatchComparison<'s> {
         let primary = self.known_primary(fields);
         out.extend(self.address(fields, &primary));
         out.extend(self.state(fields));
-        let Some(peers) = self.answers.around.get(&self.watch.master_name) else { return };
+        let Some(peers) = self.reported.around.get(&self.watch.master_name) else { return };
         if let MonitoredPrimary::Node(primary) = primary {
             self.replicas(primary, peers, out);
         }
@@ -123,7 +123,7 @@ impl<'s> WatchComparison<'s> {
         if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
             commands.push(set("auth-pass").password("", &login.password.value));
         }
-        let facts = |name: &str| directive(self.set.target, name)?.at(self.answers.identity.version);
+        let facts = |name: &str| directive(self.set.target, name)?.at(self.reported.identity.version);
         for setting in self.watch.settings.list() {
             let facts = facts(&setting.name);
             let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
@@ -161,7 +161,7 @@ impl<'s> WatchComparison<'s> {
             out.push(difference.action(set("quorum", &quorum)).at(Some(self.watch.quorum.span)));
         }
         // The facts about the directives are for another engine.
-        let identity = &self.answers.identity;
+        let identity = &self.reported.identity;
         if identity.engine != self.set.target.engine {
             return;
         }
@@ -212,7 +212,7 @@ impl<'s> WatchComparison<'s> {
         NodeAddresses {
             hosts: roles::hosts(self.model, self.deployment, node).collect(),
             ports: roles::ports(self.deployment, node).collect(),
-            run_id: self.server(node).state().and_then(|answers| answers.info.get("run_id").cloned()),
+            run_id: self.server(node).state().and_then(|reported| reported.info.get("run_id").cloned()),
         }
     }
 
@@ -318,8 +318,8 @@ impl<'s> WatchComparison<'s> {
         match self.server(node) {
             Observation::NotQueried => true,
             Observation::Failed => false,
-            Observation::State(answers) => {
-                let info = &answers.info;
+            Observation::State(reported) => {
+                let info = &reported.info;
                 let upstream = info.get("master_host").zip(info.get("master_port"));
                 let upstream = upstream.and_then(|(host, port)| KnownInstance::from_address(host, port));
                 let up = info.get("master_link_status").is_some_and(|status| status == "up");
@@ -335,8 +335,8 @@ impl<'s> WatchComparison<'s> {
         let known = match instances(&peers.sentinels) {
             Ok(known) => known,
             Err(refusal) => {
-                let why = format!("SENTINEL SENTINELS: {refusal}");
-                out.push(Change::unreadable(self.subject("sentinels"), why));
+                let reason = format!("SENTINEL SENTINELS: {refusal}");
+                out.push(Change::unreadable(self.subject("sentinels"), reason));
                 return;
             }
         };
@@ -349,13 +349,13 @@ impl<'s> WatchComparison<'s> {
         let observation = |peer: &Sentinel| self.states.sentinel(self.set, peer);
         for index in missing {
             // If we cannot reach the other sentinel, or it does not watch the deployment, this is reported already.
-            let watches = |answers: &SentinelState| {
-                answers.watched.as_ref().is_ok_and(|watched| watched.contains_key(&self.watch.master_name))
+            let watches = |reported: &SentinelState| {
+                reported.watched.as_ref().is_ok_and(|watched| watched.contains_key(&self.watch.master_name))
             };
             let is_expected = match observation(others[index]) {
                 Observation::NotQueried => true,
                 Observation::Failed => false,
-                Observation::State(answers) => watches(answers),
+                Observation::State(reported) => watches(reported),
             };
             if is_expected {
                 out.push(self.missing(&part(others[index])));
@@ -420,8 +420,8 @@ impl<'s> WatchComparison<'s> {
                 declared.then(|| self.changed("failover", "possible", "impossible").note(words.clone()))
             }
             Err(refusal) => {
-                let why = format!("SENTINEL CKQUORUM: {refusal}");
-                Some(Change::unreadable(self.subject("failover"), why))
+                let reason = format!("SENTINEL CKQUORUM: {refusal}");
+                Some(Change::unreadable(self.subject("failover"), reason))
             }
         }
     }
