@@ -250,7 +250,7 @@ impl ReadText for ConfinedReader {
         self.list_files(dir).map_err(|error| error.to_string())
     }
 
-    fn way_out(&self, path: &Path) -> Option<String> {
+    fn access_help(&self, path: &Path) -> Option<String> {
         let can_allow =
             self.allowed.is_some() && matches!(self.resolve(path), Err(FileError::OutsideRoots(_)));
         // The input chose the path, so a command that names it would not be safe to paste.
@@ -292,8 +292,8 @@ impl ReadText for ServerConfigReader<'_> {
         self.reader.list(dir)
     }
 
-    fn way_out(&self, path: &Path) -> Option<String> {
-        self.reader.way_out(path)
+    fn access_help(&self, path: &Path) -> Option<String> {
+        self.reader.access_help(path)
     }
 }
 

@@ -173,8 +173,9 @@ impl Files {
             match reader.read(&path) {
                 Ok(text) => self.add(&path, text, reader, depth + 1),
                 Err(why) => {
-                    let way_out = reader.way_out(&path).map(|help| format!("; {help}")).unwrap_or_default();
-                    self.missing.push((span, why + &way_out));
+                    let access_help =
+                        reader.access_help(&path).map(|help| format!("; {help}")).unwrap_or_default();
+                    self.missing.push((span, why + &access_help));
                 }
             }
         }

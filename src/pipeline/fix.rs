@@ -51,7 +51,7 @@ pub struct NewText {
 /// A reader that can tell when two paths refer to the same file.
 pub trait Files: ReadText {
     /// The canonical form of `path`.
-    fn file(&self, path: &Path) -> PathBuf {
+    fn canonical_path(&self, path: &Path) -> PathBuf {
         path.to_owned()
     }
 }
@@ -82,7 +82,7 @@ pub fn edit_and_fix(
     let patches: Vec<Patch> =
         edits.iter().map(|edit| fixer.resolve(edit, &compiled)).collect::<Option<_>>()?;
     let mut old = Outcome { compiled: vec![compiled], ..Outcome::default() };
-    let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(kind).collect());
+    let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(diagnostic_key).collect());
 
     let unsupported = [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNKNOWN_DIRECTIVE];
     let removals: Vec<Patch> = new
@@ -103,7 +103,7 @@ struct Overlay<'a> {
 
 impl ReadText for Overlay<'_> {
     fn read(&self, path: &Path) -> Result<String, String> {
-        match self.texts.get(&self.files.file(path)) {
+        match self.texts.get(&self.files.canonical_path(path)) {
             Some(text) => Ok(text.new.clone()),
             None => self.files.read(path),
         }
@@ -113,15 +113,15 @@ impl ReadText for Overlay<'_> {
         self.files.list(dir)
     }
 
-    fn way_out(&self, path: &Path) -> Option<String> {
-        self.files.way_out(path)
+    fn access_help(&self, path: &Path) -> Option<String> {
+        self.files.access_help(path)
     }
 }
 
 /// Identifies a diagnostic across edits, which move its span.
-pub(super) type Kind = (&'static Rule, String);
+pub(super) type DiagnosticKey = (&'static Rule, String);
 
-pub(super) fn kind(diagnostic: &Diagnostic) -> Kind {
+pub(super) fn diagnostic_key(diagnostic: &Diagnostic) -> DiagnosticKey {
     (diagnostic.rule, diagnostic.title.clone())
 }
 
@@ -154,7 +154,7 @@ struct Fixer<'a> {
 }
 
 impl Fixer<'_> {
-    fn fix_all(&self, mut current: Outcome, mut skipped: BTreeSet<Kind>) -> Outcome {
+    fn fix_all(&self, mut current: Outcome, mut skipped: BTreeSet<DiagnosticKey>) -> Outcome {
         let mut fixed = Vec::new();
         for _ in 0..MAX_ROUNDS {
             let pending = self.pending_fixes(&current, &skipped);
@@ -179,7 +179,7 @@ impl Fixer<'_> {
         &self,
         current: &Outcome,
         pending: &'f [PendingFix],
-        skipped: &mut BTreeSet<Kind>,
+        skipped: &mut BTreeSet<DiagnosticKey>,
     ) -> Option<(&'f [PendingFix], Outcome)> {
         let mut batch = pending;
         while !batch.is_empty() {
@@ -194,18 +194,18 @@ impl Fixer<'_> {
             if problem_counts(&next) < problem_counts(current) {
                 return Some((std::slice::from_ref(fix), next));
             }
-            skipped.insert(kind(&fix.diagnostics[0]));
+            skipped.insert(diagnostic_key(&fix.diagnostics[0]));
         }
         None
     }
 
     /// The safe fixes, in diagnostic order. A fix that overlaps an earlier one waits for the next round.
-    fn pending_fixes(&self, current: &Outcome, skipped: &BTreeSet<Kind>) -> Vec<PendingFix> {
+    fn pending_fixes(&self, current: &Outcome, skipped: &BTreeSet<DiagnosticKey>) -> Vec<PendingFix> {
         let mut pending: Vec<PendingFix> = Vec::new();
         for (spec, compiled) in current.compiled.iter().enumerate() {
             let secrets = compiled.secrets();
             for diagnostic in
-                compiled.findings.iter().filter(|diagnostic| !skipped.contains(&kind(diagnostic)))
+                compiled.findings.iter().filter(|diagnostic| !skipped.contains(&diagnostic_key(diagnostic)))
             {
                 let Some(fix) = diagnostic.fix.as_ref().filter(|fix| fix.certainty == Certainty::Sure) else {
                     continue;
@@ -225,7 +225,7 @@ impl Fixer<'_> {
 
     fn resolve(&self, edit: &Edit, compiled: &Compiled) -> Option<Patch> {
         let change = edits::resolve(edit, &compiled.sources)?;
-        let file = self.files.file(Path::new(&compiled.sources.get(change.source).name));
+        let file = self.files.canonical_path(Path::new(&compiled.sources.get(change.source).name));
         Some(Patch { file, range: change.range, text: change.text })
     }
 
@@ -237,7 +237,7 @@ impl Fixer<'_> {
             secrets.any(|secret| patch.range.start < secret.end && secret.start < patch.range.end);
         // A spec outside this run may need what would be removed from a shared layer.
         let removes_from_layer = matches!(edit, Edit::Remove { .. })
-            && self.specs.iter().all(|spec| self.files.file(spec) != patch.file);
+            && self.specs.iter().all(|spec| self.files.canonical_path(spec) != patch.file);
         (is_toml && !touches_secret && !removes_from_layer).then_some(patch)
     }
 
@@ -249,7 +249,8 @@ impl Fixer<'_> {
         for patches in patches.chunk_by(|a, b| a.file == b.file) {
             let file = &patches[0].file;
             let mut sources = current.compiled.iter().flat_map(|compiled| compiled.sources.iter());
-            let Some(source) = sources.find(|source| self.files.file(Path::new(&source.name)) == *file)
+            let Some(source) =
+                sources.find(|source| self.files.canonical_path(Path::new(&source.name)) == *file)
             else {
                 continue;
             };
@@ -275,10 +276,10 @@ pub(super) fn is_template(compiled: &Compiled, id: SourceId) -> bool {
     compiled.model.iter().flat_map(|model| &model.own.folder.files).any(|file| file.source == id)
 }
 
-fn count_by_key<'d>(diagnostics: impl Iterator<Item = &'d Diagnostic>) -> BTreeMap<Kind, usize> {
+fn count_by_key<'d>(diagnostics: impl Iterator<Item = &'d Diagnostic>) -> BTreeMap<DiagnosticKey, usize> {
     let mut counts = BTreeMap::new();
     for diagnostic in diagnostics {
-        *counts.entry(kind(diagnostic)).or_insert(0) += 1;
+        *counts.entry(diagnostic_key(diagnostic)).or_insert(0) += 1;
     }
     counts
 }

@@ -176,7 +176,7 @@ pub(crate) fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, NewT
 }
 
 impl fix::Files for ConfinedReader {
-    fn file(&self, path: &Path) -> PathBuf {
+    fn canonical_path(&self, path: &Path) -> PathBuf {
         self.resolve(path).unwrap_or_else(|_| path.to_owned())
     }
 }

@@ -11,10 +11,10 @@ pub(crate) fn extended_by(
     compiled: &[Compiled],
     files: &dyn fix::Files,
 ) -> Vec<Vec<usize>> {
-    let real_paths: Vec<PathBuf> = inputs.iter().map(|path| files.file(path)).collect();
+    let real_paths: Vec<PathBuf> = inputs.iter().map(|path| files.canonical_path(path)).collect();
     let source_paths: Vec<Vec<PathBuf>> = compiled
         .iter()
-        .map(|spec| spec.sources.iter().map(|source| files.file(Path::new(&source.name))).collect())
+        .map(|spec| spec.sources.iter().map(|source| files.canonical_path(Path::new(&source.name))).collect())
         .collect();
     let extends = |spec: usize, layer: usize| source_paths[spec].contains(&real_paths[layer]);
     // Files that extend each other remain specs, so that the cycle is reported.

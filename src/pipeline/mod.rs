@@ -60,7 +60,7 @@ impl Compiled {
             builtin::UNDEFINED_SENTINELS,
             builtin::UNDEFINED_NODE,
         ];
-        let Some(model) = &self.model else { return false };
+        let Some(model) = &self.model else { return !self.unreadable };
         let is_empty =
             model.deployments.is_empty() && model.sentinels.is_empty() && model.memcached.is_empty();
         is_empty || self.findings.iter().any(|finding| missing.contains(&finding.rule))

@@ -8,16 +8,16 @@ use crate::import::{Files, Kind, PLACES};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
 use crate::pipeline::existing::as_directives;
-use crate::pipeline::fix::{Outcome, is_template, kind};
+use crate::pipeline::fix::{Outcome, diagnostic_key, is_template};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported};
 use crate::spec::parse::{is_json, root_key_occurrences};
 
 /// A deployment or a set of sentinels.
-struct Group<'m> {
+struct VersionedGroup<'m> {
     /// Its name in reports.
     name: String,
     /// Its name in the spec.
-    own: &'m str,
+    key: &'m str,
     is_sentinels: bool,
     engine: Engine,
     versions: VersionRange,
@@ -25,25 +25,29 @@ struct Group<'m> {
     span: Span,
 }
 
-fn groups(model: &Model) -> Vec<Group<'_>> {
-    let group = |own, is_sentinels, target: Target, span| Group {
-        name: if is_sentinels { SentinelSet::folder(own) } else { String::from(own) },
-        own,
+fn groups(model: &Model) -> Vec<VersionedGroup<'_>> {
+    let group = |key, is_sentinels, target: Target, span| VersionedGroup {
+        name: if is_sentinels { SentinelSet::folder(key) } else { String::from(key) },
+        key,
         is_sentinels,
         engine: target.engine,
         versions: target.versions,
         span,
     };
-    let servers =
-        model.deployments.iter().map(|one| group(&one.name.value, false, one.target, one.version_span));
+    let servers = model
+        .deployments
+        .iter()
+        .map(|deployment| group(&deployment.name.value, false, deployment.target, deployment.version_span));
     let sentinels =
-        model.sentinels.iter().map(|one| group(&one.name.value, true, one.target, one.version_span));
-    let memcached =
-        model.memcached.iter().map(|one| group(&one.name.value, false, one.target, one.version_span));
+        model.sentinels.iter().map(|set| group(&set.name.value, true, set.target, set.version_span));
+    let memcached = model
+        .memcached
+        .iter()
+        .map(|deployment| group(&deployment.name.value, false, deployment.target, deployment.version_span));
     servers.chain(sentinels).chain(memcached).collect()
 }
 
-/// The edits after which the named deployments, or all that can, run a release.
+/// The edits that upgrade the deployments in `names`, or all compatible ones if `names` is empty.
 pub fn edits(
     compiled: &Compiled,
     (to, versions): (Option<Engine>, VersionRange),
@@ -55,78 +59,90 @@ pub fn edits(
         let known: Vec<&str> = all.iter().map(|group| group.name.as_str()).collect();
         return Err(format!("the spec has no deployment `{unknown}`; it has {}", listed(&known)));
     }
-    let is_named = |group: &&Group<'_>| names.is_empty() || names.contains(&group.name);
-    let chosen: Vec<&Group<'_>> = all.iter().filter(is_named).collect();
-    let engine = engine_of(to, versions, &chosen)?;
-    let can_run = |group: &&&Group<'_>| match engine {
+    let mut selected: Vec<_> =
+        all.iter().filter(|group| names.is_empty() || names.contains(&group.name)).collect();
+    let engine = target_engine(to, versions, &selected)?;
+    selected.retain(|group| match engine {
         Some(engine) => (group.engine == Engine::Memcached) == (engine == Engine::Memcached),
-        None => has(group.engine, versions),
-    };
-    let chosen: Vec<&Group<'_>> = chosen.iter().filter(can_run).copied().collect();
-    if chosen.is_empty() {
+        None => is_known_version(group.engine, versions),
+    });
+    if selected.is_empty() {
         return Err(format!("no deployment of the spec can run {versions}"));
     }
     let mut edits = Vec::new();
-    for group in chosen.iter().filter(|group| group.versions != versions) {
+    for group in selected.iter().filter(|group| group.versions != versions) {
         edits.push(Edit::Replace { span: group.span, text: format!("\"{versions}\"") });
     }
     let Some(engine) = engine else { return Ok(edits) };
-    let moves =
-        |group: &&Group<'_>| group.engine != engine && (group.is_sentinels || watched(model, group.own));
-    let is_chosen = |group: &Group<'_>| chosen.iter().any(|one| one.name == group.name);
-    let (together, left): (Vec<&Group<'_>>, Vec<&Group<'_>>) =
-        all.iter().filter(moves).partition(|group| is_chosen(group));
-    if !together.is_empty() && !left.is_empty() {
-        let names: Vec<&str> = together.iter().chain(&left).map(|group| group.name.as_str()).collect();
+    let is_coupled = |group: &&VersionedGroup<'_>| {
+        group.engine != engine && (group.is_sentinels || has_sentinels(model, group.key))
+    };
+    let is_selected = |group: &VersionedGroup<'_>| selected.iter().any(|other| other.name == group.name);
+    let (included, excluded): (Vec<&VersionedGroup<'_>>, Vec<&VersionedGroup<'_>>) =
+        all.iter().filter(is_coupled).partition(|group| is_selected(group));
+    if !included.is_empty() && !excluded.is_empty() {
+        let names: Vec<&str> = included.iter().chain(&excluded).map(|group| group.name.as_str()).collect();
         return Err(format!(
             "sentinels and what they watch change to {} together: name {}",
             engine.title(),
             listed(&names)
         ));
     }
-    let moved: Vec<&&Group<'_>> = chosen.iter().filter(|group| group.engine != engine).collect();
-    let sets = model.sentinels.iter().filter(|set| moved.iter().any(|group| group.span == set.version_span));
+    selected.retain(|group| group.engine != engine);
+    let sets =
+        model.sentinels.iter().filter(|set| selected.iter().any(|group| group.span == set.version_span));
     for span in sets.filter_map(|set| Some(set.spec.engine?.span)) {
         edits.push(Edit::Replace { span, text: format!("\"{engine}\"") });
     }
-    let moved: Vec<&&&Group<'_>> = moved.iter().filter(|group| !group.is_sentinels).collect();
-    let tables: BTreeSet<Engine> = moved.iter().map(|group| group.engine).collect();
-    for table in tables {
-        let moves = |own: &str| moved.iter().any(|group| group.engine == table && group.own == own);
-        let all_move =
-            all.iter().all(|group| group.is_sentinels || group.engine != table || moves(group.own));
-        for (id, source) in compiled.sources.with_ids().filter(|(id, _)| !is_template(compiled, *id)) {
-            let key = if is_json(source) { format!("\"{engine}\"") } else { engine.to_string() };
-            for (span, own) in root_key_occurrences(id, source, table.name()) {
-                match own {
-                    Some(own) if !moves(&own) => {}
-                    None if !all_move => {
-                        return Err(format!(
-                            "{} has all deployments in one table `{table}`: move those that change to `{engine}` by hand",
-                            source.name
-                        ));
-                    }
-                    _ => edits.push(Edit::Replace { span, text: key.clone() }),
-                }
+    for from in Engine::ALL {
+        let in_table = |group: &&VersionedGroup<'_>| !group.is_sentinels && group.engine == from;
+        let keys: Vec<&str> = selected.iter().copied().filter(in_table).map(|group| group.key).collect();
+        if !keys.is_empty() {
+            let moves_all = keys.len() == all.iter().filter(in_table).count();
+            edits.extend(move_deployments(compiled, &keys, moves_all, from, engine)?);
+        }
+    }
+    Ok(edits)
+}
+
+/// Moves deployments to another engine's table in every layer: `[redis.KEY]` becomes `[valkey.KEY]`.
+fn move_deployments(
+    compiled: &Compiled,
+    keys: &[&str],
+    moves_all: bool,
+    from: Engine,
+    to: Engine,
+) -> Result<Vec<Edit>, String> {
+    let mut edits = Vec::new();
+    for (id, source) in compiled.sources.with_ids().filter(|(id, _)| !is_template(compiled, *id)) {
+        let text = if is_json(source) { format!("\"{to}\"") } else { to.to_string() };
+        for (span, key) in root_key_occurrences(id, source, from.name()) {
+            if key.is_none() && !moves_all {
+                return Err(format!(
+                    "{} has all deployments in one table `{from}`: move those that change to `{to}` by hand",
+                    source.name
+                ));
+            }
+            if key.is_none_or(|key| keys.contains(&key.as_str())) {
+                edits.push(Edit::Replace { span, text: text.clone() });
             }
         }
     }
     Ok(edits)
 }
 
-/// Whether sentinels watch a deployment.
-fn watched(model: &Model, name: &str) -> bool {
-    let deployment = model.deployments.iter().find(|one| one.name.value == name);
-    deployment.is_some_and(|one| matches!(one.topology, Topology::Sentinel { .. }))
+fn has_sentinels(model: &Model, name: &str) -> bool {
+    let deployment = model.deployments.iter().find(|deployment| deployment.name.value == name);
+    deployment.is_some_and(|deployment| matches!(deployment.topology, Topology::Sentinel { .. }))
 }
 
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
 pub fn new_diagnostics(old: &Diagnostics, new: &Outcome) -> Vec<UpgradeDiagnostics> {
-    let known: BTreeSet<_> = old.iter().map(kind).collect();
+    let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
     let remaining = new.compiled.iter().map(|spec| (&spec.findings, &spec.sources, spec.secrets(), false));
     let fixed = new.fixed.iter().map(|spec| (&spec.findings, &spec.sources, spec.secrets.clone(), true));
     let batches = remaining.chain(fixed).map(|(diagnostics, sources, secrets, is_fixed)| {
-        let new = diagnostics.iter().filter(|diagnostic| !known.contains(&kind(diagnostic)));
+        let new = diagnostics.iter().filter(|diagnostic| !known.contains(&diagnostic_key(diagnostic)));
         let diagnostics = new.map(|diagnostic| Diagnostic {
             level: if is_fixed { Level::Info } else { diagnostic.level },
             // The edits refer to the upgraded text, which is not the file on disk.
@@ -138,11 +154,12 @@ pub fn new_diagnostics(old: &Diagnostics, new: &Outcome) -> Vec<UpgradeDiagnosti
     batches.filter(|batch| !batch.diagnostics.is_empty()).collect()
 }
 
-/// Keeps what the configuration files are about, with advice in their syntax. The spec that was made from them also has
-/// folders, and servers that sentinels watch.
+/// Drops the changes to what `import` added around the files (directories, placeholder servers), and converts advice to
+/// redis.conf syntax.
 pub fn only_in_files(diff: &mut Diff<'_>, files: &[Files]) {
-    let has = |kind: Kind| files.iter().any(|files| files.kind == kind);
-    let (has_servers, only_users) = (!has(Kind::Sentinel) || has(Kind::Server), !has(Kind::Server));
+    let has_kind = |kind: Kind| files.iter().any(|files| files.kind == kind);
+    let (has_servers, only_users) =
+        (!has_kind(Kind::Sentinel) || has_kind(Kind::Server), !has_kind(Kind::Server));
     diff.nodes.retain(|node| has_servers || !matches!(node.node, AnyNode::Server(..)));
     for node in &mut diff.nodes {
         let is_kept = |change: &Change| match &change.subject {
@@ -160,24 +177,24 @@ pub fn only_in_files(diff: &mut Diff<'_>, files: &[Files]) {
     diff.nodes.retain(|node| !node.changes.is_empty());
 }
 
-fn has(engine: Engine, versions: VersionRange) -> bool {
+fn is_known_version(engine: Engine, versions: VersionRange) -> bool {
     supported(engine).iter().any(|minor| minor.range.contains(versions.first))
 }
 
 /// The engine to change to; `None` if all keep theirs.
-fn engine_of(
+fn target_engine(
     to: Option<Engine>,
     versions: VersionRange,
-    chosen: &[&Group<'_>],
+    selected: &[&VersionedGroup<'_>],
 ) -> Result<Option<Engine>, String> {
-    if to.is_some() || chosen.iter().any(|group| has(group.engine, versions)) {
+    if to.is_some() || selected.iter().any(|group| is_known_version(group.engine, versions)) {
         return Ok(to);
     }
-    if let Some(other) = Engine::ALL.into_iter().find(|engine| has(*engine, versions)) {
+    if let Some(other) = Engine::ALL.into_iter().find(|engine| is_known_version(*engine, versions)) {
         return Err(format!("{versions} is a version of {}: write `--to {other}-{versions}`", other.title()));
     }
-    // A version that is newer than the catalogue. `check` says so.
-    let engines: BTreeSet<Engine> = chosen.iter().map(|group| group.engine).collect();
+    // The version is newer than the catalog, which `check` will report.
+    let engines: BTreeSet<Engine> = selected.iter().map(|group| group.engine).collect();
     match engines.first() {
         Some(engine) if engines.len() == 1 => Ok(Some(*engine)),
         _ => Err(format!("say which product you mean: `--to redis-{versions}`")),

@@ -69,7 +69,7 @@ macro_rules! record {
         }
 
         impl $crate::spec::decode::Decode for $name {
-            const WANTS: &'static str = $what;
+            const EXPECTED: &'static str = $what;
 
             fn decode(
                 node: &$crate::spec::raw::Node,
@@ -158,7 +158,7 @@ macro_rules! choice {
         }
 
         impl $crate::spec::decode::Decode for $name {
-            const WANTS: &'static str = $what;
+            const EXPECTED: &'static str = $what;
 
             fn decode(
                 node: &$crate::spec::raw::Node,

@@ -24,10 +24,10 @@ pub struct Decoder<'a> {
 /// A type that can be decoded from a value of the tree.
 pub trait Decode: Sized {
     /// Completes "expected …" in messages: `a string`, `a port`.
-    const WANTS: &'static str;
+    const EXPECTED: &'static str;
 
     /// The only valid value, if there is just one. It can then be filled in when it is missing.
-    const ONLY: Option<&'static str> = None;
+    const ONLY_VALUE: Option<&'static str> = None;
 
     /// Decodes a value. `None` means that a finding was reported.
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self>;
@@ -112,10 +112,10 @@ impl<T> Named<T> {
 }
 
 impl<T: Decode> Decode for Named<T> {
-    const WANTS: &'static str = "a table of names";
+    const EXPECTED: &'static str = "a table of names";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let mut named = Named::default();
         for (key, entry) in &table.entries {
             let Some(Name(name)) = Name::new(key, entry.key, decoder) else { continue };
@@ -134,12 +134,12 @@ impl<T: Describe> Describe for Named<T> {
 }
 
 impl<T: Decode> Decode for Vec<At<T>> {
-    const WANTS: &'static str = "a list";
+    const EXPECTED: &'static str = "a list";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let Raw::List(items) = &node.value else {
             let title = format!("expected a list, found {}", node.value.what());
-            let help = format!("put it in brackets: each item is {}", T::WANTS);
+            let help = format!("put it in brackets: each item is {}", T::EXPECTED);
             let finding = Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(help);
             let mut item_errors = Diagnostics::default();
             let is_item =
@@ -224,7 +224,7 @@ impl<'t> RecordDecoder<'t> {
         decoder: &mut Decoder<'_>,
     ) -> Option<At<T>> {
         if self.table.get(key).is_none() && !decoder.lossy {
-            self.missing.push(MissingField { key, expected: T::WANTS, only_value: T::ONLY });
+            self.missing.push(MissingField { key, expected: T::EXPECTED, only_value: T::ONLY_VALUE });
         }
         self.optional(key, decoder)
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::decode_file;
-use super::load::{self, Layers, ReadText, help, normal};
+use super::load::{self, Layers, ReadText, normalize, unreadable_help};
 use super::records::{FactsSpec, Spec};
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 
@@ -11,14 +11,14 @@ use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
-        let path = normal(&layer.join(&name.value));
+        let path = normalize(&layer.join(&name.value));
         let before = findings.len();
         match load::read(&path, reader, &mut layers.sources) {
-            Err(why) => {
-                let title = format!("cannot read the facts `{}`: {why}", name.value.escape_debug());
+            Err(reason) => {
+                let title = format!("cannot read the facts `{}`: {reason}", name.value.escape_debug());
                 findings.push(
                     Diagnostic::new(builtin::UNREADABLE_LAYER, name.span, title)
-                        .help(help(&path, reader))
+                        .help(unreadable_help(&path, reader))
                         .note("paths in `facts` are relative to the file that contains them"),
                 );
             }

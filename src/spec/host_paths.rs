@@ -16,10 +16,10 @@ impl HostPath {
 }
 
 impl Decode for HostPath {
-    const WANTS: &'static str = "an absolute path such as \"/opt/redis/bin/redis-server\"";
+    const EXPECTED: &'static str = "an absolute path such as \"/opt/redis/bin/redis-server\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         if HostPath::is_valid(text) {
             return Some(HostPath(text.clone()));
         }
@@ -54,10 +54,10 @@ impl DataDir {
 }
 
 impl Decode for DataDir {
-    const WANTS: &'static str = "an absolute path such as \"/srv/redis\"";
+    const EXPECTED: &'static str = "an absolute path such as \"/srv/redis\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let Some(problem) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
         let title = format!("`{}` cannot be a data folder: it is {problem}", text.escape_debug());
         let help = "write the absolute path of a folder that only this server uses, such as \"/srv/redis\"";

@@ -214,10 +214,10 @@ impl fmt::Display for KeyTemplate {
 }
 
 impl Decode for KeyTemplate {
-    const WANTS: &'static str = "a key such as \"user:{user_id:int}:profile\"";
+    const EXPECTED: &'static str = "a key such as \"user:{user_id:int}:profile\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match text.parse() {
             Ok(key) => Some(key),
             Err(help) => {

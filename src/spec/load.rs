@@ -36,14 +36,14 @@ pub trait ReadText {
     /// The text at a path, or why there is none (`No such file or directory`).
     fn read(&self, path: &Path) -> Result<String, String>;
 
-    /// The files below a folder as relative paths with `/` separators, in any order, or why they cannot be listed.
-    /// Only template folders are listed, so readers without folders can keep this default.
-    fn list(&self, folder: &Path) -> Result<Vec<String>, String> {
-        Err(format!("there are no folders here, and {} would be one", folder.display()))
+    /// The files below a directory as relative paths with `/` separators, in any order, or why they cannot be listed.
+    /// Only template directories are listed, so readers without directories can keep this default.
+    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+        Err(format!("there are no folders here, and {} would be one", dir.display()))
     }
 
     /// What to do if a spec is not allowed to read a path; `None` if that is not the reason.
-    fn way_out(&self, _: &Path) -> Option<String> {
+    fn access_help(&self, _: &Path) -> Option<String> {
         None
     }
 }
@@ -70,10 +70,9 @@ pub(super) fn read(path: &Path, reader: &dyn ReadText, sources: &mut Sources) ->
     Ok(sources.add(path.to_string_lossy(), text))
 }
 
-/// Help for a path that cannot be read.
-pub(super) fn help(path: &Path, reader: &dyn ReadText) -> String {
+pub(super) fn unreadable_help(path: &Path, reader: &dyn ReadText) -> String {
     let correct = || format!("correct the path, or make `{}` readable", path.display());
-    reader.way_out(path).unwrap_or_else(correct)
+    reader.access_help(path).unwrap_or_else(correct)
 }
 
 /// The merged layers of one spec, still untyped.
@@ -109,7 +108,7 @@ pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Diagnostics) -> L
             let name = path.to_string_lossy().into_owned();
             let title = format!("cannot read `{name}`: {reason}");
             let mut finding = Diagnostic::at(builtin::UNREADABLE_LAYER, Place::Named(name), title);
-            finding.help.extend(reader.way_out(path).map(Into::into));
+            finding.help.extend(reader.access_help(path).map(Into::into));
             loader.findings.push(finding);
         }
         Ok(id) => {
@@ -138,13 +137,13 @@ impl Loader<'_> {
             Ok(table) => table,
             Err(error) => {
                 self.layers.has_syntax_error = true;
-                self.merged.insert(normal(path));
+                self.merged.insert(normalize(path));
                 return self.findings.push(*error);
             }
         };
         extract_unset(&mut table, self.findings);
 
-        self.stack.push((normal(path), None));
+        self.stack.push((normalize(path), None));
         for (base, span) in self.take_extended_paths(&mut table) {
             self.load_base(path, &base, span);
         }
@@ -200,7 +199,7 @@ impl Loader<'_> {
     }
 
     fn load_base(&mut self, from: &Path, base: &str, span: Span) {
-        let path = normal(&from.parent().unwrap_or(Path::new("")).join(base));
+        let path = normalize(&from.parent().unwrap_or(Path::new("")).join(base));
         if let Some(start) = self.stack.iter().position(|(ancestor, _)| *ancestor == path) {
             return self.report_cycle(start, &path, span);
         }
@@ -218,7 +217,7 @@ impl Loader<'_> {
                 let title = format!("cannot read the layer `{base}`: {reason}");
                 self.findings.push(
                     Diagnostic::new(builtin::UNREADABLE_LAYER, span, title)
-                        .help(help(&path, self.reader))
+                        .help(unreadable_help(&path, self.reader))
                         .note("paths in `extends` are relative to the file that contains them. A layer may be an empty file"),
                 );
             }
@@ -246,7 +245,7 @@ impl Loader<'_> {
 }
 
 /// The path without `.` and, as far as possible without reading the disk, without `..`.
-pub(super) fn normal(path: &Path) -> PathBuf {
+pub(super) fn normalize(path: &Path) -> PathBuf {
     let mut out = PathBuf::new();
     for component in path.components() {
         match component {

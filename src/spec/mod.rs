@@ -63,43 +63,30 @@ fn decode_file<T: Decode>(id: SourceId, toml: &str, findings: &mut Diagnostics) 
 
 #[cfg(test)]
 mod tests {
-    use crate::diagnostic::{Rule, builtin};
-    use std::path::Path;
-
-    use super::*;
-    use crate::testing::diagnose;
-
-    fn read(text: &'static str) -> (Option<Spec>, Vec<(&'static Rule, String, String)>) {
-        let mut findings = Diagnostics::default();
-        let layers = load(Path::new("a.toml"), &MemoryFiles::new(&[("a.toml", text)]), &mut findings);
-        let spec = decode(&layers, &mut findings);
-        findings.sort();
-        let list = findings.iter().map(|finding| {
-            let at = finding.span().map(|span| layers.sources.locate(span).at.line.to_string());
-            (finding.rule, at.unwrap_or_default(), finding.title.clone())
-        });
-        let list = list.collect();
-        (spec, list)
-    }
+    use crate::pipeline::example::compile_example;
+    use crate::testing::{diagnose, rule_names};
 
     #[test]
     fn every_mistake_is_one_finding() {
-        let (spec, findings) = read(
+        let compiled = compile_example(
             "format = 1\nname = \"x\"\n\
              [hosts]\na = { address = \"10.0.0.1\", zoen = \"z\" }\nb = { zone = \"z\" }\n\
              [redis.s]\nversion = 7.2\ntopology = \"sentinal\"\nport = 70000\nhosts = \"a\"\n",
+            &[],
         );
-        assert!(spec.is_some());
-        let kinds: Vec<_> = findings.iter().map(|(code, line, _)| (code.name, line.as_str())).collect();
+        let findings = &compiled.findings;
+        let line = |span| compiled.sources.locate(span).at.line;
+        let kinds: Vec<_> =
+            findings.iter().map(|finding| (finding.rule.name, line(finding.span().unwrap()))).collect();
         assert_eq!(
             kinds,
             [
-                ("unknown-key", "4"),
-                ("missing-key", "5"),
-                ("invalid-field", "7"),
-                ("invalid-field", "8"),
-                ("invalid-field", "9"),
-                ("wrong-type", "10"),
+                ("unknown-key", 4),
+                ("missing-key", 5),
+                ("invalid-field", 7),
+                ("invalid-field", 8),
+                ("invalid-field", 9),
+                ("wrong-type", 10),
             ],
             "{findings:#?}"
         );
@@ -107,27 +94,28 @@ mod tests {
 
     #[test]
     fn bounds_are_checked() {
-        let (_, findings) = read(
-            "format = 1\nname = \"x\"\n[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\nshards = 0\n",
+        let findings = diagnose(
+            "format = 1\nname = \"x\"\nhosts.a.address = '127.0.0.1'\n[redis.s]\nhosts = ['a']\n\
+             version = \"7.2\"\ntopology = \"cluster\"\nshards = 0\n",
         );
         assert_eq!(findings.len(), 1);
-        assert_eq!(findings[0].2, "`shards` must be 1 to 1000 shards");
+        assert_eq!(findings[0].title, "`shards` must be 1 to 1000 shards");
     }
 
     #[test]
     fn a_secret_in_the_spec_is_reported_and_not_shown() {
-        let (_, findings) = read(
-            "format = 1\nname = \"x\"\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\n\
+        let findings = diagnose(
+            "format = 1\nname = \"x\"\nhosts.a.address = '127.0.0.1'\n[redis.s]\nhosts = ['a']\n\
+             version = \"7.2\"\ntopology = \"standalone\"\n\
              users.app.passwords = [\"hunter2\"]\n",
         );
-        assert_eq!(findings.iter().map(|f| f.0).collect::<Vec<_>>(), [builtin::LITERAL_SECRET]);
-        assert!(!findings[0].2.contains("hunter2"));
+        assert_eq!(findings.iter().map(|finding| finding.rule.name).collect::<Vec<_>>(), ["literal-secret"]);
+        assert!(!findings[0].title.contains("hunter2"));
     }
 
     #[test]
     fn a_misspelled_required_key_is_one_finding() {
-        let (_, findings) = read("format = 1\nnmae = \"x\"\n");
-        assert_eq!(findings.iter().map(|f| f.0).collect::<Vec<_>>(), [builtin::UNKNOWN_KEY]);
+        assert_eq!(rule_names("format = 1\nnmae = \"x\"\n"), ["unknown-key"]);
     }
 
     #[test]

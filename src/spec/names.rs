@@ -61,7 +61,7 @@ impl Name {
 }
 
 impl Decode for Name {
-    const WANTS: &'static str = String::WANTS;
+    const EXPECTED: &'static str = String::EXPECTED;
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         Name::new(&String::decode(node, decoder)?, node.span, decoder)
@@ -89,10 +89,10 @@ fn is_account(text: &str) -> bool {
 }
 
 impl Decode for Account {
-    const WANTS: &'static str = "the name or number of a user or group";
+    const EXPECTED: &'static str = "the name or number of a user or group";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         if is_account(text) {
             return Some(Account(text.clone()));
         }

@@ -12,12 +12,12 @@ use crate::servers::catalog::VersionRange;
 use crate::servers::value::parse_size;
 
 impl Decode for bool {
-    const WANTS: &'static str = "`true` or `false`";
+    const EXPECTED: &'static str = "`true` or `false`";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
             Raw::Bool(flag) => Some(flag),
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -30,12 +30,12 @@ impl Describe for bool {
 }
 
 impl Decode for i64 {
-    const WANTS: &'static str = "an integer";
+    const EXPECTED: &'static str = "an integer";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
             Raw::Integer(number) => Some(number),
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -49,7 +49,7 @@ impl Describe for i64 {
 }
 
 impl Decode for String {
-    const WANTS: &'static str = "a string";
+    const EXPECTED: &'static str = "a string";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
@@ -60,7 +60,7 @@ impl Decode for String {
                 decoder,
             ),
             Raw::Text(text) => Some(text.clone()),
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -83,8 +83,8 @@ impl Format {
 }
 
 impl Decode for Format {
-    const WANTS: &'static str = "the version of the language";
-    const ONLY: Option<&'static str> = Some("1");
+    const EXPECTED: &'static str = "the version of the language";
+    const ONLY_VALUE: Option<&'static str> = Some("1");
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let number = i64::decode(node, decoder)?;
@@ -124,10 +124,10 @@ impl fmt::Display for Port {
 }
 
 impl Decode for Port {
-    const WANTS: &'static str = "a port, 1 to 65535";
+    const EXPECTED: &'static str = "a port, 1 to 65535";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Integer(number) = node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Integer(number) = node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match u16::try_from(number) {
             Ok(port) if port > 0 => Some(Port(port)),
             _ => invalid(node.span, format!("{number} is not a port"), "ports are 1 to 65535", decoder),
@@ -148,7 +148,7 @@ impl Describe for Port {
 pub struct Size(pub u64);
 
 impl Decode for Size {
-    const WANTS: &'static str = "a size such as \"512mb\" or \"4gb\"";
+    const EXPECTED: &'static str = "a size such as \"512mb\" or \"4gb\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
@@ -163,7 +163,7 @@ impl Decode for Size {
                     invalid(node.span, title, &reason.to_string(), decoder)
                 }
             },
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -181,7 +181,7 @@ impl Describe for Size {
 }
 
 impl Decode for VersionRange {
-    const WANTS: &'static str = "a version such as \"7.2\" or \"7.2.6\"";
+    const EXPECTED: &'static str = "a version such as \"7.2\" or \"7.2.6\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
@@ -197,7 +197,7 @@ impl Decode for VersionRange {
                 let help = "write it in quotes: as numbers, 8.10 and 8.1 are the same";
                 invalid(node.span, "a version is a string, not a number", help, decoder)
             }
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -264,7 +264,7 @@ impl SecretRef {
 }
 
 impl Decode for SecretRef {
-    const WANTS: &'static str = "a reference to a secret, `{ env = \"NAME\" }` or `{ file = \"/path\" }`";
+    const EXPECTED: &'static str = "a reference to a secret, `{ env = \"NAME\" }` or `{ file = \"/path\" }`";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         if matches!(node.value, Raw::Text(_) | Raw::Integer(_)) {
@@ -308,7 +308,7 @@ impl Decode for SecretRef {
                 invalid(node.span, "a secret has one source", "keep either `env` or `file`", decoder)
             }
             (None, None) if matches!(&node.value, Raw::Table(table) if !table.entries.is_empty()) => None,
-            (None, None) => wrong_type(node, Self::WANTS, decoder),
+            (None, None) => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -333,7 +333,7 @@ record! {
 }
 
 impl Decode for UserPassword {
-    const WANTS: &'static str = SecretRef::WANTS;
+    const EXPECTED: &'static str = SecretRef::EXPECTED;
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let mut node = node.clone();
@@ -410,7 +410,7 @@ impl<T> fmt::Debug for OneOrMany<T> {
 }
 
 impl<T: Decode> Decode for OneOrMany<T> {
-    const WANTS: &'static str = T::WANTS;
+    const EXPECTED: &'static str = T::EXPECTED;
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
@@ -443,11 +443,11 @@ impl fmt::Display for Date {
 }
 
 impl Decode for Date {
-    const WANTS: &'static str = "a date such as 2027-03-01";
+    const EXPECTED: &'static str = "a date such as 2027-03-01";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let (Raw::Datetime(text) | Raw::Text(text)) = &node.value else {
-            return wrong_type(node, Self::WANTS, decoder);
+            return wrong_type(node, Self::EXPECTED, decoder);
         };
         match text.parse::<toml::value::Datetime>() {
             Ok(toml::value::Datetime { date: Some(date), time: None, offset: None }) => {
@@ -502,10 +502,10 @@ impl ArtifactPath {
 }
 
 impl Decode for ArtifactPath {
-    const WANTS: &'static str = "a file name or a relative path such as \"monitoring/targets.json\"";
+    const EXPECTED: &'static str = "a file name or a relative path such as \"monitoring/targets.json\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match ArtifactPath::rejection_reason(text) {
             None => Some(ArtifactPath(text.clone())),
             Some(reason) => {
@@ -534,7 +534,7 @@ impl Describe for ArtifactPath {
 pub struct FileMode(pub u32);
 
 impl Decode for FileMode {
-    const WANTS: &'static str = "permissions such as \"0644\" or \"0755\"";
+    const EXPECTED: &'static str = "permissions such as \"0644\" or \"0755\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         let text = match &node.value {
@@ -543,7 +543,7 @@ impl Decode for FileMode {
                 let help = "write it as a string, such as \"0644\": TOML would read the number as decimal";
                 return invalid(node.span, "permissions are a string, not a number", help, decoder);
             }
-            _ => return wrong_type(node, Self::WANTS, decoder),
+            _ => return wrong_type(node, Self::EXPECTED, decoder),
         };
         let has_three_digits = text.len() == 3 || text.len() == 4 && text.starts_with('0');
         let mode = u32::from_str_radix(text, 8).ok().filter(|_| has_three_digits && !text.starts_with('+'));

@@ -11,10 +11,10 @@ use crate::diagnostic::{Diagnostic, builtin};
 pub struct SecretFile(pub String);
 
 impl Decode for SecretFile {
-    const WANTS: &'static str = "an absolute path such as \"/run/secrets/sessions\"";
+    const EXPECTED: &'static str = "an absolute path such as \"/run/secrets/sessions\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         if text.len() > 1 && text.starts_with('/') {
             return Some(SecretFile(text.clone()));
         }

@@ -99,7 +99,7 @@ pub enum Presence {
 }
 
 impl Presence {
-    // Named after the words in `record!`.
+    // `record!` calls these by the keywords `required` and `optional`.
     pub(super) const fn required() -> Self {
         Presence::Required
     }

@@ -1,35 +1,33 @@
-//! Reads the spec's template folder. Their content is checked elsewhere.
+//! Loads the spec's custom templates. `render` validates them.
 
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::Spec;
-use super::load::{self, Layers, ReadText, help, normal};
+use super::load::{self, Layers, ReadText, normalize, unreadable_help};
 use crate::diagnostic::{At, Diagnostic, Diagnostics, SourceId, Span, builtin};
 
-/// The extension of templates. Other files in the folder are ignored.
-const ENDING: &str = ".j2";
+/// The extension of templates. Other files in the directory are ignored.
+const EXTENSION: &str = ".j2";
 
-/// A folder of templates.
+/// A directory of templates.
 #[derive(Debug, Clone, Default)]
 pub struct TemplateFolder {
-    /// The folder as written in the spec, if it has one.
+    /// The directory as written in the spec, if it has one.
     pub place: Option<At<String>>,
-    /// Its templates by name.
+    /// Sorted by name.
     pub files: Vec<TemplateFile>,
-    /// Something in it could not be read, so a missing template proves nothing.
+    /// A file was unreadable, so a template that seems to be missing may exist.
     pub lossy: bool,
 }
 
-/// A template.
 #[derive(Clone)]
 pub struct TemplateFile {
-    /// Its path in the folder with `/` separators: the name that other templates use for it.
+    /// Its path in the directory with `/` separators: the name that other templates use for it.
     pub name: String,
     /// The source of its text, for spans.
     pub source: SourceId,
-    /// Its text.
     pub text: Arc<str>,
 }
 
@@ -41,64 +39,63 @@ impl fmt::Debug for TemplateFile {
 }
 
 impl TemplateFolder {
-    /// The template of a name.
     pub fn get(&self, name: &str) -> Option<&TemplateFile> {
-        let at = self.files.binary_search_by(|file| file.name.as_str().cmp(name)).ok()?;
-        self.files.get(at)
+        let index = self.files.binary_search_by(|file| file.name.as_str().cmp(name)).ok()?;
+        self.files.get(index)
     }
 }
 
-/// Reads the template folder into the layers, if the spec has one: all `.j2` files.
+/// Reads the template directory into the layers, if the spec has one: all `.j2` files.
 /// The path is relative to the layer that sets it.
 pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
-    let Some(place) = &spec.templates else { return };
-    let layer = Path::new(&layers.sources.get(place.span.source).name).parent().unwrap_or(Path::new(""));
-    let folder = normal(&layer.join(&place.value));
-    let mut read = TemplateFolder { place: Some(place.clone()), ..TemplateFolder::default() };
-    match reader.list(if folder.as_os_str().is_empty() { Path::new(".") } else { &folder }) {
-        Err(why) => {
-            read.lossy = true;
+    let Some(declared) = &spec.templates else { return };
+    let layer = Path::new(&layers.sources.get(declared.span.source).name).parent().unwrap_or(Path::new(""));
+    let dir = normalize(&layer.join(&declared.value));
+    let mut templates = TemplateFolder { place: Some(declared.clone()), ..TemplateFolder::default() };
+    match reader.list(if dir.as_os_str().is_empty() { Path::new(".") } else { &dir }) {
+        Err(reason) => {
+            templates.lossy = true;
             let title =
-                format!("cannot read the folder of templates `{}`: {why}", place.value.escape_debug());
+                format!("cannot read the folder of templates `{}`: {reason}", declared.value.escape_debug());
             findings.push(
-                Diagnostic::new(builtin::UNREADABLE_TEMPLATE, place.span, title)
-                    .help(help(&folder, reader))
+                Diagnostic::new(builtin::UNREADABLE_TEMPLATE, declared.span, title)
+                    .help(unreadable_help(&dir, reader))
                     .note("the path is relative to the file that contains it"),
             );
         }
         Ok(mut names) => {
             names.sort();
             for name in names.into_iter().filter(|name| !is_hidden(name)) {
-                if name.ends_with(ENDING) {
-                    read.file(&folder, name, place.span, layers, reader, findings);
+                if name.ends_with(EXTENSION) {
+                    templates.add_file(&dir, name, declared.span, layers, reader, findings);
                 }
             }
         }
     }
-    layers.templates = read;
+    layers.templates = templates;
 }
 
 impl TemplateFolder {
-    fn file(
+    fn add_file(
         &mut self,
-        folder: &Path,
+        dir: &Path,
         name: String,
         span: Span,
         layers: &mut Layers,
         reader: &dyn ReadText,
         findings: &mut Diagnostics,
     ) {
-        let path = folder.join(&name);
+        let path = dir.join(&name);
         match load::read(&path, reader, &mut layers.sources) {
             Ok(source) => {
                 let text = layers.sources.get(source).text.as_str().into();
                 self.files.push(TemplateFile { name, source, text });
             }
-            Err(why) => {
+            Err(reason) => {
                 self.lossy = true;
-                let title = format!("cannot read the template `{}`: {why}", name.escape_debug());
+                let title = format!("cannot read the template `{}`: {reason}", name.escape_debug());
                 let mut finding = Diagnostic::new(builtin::UNREADABLE_TEMPLATE, span, title);
-                finding.help.extend(reader.way_out(&path).map(Into::into));
+                finding.help.extend(reader.access_help(&path).map(Into::into));
                 findings.push(finding);
             }
         }

@@ -11,6 +11,7 @@ use crate::change::Baseline;
 use crate::diagnostic::counted;
 use crate::report::drift::Report;
 use crate::report::{self, Options};
+use crate::spec::secrets;
 
 /// How long a new entry is valid, in days.
 const DAYS: i64 = 90;
@@ -52,7 +53,9 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
     match Baseline::read(&name, &text) {
         Ok(baseline) => Ok(Some((name, baseline))),
         Err((sources, findings)) => {
-            let options = Options { color: output.color_err(), redact: &[] };
+            let redact: Vec<_> =
+                sources.with_ids().flat_map(|(id, source)| secrets::in_layer(id, source)).collect();
+            let options = Options { color: output.color_err(), redact: &redact };
             output.err(report::human::render(&findings, &sources, &options));
             Err(Stop::Reported(Exit::Usage))
         }

@@ -1,18 +1,18 @@
-//! Files that teams render from their own templates.
+//! Files that teams render from custom templates.
 
 use crate::diagnostic::At;
 use crate::spec::decode::{choice, record};
 use crate::spec::scalars::{ArtifactPath, FileMode};
 
 record! {
-    /// A file rendered from your own template, once or for each node or deployment.
+    /// A file rendered from a custom template, once or for each node or deployment.
     "an artifact"
     pub struct ArtifactSpec {
-        /// The template: a file in the `templates` folder.
+        /// The template: a file in the `templates` directory.
         template: required String,
         /// Whether there is one file for each node, deployment or user, or one in total.
         per: required Per,
-        /// The file's name, or its path below the folder of the node, the deployment, the user, or the whole output.
+        /// The file's name, or its path below the directory of the node, the deployment, the user, or the whole output.
         path: required ArtifactPath,
         /// Its permissions (`"0644"` if absent).
         mode: optional FileMode,
@@ -27,9 +27,9 @@ choice! {
     /// What a file is rendered for.
     "a scope of artifacts"
     pub enum Per {
-        /// One file for each node, in the node's folder.
+        /// One file for each node, in the node's directory.
         Node = "node",
-        /// One file for each deployment and set of sentinels, in its folder.
+        /// One file for each deployment and set of sentinels, in its directory.
         Deployment = "deployment",
         /// A single file at the top of the output.
         Architecture = "architecture",

@@ -39,7 +39,7 @@ record! {
 pub struct Reason(pub String);
 
 impl Decode for Reason {
-    const WANTS: &'static str = "a reason, in quotes";
+    const EXPECTED: &'static str = "a reason, in quotes";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
@@ -50,7 +50,7 @@ impl Decode for Reason {
                 decoder,
             ),
             Raw::Text(text) => Some(Reason(text.clone())),
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }

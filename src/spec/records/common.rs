@@ -48,10 +48,10 @@ choice! {
 pub struct Sysctl(pub Vec<(At<String>, At<String>)>);
 
 impl Decode for Sysctl {
-    const WANTS: &'static str = "a table of kernel settings, `{ \"vm.overcommit_memory\" = 1 }`";
+    const EXPECTED: &'static str = "a table of kernel settings, `{ \"vm.overcommit_memory\" = 1 }`";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let mut settings = Vec::new();
         flatten("", table, &mut settings, decoder);
         Some(Sysctl(settings))
@@ -118,10 +118,10 @@ pub struct ConfigEntry {
 }
 
 impl Decode for Config {
-    const WANTS: &'static str = "a table of the server's own settings";
+    const EXPECTED: &'static str = "a table of the server's own settings";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let entries = table
             .entries
             .iter()
@@ -194,13 +194,13 @@ pub enum LoadedModules {
 }
 
 impl Decode for LoadedModules {
-    const WANTS: &'static str = "a list of modules, or `true` for any";
+    const EXPECTED: &'static str = "a list of modules, or `true` for any";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
             Raw::Bool(any) => Some(LoadedModules::Any(*any)),
             Raw::List(_) => Vec::decode(node, decoder).map(LoadedModules::Named),
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -226,7 +226,7 @@ record! {
     /// The ACL user that `drift` logs in as.
     "an observer"
     pub struct ObserverSpec {
-        /// The ACL user. It gets exactly the rights that `drift` needs.
+        /// The ACL user. It gets exactly the permissions that `drift` needs.
         user: required String,
         /// Its password.
         password: required SecretRef,
@@ -251,7 +251,7 @@ record! {
         key_file_password: optional SecretRef,
         /// The file with certificate authorities: a path on the host.
         ca_cert_file: optional String,
-        /// A folder with certificate authorities: a path on the host.
+        /// A directory with certificate authorities: a path on the host.
         ca_cert_dir: optional String,
         /// The name that all certificates of these servers are valid for. `drift` checks it before it logs in (the
         /// `address` of the host if absent).
@@ -282,9 +282,9 @@ record! {
     /// What differs on one node.
     "a node"
     pub struct NodeSpec {
-        /// Its port (follows from the deployment's if absent).
+        /// Its port (derived from the deployment's if absent).
         port: optional crate::spec::scalars::Port,
-        /// Its data folder (follows from the deployment's if absent).
+        /// Its data directory (derived from the deployment's if absent).
         data_dir: optional DataDir,
         /// Server settings that override the deployment's.
         config: optional Config,
@@ -318,7 +318,7 @@ choice! {
 }
 
 choice! {
-    /// The kind of disk that the data folder is on.
+    /// The kind of disk that the data directory is on.
     "a kind of disk"
     pub enum Disk {
         /// Local flash or better.
@@ -374,7 +374,7 @@ impl std::ops::Deref for Lint {
 }
 
 impl Decode for Lint {
-    const WANTS: &'static str =
+    const EXPECTED: &'static str =
         "a lint level, `\"allow\"` or `{ level = \"allow\", reason = \"…\", until = 2027-03-01 }`";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
@@ -384,7 +384,7 @@ impl Decode for Lint {
                 Some(Lint(LintSpec { level, reason: None, until: None }))
             }
             Raw::Table(_) => LintSpec::decode(node, decoder).map(Lint),
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }

@@ -33,21 +33,21 @@ record! {
         shards: optional i64,
         /// The sentinels that watch it, in a sentinel deployment.
         sentinel: optional SentinelUse,
-        /// The user that replicas log in as on their primary. Its rights are derived.
+        /// The user that replicas log in as on their primary. Its permissions are derived.
         replication: optional Credentials,
-        /// The user that `drift` logs in as. Its rights are derived.
+        /// The user that `drift` logs in as. Its permissions are derived.
         observer: optional ObserverSpec,
-        /// Certificates, and who must speak TLS.
+        /// Certificates, and which connections use TLS.
         tls: optional TlsSpec,
         /// What the servers were compiled with, if it differs from the usual build.
         build: optional BuildSpec,
-        /// The folder for data on the host (`/var/lib/ENGINE/NAME-PORT` if absent). Nodes whose names end in their
-        /// port get their own folder in it.
+        /// The directory for data on the host (`/var/lib/ENGINE/NAME-PORT` if absent). Nodes whose names end in their
+        /// port get their own directory in it.
         data_dir: optional DataDir,
-        /// The folder on the host where rendered files are installed, one folder for each node
+        /// The directory on the host where rendered files are installed, one directory for each node
         /// (`/etc/cachewright/NAME` if absent).
         install_dir: optional HostPath,
-        /// The system user and the program that run the servers.
+        /// The system user and the binary that run the servers.
         service: optional ServiceSpec,
         /// The failure that it must survive. `check` proves that it does (nothing is proven if absent).
         survives: optional Survives,
@@ -55,7 +55,7 @@ record! {
         purpose: optional Purpose,
         /// How many bytes clients write per second: a number, or a string such as `"5mb"`.
         write_rate: optional Size,
-        /// The kind of disk that the data folder is on.
+        /// The kind of disk that the data directory is on.
         disk: optional Disk,
         /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.
         profiles: optional Vec<At<String>>,
@@ -67,7 +67,7 @@ record! {
         nodes: NodeSpec,
         /// ACL users, by name. If any are declared, the default user is off unless it is declared too.
         users: UserSpec,
-        /// The pinned place of each node of a cluster, by node name. `place --write` generates this table.
+        /// The pinned host, port and role of each node of a cluster, by node name. `place --write` generates this table.
         pins: PinSpec,
         /// Lint levels for this deployment, by rule name. They override the spec's.
         lints: Lint,
@@ -113,7 +113,7 @@ impl Describe for Replicas {
 }
 
 impl Decode for Replicas {
-    const WANTS: &'static str = "a list of hosts, or in a cluster a number per shard";
+    const EXPECTED: &'static str = "a list of hosts, or in a cluster a number per shard";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
@@ -126,7 +126,7 @@ impl Decode for Replicas {
                     crate::spec::decode::invalid(node.span, title, &help, decoder)
                 }
             },
-            _ => wrong_type(node, Self::WANTS, decoder),
+            _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
@@ -165,10 +165,10 @@ impl Describe for SentinelUse {
 }
 
 impl Decode for SentinelUse {
-    const WANTS: &'static str = "a table, `{ set = \"main\", quorum = 2 }`";
+    const EXPECTED: &'static str = "a table, `{ set = \"main\", quorum = 2 }`";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let record_keys = || WatchSpec::RECORD.fields.iter().map(|field| field.key);
         let is_key = |name: &str| record_keys().any(|key| key == name);
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a

@@ -20,7 +20,7 @@ record! {
         r#type: optional DataType,
         /// How the rendered client fills it (if absent, `cache-aside` for strings and hashes, else `none`).
         strategy: optional Strategy,
-        /// The longest time that an entry lives (forever if absent). The client takes off up to 10% at random.
+        /// The longest time that an entry lives (forever if absent). The client subtracts up to 10% at random.
         ttl: optional Ttl,
         /// Groups of entries that are invalidated together, with parameters of the key: `["user:{user_id}"]`.
         tags: optional Vec<At<KeyTemplate>>,
@@ -66,7 +66,7 @@ choice! {
 }
 
 choice! {
-    /// How a keyspace is kept in line with the database.
+    /// How a keyspace is kept in sync with the database.
     "a strategy"
     pub enum Strategy {
         /// Load on a miss. The application writes to the database, and invalidates.
@@ -85,10 +85,10 @@ choice! {
 pub struct Ttl(pub u64);
 
 impl Decode for Ttl {
-    const WANTS: &'static str = "a time such as \"30s\" or \"1h\"";
+    const EXPECTED: &'static str = "a time such as \"30s\" or \"1h\"";
 
     fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::WANTS, decoder) };
+        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match parse_duration(text) {
             Ok(time) if !time.is_zero() && time.subsec_nanos() == 0 => Some(Ttl(time.as_secs())),
             _ => {

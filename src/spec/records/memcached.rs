@@ -20,10 +20,10 @@ record! {
         port: optional Port,
         /// What the servers were compiled with, if it differs from the usual build.
         build: optional BuildSpec,
-        /// The folder on the host where rendered files are installed, one folder for each node
+        /// The directory on the host where rendered files are installed, one directory for each node
         /// (`/etc/cachewright/NAME` if absent).
         install_dir: optional HostPath,
-        /// The system user and the program that run the servers.
+        /// The system user and the binary that run the servers.
         service: optional ServiceSpec,
         /// What its data is for.
         purpose: optional Purpose,

@@ -20,7 +20,7 @@ record! {
         format: required Format,
         /// What the spec describes, in one word. Rendered files mention it.
         name: required Name,
-        /// A folder with templates, relative to this file. Declare the files that they render under `artifacts`.
+        /// A directory with templates, relative to this file. Declare the files that they render under `artifacts`.
         templates: optional String,
         /// Files with facts about servers that this cachewright does not know, such as a newer release or your own
         /// build. Paths are relative to this file. Deployments with the same version use them.
@@ -45,7 +45,7 @@ record! {
         keyspaces: KeyspaceSpec,
         /// Lint levels for the whole spec, by rule name.
         lints: Lint,
-        /// More files to render from your own templates, by name.
+        /// More files to render from custom templates, by name.
         artifacts: ArtifactSpec,
     }
 }

@@ -20,21 +20,21 @@ record! {
         hosts: required Vec<At<String>>,
         /// The port (26379 if absent); further sentinels on the same host count up from it.
         port: optional Port,
-        /// The user that they log in as on the servers that they watch. Its rights are derived.
+        /// The user that they log in as on the servers that they watch. Its permissions are derived.
         auth: optional Credentials,
-        /// The user that `drift` logs in as on the sentinels (6.2 and later). Its rights are derived.
+        /// The user that `drift` logs in as on the sentinels (6.2 and later). Its permissions are derived.
         observer: optional ObserverSpec,
-        /// Certificates, and who must speak TLS.
+        /// Certificates, and which connections use TLS.
         tls: optional TlsSpec,
         /// What they were compiled with, if it differs from the usual build.
         build: optional BuildSpec,
-        /// The folder with their file (`/var/lib/ENGINE/sentinel-NAME-PORT` if absent). Nodes whose names end in
-        /// their port get their own folder in it.
+        /// The directory with their file (`/var/lib/ENGINE/sentinel-NAME-PORT` if absent). Nodes whose names end in
+        /// their port get their own directory in it.
         data_dir: optional DataDir,
-        /// The folder on the host where rendered files are installed, one folder for each node
+        /// The directory on the host where rendered files are installed, one directory for each node
         /// (`/etc/cachewright/sentinels-NAME` if absent).
         install_dir: optional HostPath,
-        /// The system user and the program that run the sentinels.
+        /// The system user and the binary that run the sentinels.
         service: optional ServiceSpec,
         /// Settings of sentinel.conf that apply to the whole sentinel.
         config: optional Config,

@@ -11,7 +11,7 @@ record! {
         user: optional Account,
         /// The group (the user's own if only the user is set).
         group: optional Account,
-        /// The server's program; sentinels run it with `--sentinel`.
+        /// The server's binary; sentinels run it with `--sentinel`.
         program: optional HostPath,
     }
 }
