@@ -70,8 +70,9 @@ fn the_schema_of_a_spec_knows_what_its_facts_bring() {
     let printed = run(folder.path(), &["schema", "spec.toml"]);
     let schema: serde_json::Value = serde_json::from_str(&printed.out).unwrap();
     for table in ["redis", "any", "sentinel"] {
-        let offered = schema["definitions"][format!("{table}-offers")]["properties"]["io-mode"].to_string();
-        assert!(offered.contains("uring") || offered.contains("redis-offers"), "{table}: {offered}");
+        let offered =
+            schema["definitions"][format!("{table}-suggestions")]["properties"]["io-mode"].to_string();
+        assert!(offered.contains("uring") || offered.contains("redis-suggestions"), "{table}: {offered}");
     }
     write("redis.toml", &format!("{facts}io-mode = {{ knd = \"bool\" }}\n"));
     let refused = run(folder.path(), &["schema", "spec.toml"]);

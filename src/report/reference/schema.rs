@@ -17,6 +17,7 @@ use crate::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET, WatchSpec};
 
 /// The name of the definition of a secret reference.
 const SECRET_REF: &str = "reference-to-a-secret";
+pub(super) const SCALAR_SETTING: &str = "scalar-setting";
 pub(super) const SECRET_SETTING: &str = "secret-setting";
 /// The name of a definition that nothing satisfies. `false` would mean the same, but editors based on taplo would
 /// then mark the whole table. This marks only the entry, and they show its description.
@@ -30,7 +31,7 @@ pub fn schema(learned: &[Catalog]) -> String {
     for dialect in Dialect::ALL {
         builder.definitions.extend(dialect.definitions(&sibling_keys(dialect), learned));
     }
-    builder.definitions.insert(SECRET_SETTING.to_owned(), secret_setting());
+    builder.definitions.extend(value_definitions());
     let no_such_key = json!({ "not": { "description": "the table has no such key" } });
     builder.definitions.insert(NO_SUCH_KEY.to_owned(), no_such_key);
     let mut root = json!({
@@ -49,10 +50,12 @@ pub(super) fn reference(name: &str) -> Value {
     json!({ "$ref": format!("#/definitions/{name}") })
 }
 
-/// The value of a setting such as `requirepass`. Editors flag a plain-text password before it is committed.
-fn secret_setting() -> Value {
-    let overridden = json!({ "type": "object", "required": ["override"] });
-    json!({ "anyOf": [reference(SECRET_REF), { "enum": [""] }, overridden] })
+/// The value schemas that many settings share. Secrets must be references, so editors flag a plain-text password.
+fn value_definitions() -> [(String, Value); 2] {
+    let overridden = json!({ "type": "object", "required": ["override"], "maxProperties": 1 });
+    let scalar = json!({ "anyOf": [{ "type": ["string", "number", "boolean"] }, overridden] });
+    let secret = json!({ "anyOf": [reference(SECRET_REF), { "enum": [""] }, overridden] });
+    [(SCALAR_SETTING.to_owned(), scalar), (SECRET_SETTING.to_owned(), secret)]
 }
 
 /// Whether a string is a schema from any version of cachewright.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::schema::{SECRET_SETTING, reference};
+use super::schema::{SCALAR_SETTING, SECRET_SETTING, reference};
 use crate::servers::catalog::memcached::{MemcachedOption, OptionValue};
 use crate::servers::catalog::sentinel::{SentinelArgKind, SentinelDirective, SentinelRepeat};
 use crate::servers::catalog::{Directive, Kind, Special};
@@ -64,14 +64,13 @@ impl ValueHint {
             hint.add_types(match facts.value {
                 OptionValue::Action { .. } | OptionValue::Word(_) => &[],
                 OptionValue::Switch | OptionValue::Ignored { takes_value: false } => &["boolean"],
+                OptionValue::List { .. } => &["string", "array"],
+                _ if option.accumulates => &["string", "array"],
                 OptionValue::Atoi(_)
                 | OptionValue::Strtol(_)
                 | OptionValue::Strtoul(_)
                 | OptionValue::Counter => &["integer"],
                 OptionValue::Atof { .. } | OptionValue::Strtod { .. } => &["number"],
-                value if option.accumulates || matches!(value, OptionValue::List { .. }) => {
-                    &["string", "array"]
-                }
                 _ => &["string"],
             });
         }
@@ -103,14 +102,15 @@ impl ValueHint {
         json!({ "description": description, keyword: value })
     }
 
-    /// The schema for validation, which only secrets and enums have.
+    /// The schema for validation. Scalar types are interchangeable, because a spec may write `"yes"` or `"10"`.
     pub(super) fn constraint(&self) -> Option<Value> {
         if self.is_secret {
-            return Some(reference(SECRET_SETTING));
+            Some(reference(SECRET_SETTING))
+        } else if self.types.is_empty() {
+            // Redis ignores case, so only lowercase strings are checked. `pattern` accepts all other JSON types.
+            Some(json!({ "anyOf": [{ "enum": self.enum_values }, { "pattern": "[A-Z]" }] }))
+        } else {
+            (!self.types.contains("array")).then(|| reference(SCALAR_SETTING))
         }
-        // Redis ignores case, so only lowercase strings are checked. `pattern` accepts all other JSON types.
-        self.types
-            .is_empty()
-            .then(|| json!({ "anyOf": [{ "enum": self.enum_values }, { "pattern": "[A-Z]" }] }))
     }
 }

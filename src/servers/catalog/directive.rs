@@ -235,7 +235,7 @@ pub enum Special {
         min_addresses: u8,
         /// The maximum number of addresses on a line.
         max_addresses: u8,
-        /// Whether `-` marks an optional address and `*` stands for all: since 6.2.
+        /// Whether `-` marks an optional address and `*` means all: since 6.2.
         optional_prefix: bool,
     },
     /// Class, hard limit, soft limit, seconds.
@@ -257,9 +257,9 @@ pub enum Special {
     Loadmodule,
     /// One letter per event class.
     NotifyKeyspaceEvents {
-        /// The letters that `A` stands for, in the order in which they are printed.
+        /// The letters that `A` expands to, in the order in which they are printed.
         all: &'static str,
-        /// The letters that `A` does not stand for, in the order in which they are printed after the others.
+        /// The letters that `A` does not include, in the order in which they are printed after the others.
         others: &'static str,
     },
     /// Scores of a primary, a replica and a background child.

@@ -353,7 +353,7 @@ mod tests {
                 let is_valid = match facts.value {
                     OptionValue::Switch => matches!(default, "on" | "off"),
                     OptionValue::Counter => number == Ok(0),
-                    // 0 can stand for "not set" even if it is not a valid value.
+                    // 0 can mean "not set" even if it is not a valid value.
                     OptionValue::Atoi(numeric)
                     | OptionValue::Strtol(numeric)
                     | OptionValue::Strtoul(numeric) => {

@@ -34,7 +34,7 @@ impl Events {
             .collect()
     }
 
-    /// What `CONFIG GET` prints if `A` stands for `all`.
+    /// What `CONFIG GET` prints if `A` expands to `all`.
     pub fn printed(self, all: &str) -> String {
         if !self.has(Events::from_letters(all.as_bytes())) {
             return self.letters();
@@ -54,7 +54,7 @@ fn bit(letter: u8) -> u32 {
     index.map_or(0, |index| 1 << index)
 }
 
-/// The classes in a string: `all` are those that `A` stands for, `others` the remaining ones.
+/// The classes in a string: `all` are those that `A` expands to, `others` the remaining ones.
 pub(super) fn read_events(
     context: ParseContext<'_>,
     all: &str,

@@ -185,7 +185,7 @@ fn default_of(directive: &Directive, version: Version) -> &'static [u8] {
     directive.at(version).and_then(|facts| facts.default).unwrap_or_default().as_bytes()
 }
 
-/// The classes of events that `A` stands for.
+/// The classes of events that `A` expands to.
 fn all_events(directive: &Directive, version: Version) -> &'static str {
     match directive.at(version).map(|facts| facts.kind) {
         Some(Kind::Special(Special::NotifyKeyspaceEvents { all, .. })) => all,

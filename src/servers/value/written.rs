@@ -8,7 +8,7 @@ use super::resplit::split;
 /// A value with its TOML or JSON type.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Written<'a> {
-    /// `true` and `false` stand for `yes` and `no`.
+    /// `true` and `false` mean `yes` and `no`.
     Bool(bool),
     Integer(i64),
     Float(f64),

@@ -1,7 +1,8 @@
 //! What the schema suggests and validates in `config` tables.
 
 use cachewright::servers::catalog::memcached::{OptionValue, options};
-use cachewright::servers::catalog::{Engine, Kind, directives};
+use cachewright::servers::catalog::{Engine, Kind, Owner, directives};
+use cachewright::servers::value::{Written, written_lines};
 use serde_json::json;
 
 use super::validator::Schema;
@@ -29,6 +30,30 @@ fn enum_values_of_every_version_are_accepted() {
             let layer = json!({ engine.name(): tables, "profiles": tables });
             assert!(schema.accepts(&layer), "{layer}");
         }
+    }
+}
+
+#[test]
+fn lists_are_accepted_where_check_accepts_them() {
+    let schema = Schema::new();
+    let repeatable = options().iter().filter(|option| option.accumulates);
+    let mut cases: Vec<_> = repeatable.map(|option| (Engine::Memcached, option.name)).collect();
+    for engine in [Engine::Redis, Engine::Valkey] {
+        for directive in directives(engine)
+            .iter()
+            .filter(|directive| directive.owner != Owner::Server && !directive.secret)
+        {
+            let lists = directive
+                .revisions
+                .iter()
+                .filter(|facts| written_lines(directive, &Written::List(Vec::new()), facts.since).is_ok());
+            cases.extend(lists.map(|facts| (engine, facts.name)));
+        }
+    }
+    assert!(cases.len() > 20, "{cases:?}");
+    for (engine, name) in cases {
+        let layer = json!({ engine.name(): { "a": { "config": { name: ["x", 1] } } } });
+        assert!(schema.accepts(&layer), "{layer}");
     }
 }
 
