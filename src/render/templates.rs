@@ -14,7 +14,7 @@ mod forbidden;
 mod uses;
 
 pub(super) use custom::{CustomRenderer, check};
-pub(super) use filters::FILTERS;
+pub use filters::FILTERS;
 
 /// Names and sources. Some are only included by others.
 const BUILT_IN: &[(&str, &str)] = &[

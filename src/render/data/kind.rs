@@ -8,18 +8,18 @@ use minijinja::value::Serde;
 use serde::{Serialize, Serializer};
 
 #[derive(Debug, Clone, Copy)]
-pub(in crate::render) struct RecordDoc {
-    pub(in crate::render) name: &'static str,
-    pub(in crate::render) about: &'static str,
-    pub(in crate::render) fields: &'static [FieldDoc],
+pub struct RecordDoc {
+    pub name: &'static str,
+    pub about: &'static str,
+    pub fields: &'static [FieldDoc],
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(in crate::render) struct FieldDoc {
-    pub(in crate::render) name: &'static str,
+pub struct FieldDoc {
+    pub name: &'static str,
     /// Returns the name of its type, as Markdown.
-    pub(in crate::render) kind: fn() -> String,
-    pub(in crate::render) about: &'static str,
+    pub kind: fn() -> String,
+    pub about: &'static str,
 }
 
 /// Declares a record: its fields, each with its documentation.

@@ -10,14 +10,15 @@ mod records;
 
 pub(super) use build::{Architecture, GroupData, engine_of};
 pub(super) use client::PerUser;
-pub(super) use kind::{DocumentedType, FieldDoc, RecordDoc, SharedValue, record};
+pub(super) use kind::{DocumentedType, SharedValue, record};
+pub use kind::{FieldDoc, RecordDoc};
 pub(super) use records::{Deployment, Host, Node, PerArchitecture, PerDeployment, PerNode, Tls, Watch};
 
 /// The version of the template data.
 pub(super) const FORMAT: u32 = 1;
 
 /// All records, in the order of the documentation.
-pub(super) const RECORDS: &[RecordDoc] = &[
+pub const RECORDS: &[RecordDoc] = &[
     PerNode::RECORD,
     PerDeployment::RECORD,
     PerArchitecture::RECORD,

@@ -10,14 +10,14 @@ use crate::servers::text::conf::quote_conf;
 use crate::servers::text::shell::quote;
 use crate::servers::text::systemd::quote_exec;
 
-pub(in crate::render) struct QuotingFilter {
-    pub(in crate::render) name: &'static str,
+pub struct QuotingFilter {
+    pub name: &'static str,
     /// Its description in docs/templates.md.
-    pub(in crate::render) about: &'static str,
+    pub about: &'static str,
     run: fn(&Value) -> Result<String, Error>,
 }
 
-pub(in crate::render) const FILTERS: &[QuotingFilter] = &[
+pub const FILTERS: &[QuotingFilter] = &[
     QuotingFilter {
         name: "shell",
         about: "One word of POSIX sh, quoted if necessary.",

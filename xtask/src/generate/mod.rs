@@ -3,6 +3,7 @@
 mod cli_output;
 mod language;
 mod rules;
+mod templates;
 
 use anyhow::{Context, Result, ensure};
 use similar::TextDiff;
@@ -36,7 +37,7 @@ pub(crate) fn run(check: bool) -> Result<()> {
     let mut files = vec![
         GeneratedFile::new("schemas/spec.schema.json", cachewright::report::reference::schema(&[])),
         GeneratedFile::below_marker("docs/language.md", &language::markdown())?,
-        GeneratedFile::below_marker("docs/templates.md", &cachewright::render::templates_markdown())?,
+        GeneratedFile::below_marker("docs/templates.md", &templates::markdown())?,
     ];
     files.extend(rules::generate()?);
     files.extend(cli_output::generate()?);

@@ -2,11 +2,10 @@
 
 use std::fmt::Write as _;
 
-use super::data::{RECORDS, RecordDoc};
-use super::templates::FILTERS;
+use cachewright::render::{FILTERS, RECORDS, RecordDoc};
 
 /// The reference of filters and data, as Markdown.
-pub fn markdown() -> String {
+pub(super) fn markdown() -> String {
     let mut out = String::from(
         "## Filters\n\nIn addition to the filters of minijinja:\n\n| filter | result |\n|---|---|\n",
     );
