@@ -11,9 +11,9 @@ ready:
 test *args:
     scripts/test {{args}}
 
-# Tests that start no server
+# Tests that need no downloads
 quick:
-    cargo test --quiet --no-fail-fast --lib --test offline --test generated
+    cargo test --quiet --no-fail-fast --workspace
 
 # Update generated documentation, and review snapshots
 regenerate:

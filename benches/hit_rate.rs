@@ -1,7 +1,7 @@
 //! How well `analyze` predicts hit rates. Each workload runs against real servers of five sizes and one with LFU at the
 //! same time. `analyze` only sees the middle one. It takes nine minutes, and prints the table in docs/hit-rate.md.
 //!
-//!     scripts/servers && cargo bench --bench hit_rate
+//!     scripts/fetch && cargo bench --bench hit_rate
 
 // Benchmarks print, and panic on errors. All numbers are small and positive.
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
@@ -55,9 +55,9 @@ fn rows(workload: &str) -> String {
     let caches = CACHES.map(|(megabytes, policy)| {
         let lines = [format!("maxmemory {megabytes}mb"), format!("maxmemory-policy allkeys-{policy}")];
         if workload != "cluster" {
-            return vec![Servers::find(Engine::Redis, "7.0").unwrap().launch().lines(lines).start()];
+            return vec![Servers::get(Engine::Redis, "7.0").launch().lines(lines).start()];
         }
-        let nodes = cluster_nodes(Servers::find(Engine::Valkey, "9").unwrap(), 3, &[&lines[0], &lines[1]]);
+        let nodes = cluster_nodes(Servers::get(Engine::Valkey, "9"), 3, &[&lines[0], &lines[1]]);
         join(&nodes);
         nodes
     });

@@ -599,6 +599,7 @@ fn scripts_are_valid_sh() {
 
 /// Without shellcheck, nothing is checked, and the output says so. Where servers are required, shellcheck is too.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn shellcheck_finds_nothing_in_the_scripts() {
     use std::io::Write as _;
     use std::process::{Command, Stdio};
@@ -632,17 +633,12 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     scripts.dedup_by(|a, b| a.bytes == b.bytes);
     assert!(scripts.len() > 12);
     for artifact in scripts {
-        let started = Command::new("shellcheck")
+        let mut child = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.tools/debian/bin/shellcheck"))
             .args(["-s", "sh", "-"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .spawn();
-        let Ok(mut child) = started else {
-            let required = std::env::var_os("REQUIRE_SERVERS").is_some_and(|value| value == "1");
-            assert!(!required, "shellcheck is not there (REQUIRE_SERVERS=1)");
-            eprintln!("SKIPPED, NOTHING WAS CHECKED: shellcheck is not there");
-            return;
-        };
+            .spawn()
+            .expect("shellcheck is missing: run scripts/fetch");
         child.stdin.take().unwrap().write_all(&artifact.bytes).unwrap();
         let output = child.wait_with_output().unwrap();
         assert!(output.status.success(), "{}: {}", artifact.path, String::from_utf8_lossy(&output.stdout));

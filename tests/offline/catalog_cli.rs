@@ -1,28 +1,19 @@
 //! `cachewright catalog` on the command line: its output and exit codes.
 
-use std::process::{Command, Output};
+use std::path::Path;
+use std::process::Output;
+
+use crate::support::cli::{program, transcript};
 
 fn run(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_cachewright")).args(args).output().unwrap()
-}
-
-/// The arguments, exit code, standard error and output as one text.
-fn transcript(args: &[&str]) -> String {
-    let output = run(args);
-    format!(
-        "$ cachewright {}\nexit {}\n--- standard error\n{}--- standard output\n{}",
-        args.join(" "),
-        output.status.code().unwrap(),
-        String::from_utf8(output.stderr).unwrap(),
-        String::from_utf8(output.stdout).unwrap(),
-    )
+    program().args(args).output().unwrap()
 }
 
 macro_rules! snapshots {
     ($($name:ident: $args:expr;)+) => {$(
         #[test]
         fn $name() {
-            insta::assert_snapshot!(transcript(&$args));
+            insta::assert_snapshot!(transcript(Path::new("."), &$args));
         }
     )+};
 }

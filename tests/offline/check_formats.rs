@@ -1,10 +1,11 @@
 //! `check` for other programs: several specs at once, formats for CI, and the pre-commit hook.
 
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::support::cli::{BINARY, combined, program};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -15,9 +16,9 @@ const SPEC: &str =
     "extends = [\"base.toml\"]\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nhosts = [\"a\"]\n";
 
 fn check(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    let mut command = program();
     let output = command.arg("check").args(arguments).current_dir(folder).output().unwrap();
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    (output.status.code(), combined(&output))
 }
 
 #[test]
@@ -129,11 +130,7 @@ fn the_hook_for_pre_commit_works() {
     let hook = &hooks[0];
     assert_eq!((&hook["language"], &hook["pass_filenames"]), (&json!("rust"), &json!(false)));
     let mut words = hook["entry"].as_str().unwrap().split(' ');
-    assert_eq!(words.next(), Path::new(env!("CARGO_BIN_EXE_cachewright")).file_name().unwrap().to_str());
-    let status = Command::new(env!("CARGO_BIN_EXE_cachewright"))
-        .args(words)
-        .arg("examples/shop/production.toml")
-        .current_dir(ROOT)
-        .status();
+    assert_eq!(words.next(), Path::new(BINARY).file_name().unwrap().to_str());
+    let status = program().args(words).arg("examples/shop/production.toml").current_dir(ROOT).status();
     assert!(status.unwrap().success());
 }

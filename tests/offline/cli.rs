@@ -1,6 +1,5 @@
 //! The program on the command line: exit codes, streams, files, and text that must never appear.
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -8,36 +7,15 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
+use crate::support::cli::{Run, finish, program};
+use crate::support::files::{repo_path, tree};
+
 const SOUND: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
                      topology = \"standalone\"\nhosts = [\"a\"]\n";
 const CANARY: &str = "c4n4ry-b1rd";
 
-struct Run {
-    code: Option<i32>,
-    out: String,
-    err: String,
-}
-
-impl Run {
-    fn all(&self) -> String {
-        format!("{}{}", self.out, self.err)
-    }
-}
-
-fn program() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.env_remove("NO_COLOR").stdin(Stdio::null());
-    command
-}
-
 fn run<A: AsRef<OsStr>>(args: &[A]) -> Run {
     finish(program().args(args))
-}
-
-fn finish(command: &mut Command) -> Run {
-    let output = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
 }
 
 /// A folder with one spec.
@@ -46,27 +24,6 @@ fn folder(spec: &str) -> (TempDir, PathBuf) {
     let path = folder.path().join("spec.toml");
     std::fs::write(&path, spec).unwrap();
     (folder, path)
-}
-
-fn root(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
-}
-
-/// Every file below a folder with its bytes.
-fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut files = BTreeMap::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(next) = folders.pop() {
-        for entry in std::fs::read_dir(next).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                folders.push(path);
-            } else {
-                files.insert(path.strip_prefix(folder).unwrap().to_owned(), std::fs::read(&path).unwrap());
-            }
-        }
-    }
-    files
 }
 
 #[test]
@@ -150,20 +107,22 @@ fn rendering_twice_gives_the_same_bytes() {
     for (out, example) in [("shop", "examples/shop/production.toml"), ("local", "examples/local/local.toml")]
     {
         let trees = folders.each_ref().map(|folder| {
-            let run =
-                finish(program().arg("render").arg(root(example)).arg("-o").arg(folder.path().join(out)));
+            let run = finish(
+                program().arg("render").arg(repo_path(example)).arg("-o").arg(folder.path().join(out)),
+            );
             assert_eq!(run.code, Some(0), "{}", run.err);
             tree(&folder.path().join(out))
         });
         assert!(trees[0].len() > 3 && trees[0] == trees[1]);
         assert!(trees[0].keys().all(|path| path.extension().is_none_or(|extension| extension != "tmp")));
         for (path, bytes) in &trees[0] {
-            let one = finish(program().arg("render").arg(root(example)).arg(path));
+            let one = finish(program().arg("render").arg(repo_path(example)).arg(path));
             assert!(one.code == Some(0) && one.out.as_bytes() == bytes, "{}: {}", path.display(), one.err);
         }
     }
-    let near =
-        finish(program().arg("render").arg(root("examples/minimal.toml")).arg("sessions/cache-1/redis.cnf"));
+    let near = finish(
+        program().arg("render").arg(repo_path("examples/minimal.toml")).arg("sessions/cache-1/redis.cnf"),
+    );
     assert_eq!(near.code, Some(2));
     assert!(near.err.contains("did you mean `sessions/cache-1/redis.conf`?"), "{}", near.err);
 }
@@ -197,7 +156,7 @@ fn output_is_complete_or_not_written() {
 
 #[test]
 fn why_shows_every_kind_of_origin() {
-    let shop = root("examples/shop/production.toml");
+    let shop = repo_path("examples/shop/production.toml");
     let why = |node: &str, name: &str| {
         let run = finish(program().arg("why").arg(&shop).args([node, name]));
         assert_eq!(run.code, Some(0), "{node} {name}: {}", run.err);
@@ -235,7 +194,7 @@ fn why_shows_every_kind_of_origin() {
 #[test]
 fn pins_keep_the_placement() {
     let keep = tempfile::tempdir().unwrap();
-    let starter = std::fs::read_to_string(root("templates/init/cluster.toml")).unwrap();
+    let starter = std::fs::read_to_string(repo_path("templates/init/cluster.toml")).unwrap();
     let spec = keep.path().join("spec.toml");
     std::fs::write(&spec, &starter).unwrap();
     let pins = keep.path().join("pins.toml");
@@ -442,7 +401,7 @@ fn help_reads_well() {
 
 #[test]
 fn secrets_from_the_environment_are_not_rendered() {
-    let starter = std::fs::read_to_string(root("templates/init/sentinel.toml")).unwrap();
+    let starter = std::fs::read_to_string(repo_path("templates/init/sentinel.toml")).unwrap();
     let (keep, spec) = folder(&starter);
     let secrets = [
         "OBSERVER_PASSWORD",
@@ -499,7 +458,7 @@ fn secrets_from_the_environment_are_not_rendered() {
 /// Sentinel's own settings: set, derived and default.
 #[test]
 fn why_knows_sentinels_own_settings() {
-    let starter = Path::new(env!("CARGO_MANIFEST_DIR")).join("templates/init/sentinel.toml");
+    let starter = repo_path("templates/init/sentinel.toml");
     for (setting, reported) in [
         ("down-after-milliseconds", "sessions = 5000"),
         ("monitor", "sessions = 10.0.1.11 6379 2"),
@@ -693,7 +652,7 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     git(&["add", "."]);
     git(&["commit", "--quiet", "-m", "first"]);
     let diff = |args: &[&str]| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let mut program = program();
         let output = program.arg("diff").args(args).current_dir(folder.path().join("prod")).output().unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())

@@ -1,30 +1,16 @@
 //! Every example and every starter spec is valid.
 
-use std::path::{Path, PathBuf};
-
 use cachewright::pipeline::{Compiled, compile};
 use cachewright::report::{self, Options};
-use cachewright::spec::{Date, ReadText};
+use cachewright::spec::Date;
 
-struct Disk;
-
-impl ReadText for Disk {
-    fn read(&self, path: &Path) -> Result<String, String> {
-        std::fs::read_to_string(path).map_err(|error| error.to_string())
-    }
-
-    fn list(&self, folder: &Path) -> Result<Vec<String>, String> {
-        let entries = std::fs::read_dir(folder).map_err(|error| error.to_string())?;
-        let files = entries.flatten().filter(|entry| entry.path().is_file());
-        let names = files.map(|entry| entry.file_name().to_string_lossy().into_owned());
-        Ok(names.chain(["parts/header.j2".to_owned()]).collect())
-    }
-}
+use crate::support::files::repo_path;
+use crate::support::texts::Texts;
 
 const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
 
 fn compiled(path: &str) -> Compiled {
-    compile(&PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(path), &Disk, TODAY)
+    compile(&repo_path(path), &Texts::default(), TODAY)
 }
 
 #[test]

@@ -8,8 +8,10 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// A user without any files.
-const NOBODY: u32 = 65534;
+use crate::support::NOBODY;
+use crate::support::cli::{program, unprivileged};
+use crate::support::files::{set_mode, temp_dir_with};
+use crate::support::is_root;
 
 /// Comments and a layout that any formatter would change.
 const ODD: &str = "# The shop's caches.\r\nformat=1\r\nname   = 'x'\r\n\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\t# one\r\n\
@@ -24,20 +26,9 @@ fn with_fixes(text: &str) -> String {
         .replace("unused-host={level=\"allow\",reason=\"[]\"}#x\r\n", "")
 }
 
-fn folder(files: &[(&str, &str)]) -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    for (name, text) in files {
-        let path = folder.path().join(name);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, text).unwrap();
-    }
-    folder
-}
-
 fn fix(folder: &Path, args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.current_dir(folder).env_remove("NO_COLOR").stdin(Stdio::null());
-    command.args(["check", "--fix"]).args(args).output().unwrap()
+    let mut command = program();
+    command.current_dir(folder).args(["check", "--fix"]).args(args).output().unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -50,7 +41,7 @@ fn read(folder: &TempDir, name: &str) -> String {
 
 #[test]
 fn only_clear_mistakes_are_fixed_and_other_bytes_stay() {
-    let folder = folder(&[("x.toml", ODD)]);
+    let folder = temp_dir_with(&[("x.toml", ODD)]);
     std::fs::set_permissions(folder.path().join("x.toml"), PermissionsExt::from_mode(0o640)).unwrap();
     let run = fix(folder.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
@@ -77,7 +68,7 @@ fn only_clear_mistakes_are_fixed_and_other_bytes_stay() {
 #[test]
 fn the_exit_code_depends_on_the_remaining_findings() {
     let wrong = format!("{ODD}[nonsense]\r\n");
-    let folder = folder(&[("x.toml", &wrong)]);
+    let folder = temp_dir_with(&[("x.toml", &wrong)]);
     let run = fix(folder.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
     assert!(text(&run.stdout).contains("error[unknown-key]"), "{run:?}");
@@ -88,7 +79,7 @@ fn the_exit_code_depends_on_the_remaining_findings() {
 #[test]
 fn json_has_fixed_and_remaining_findings() {
     let wrong = ODD.replace("  unset = [\"hz\",]", "  hz = 9999");
-    let folder = folder(&[("x.toml", &wrong)]);
+    let folder = temp_dir_with(&[("x.toml", &wrong)]);
     let run = fix(folder.path(), &["--format", "json", "x.toml"]);
     let document: Value = serde_json::from_slice(&run.stdout).unwrap();
     let rules = |list: &str| -> Vec<String> {
@@ -110,8 +101,12 @@ fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
                 hosts = [\"a\"]\n";
     let base = "format = 1\nname = \"x\"\nredis.s.config = { slave-priority = 1 } # c\n";
     let hosts = "{\"hosts\": {\"a\": {\"address\": \"10.0.0.1\"}},\n \"redis\": {\"s\": {\"config\": {\"slave-read-only\": true}}}}";
-    let folder =
-        folder(&[(".git", ""), ("prod/x.toml", spec), ("base/real.toml", base), ("prod/hosts.json", hosts)]);
+    let folder = temp_dir_with(&[
+        (".git", ""),
+        ("prod/x.toml", spec),
+        ("base/real.toml", base),
+        ("prod/hosts.json", hosts),
+    ]);
     symlink("real.toml", folder.path().join("base/base.toml")).unwrap();
     let run = fix(folder.path(), &["prod/x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
@@ -125,7 +120,7 @@ fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
 
 #[test]
 fn standard_input_and_lists_of_rules_are_refused() {
-    let folder = folder(&[("x.toml", ODD)]);
+    let folder = temp_dir_with(&[("x.toml", ODD)]);
     let run = fix(folder.path(), &["-"]);
     assert_eq!(run.status.code(), Some(2));
     assert!(text(&run.stderr).contains("standard input"), "{run:?}");
@@ -135,27 +130,14 @@ fn standard_input_and_lists_of_rules_are_refused() {
 /// The program, run by a user with limited permissions, and the ID of that user. Root switches to nobody.
 fn without_rights(folder: &TempDir) -> (Command, u32) {
     let uid = std::fs::metadata("/proc/self").unwrap().uid();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    if uid == 0 {
-        let copy = folder.path().join("cachewright");
-        if !copy.exists() {
-            std::fs::copy(env!("CARGO_BIN_EXE_cachewright"), &copy).unwrap();
-        }
-        set_mode(folder.path(), 0o755);
-        command = Command::new(copy);
-        command.uid(NOBODY).gid(NOBODY);
-    }
-    command.current_dir(folder.path().join("specs")).stdin(Stdio::null());
+    let mut command = unprivileged(folder.path());
+    command.current_dir(folder.path().join("specs"));
     (command, if uid == 0 { NOBODY } else { uid })
-}
-
-fn set_mode(path: &Path, mode: u32) {
-    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
 }
 
 #[test]
 fn files_without_permission_stay_unchanged() {
-    let folder = folder(&[("specs/x.toml", ODD)]);
+    let folder = temp_dir_with(&[("specs/x.toml", ODD)]);
     let (specs, file) = (folder.path().join("specs"), folder.path().join("specs/x.toml"));
     let refused = |why: &str| {
         let (mut program, _) = without_rights(&folder);
@@ -190,9 +172,9 @@ fn files_without_permission_stay_unchanged() {
 
 #[test]
 fn a_file_keeps_its_owner_and_its_mode() {
-    let folder = folder(&[("x.toml", ODD)]);
+    let folder = temp_dir_with(&[("x.toml", ODD)]);
     let file = folder.path().join("x.toml");
-    if std::fs::metadata("/proc/self").unwrap().uid() == 0 {
+    if is_root() {
         std::os::unix::fs::chown(&file, Some(NOBODY), Some(NOBODY - 1)).unwrap();
     }
     set_mode(&file, 0o2604);
@@ -208,10 +190,10 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
     let other = "format = 1\nname = \"y\"\nhosts.a.address = \"127.0.0.1\"\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"standalone\"\nhosts = [\"a\"]\nconfig.slave-priority = 90\n";
     let changing = other.replace("\"y\"", "\"x\"");
-    let folder = folder(&[("x.toml", &changing), ("y.toml", other)]);
+    let folder = temp_dir_with(&[("x.toml", &changing), ("y.toml", other)]);
     let (pipe, file) = (folder.path().join("pipe.toml"), folder.path().join("x.toml"));
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    let mut command = program();
     command
         .current_dir(folder.path())
         .args(["check", "--fix", "y.toml", "x.toml", "pipe.toml"])
@@ -244,7 +226,7 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
 fn a_long_and_messy_spec_keeps_its_layout() {
     let spec = include_str!("../data/messy.toml").replace('\n', "\r\n");
     let wanted = include_str!("../data/messy_fixed.toml").replace('\n', "\r\n");
-    let folder = folder(&[("x.toml", &spec)]);
+    let folder = temp_dir_with(&[("x.toml", &spec)]);
     let run = fix(folder.path(), &["x.toml"]);
     assert_eq!(read(&folder, "x.toml"), wanted, "{run:?}");
     assert_eq!((run.status.code(), text(&run.stdout).contains("no findings")), (Some(0), true), "{run:?}");
@@ -255,7 +237,7 @@ fn secrets_are_neither_touched_nor_shown() {
     let spec = ODD
         .replace("  unset = [\"hz\",]", "  masterauth = \"c4n4ry-b1rd\"\r\n  requirepass = [\"c4n4ry-b1rd\"]")
         .replace("unused-host=", "port-clash=");
-    let folder = folder(&[("x.toml", &spec)]);
+    let folder = temp_dir_with(&[("x.toml", &spec)]);
     let run = fix(folder.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
     assert!(!text(&run.stdout).contains("c4n4ry") && !text(&run.stderr).contains("c4n4ry"), "{run:?}");

@@ -1,10 +1,11 @@
 //! Generated files: the schema, shell completions and manual pages.
 
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
+
+use crate::support::cli::run_in;
 
 /// The visible commands, as listed by `--help`, and their subcommands.
-const COMMANDS: &[&str] = &[
+pub(crate) const COMMANDS: &[&str] = &[
     "check",
     "import",
     "render",
@@ -26,34 +27,21 @@ const COMMANDS: &[&str] = &[
     "man",
 ];
 
-struct Run {
-    code: Option<i32>,
-    out: String,
-    err: String,
-}
-
-fn run(folder: &Path, args: &[&str]) -> Run {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    let output = command.args(args).current_dir(folder).stdin(Stdio::null()).output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
-}
-
 #[test]
 fn the_schema_can_be_printed_and_updated() {
     let folder = tempfile::tempdir().unwrap();
-    let printed = run(folder.path(), &["schema"]);
+    let printed = run_in(folder.path(), &["schema"]);
     assert_eq!(
         (printed.code, printed.out.as_str()),
         (Some(0), cachewright::report::reference::schema(&[]).as_str())
     );
     let file = folder.path().join("spec.schema.json");
     std::fs::write(&file, printed.out.replace("maxmemory", "maxmemori")).unwrap();
-    let written = run(folder.path(), &["schema", "-o", "spec.schema.json"]);
+    let written = run_in(folder.path(), &["schema", "-o", "spec.schema.json"]);
     assert_eq!((written.code, written.out.as_str()), (Some(0), ""), "{}", written.err);
     assert!(written.err.contains("spec.schema.json"), "{}", written.err);
     assert_eq!(std::fs::read_to_string(file).unwrap(), printed.out);
-    assert_eq!(run(folder.path(), &["schema", "-o", "/proc/no/such.json"]).code, Some(2));
+    assert_eq!(run_in(folder.path(), &["schema", "-o", "/proc/no/such.json"]).code, Some(2));
 }
 
 #[test]
@@ -67,7 +55,7 @@ fn the_schema_of_a_spec_knows_what_its_facts_bring() {
     );
     let facts = "format = 1\nengine = \"redis\"\nversion = \"99.2.5\"\n[settings]\n";
     write("redis.toml", &format!("{facts}io-mode = {{ kind = {{ enum = [\"classic\", \"uring\"] }} }}\n"));
-    let printed = run(folder.path(), &["schema", "spec.toml"]);
+    let printed = run_in(folder.path(), &["schema", "spec.toml"]);
     let schema: serde_json::Value = serde_json::from_str(&printed.out).unwrap();
     for table in ["redis", "any", "sentinel"] {
         let offered =
@@ -75,7 +63,7 @@ fn the_schema_of_a_spec_knows_what_its_facts_bring() {
         assert!(offered.contains("uring") || offered.contains("redis-suggestions"), "{table}: {offered}");
     }
     write("redis.toml", &format!("{facts}io-mode = {{ knd = \"bool\" }}\n"));
-    let refused = run(folder.path(), &["schema", "spec.toml"]);
+    let refused = run_in(folder.path(), &["schema", "spec.toml"]);
     assert_eq!((refused.code, refused.out.as_str()), (Some(1), ""));
     assert!(refused.err.contains("knd"), "{}", refused.err);
 }
@@ -87,7 +75,7 @@ fn files_of_others_are_not_overwritten() {
         let file = folder.path().join(path);
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();
         std::fs::write(&file, "name = \"mine\"\n").unwrap();
-        let run = run(folder.path(), args);
+        let run = run_in(folder.path(), args);
         assert_eq!(run.code, Some(2), "{args:?}");
         assert!(run.err.contains(path) && run.err.contains("was not written by"), "{}", run.err);
         assert_eq!(std::fs::read(&file).unwrap(), b"name = \"mine\"\n");
@@ -98,10 +86,10 @@ fn files_of_others_are_not_overwritten() {
     // Pages from another version of cachewright are replaced.
     let page = folder.path().join("man1/cachewright-why.1");
     std::fs::remove_file(&page).unwrap();
-    assert_eq!(run(folder.path(), &["man", "-o", "man1"]).code, Some(0));
+    assert_eq!(run_in(folder.path(), &["man", "-o", "man1"]).code, Some(0));
     let ours = std::fs::read_to_string(&page).unwrap();
     std::fs::write(&page, ours.replace(env!("CARGO_PKG_VERSION"), "0.0.1") + "older\n").unwrap();
-    assert_eq!(run(folder.path(), &["man", "-o", "man1"]).code, Some(0));
+    assert_eq!(run_in(folder.path(), &["man", "-o", "man1"]).code, Some(0));
     assert_eq!(std::fs::read_to_string(&page).unwrap(), ours);
 }
 
@@ -109,14 +97,14 @@ fn files_of_others_are_not_overwritten() {
 fn every_shell_completes_all_visible_commands() {
     let folder = tempfile::tempdir().unwrap();
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
-        let script = run(folder.path(), &["completions", shell]);
+        let script = run_in(folder.path(), &["completions", shell]);
         assert_eq!(script.code, Some(0), "{}", script.err);
         for word in COMMANDS.iter().flat_map(|command| command.split(' ')) {
             assert!(script.out.contains(word), "{shell}: {word}");
         }
         assert!(!script.out.contains("verify-catalog"), "{shell}");
     }
-    let wrong = run(folder.path(), &["completions", "tcsh"]);
+    let wrong = run_in(folder.path(), &["completions", "tcsh"]);
     assert_eq!(wrong.code, Some(2));
     assert!(wrong.err.contains("bash"), "{}", wrong.err);
 }
@@ -124,7 +112,7 @@ fn every_shell_completes_all_visible_commands() {
 #[test]
 fn bash_accepts_its_completions() {
     let folder = tempfile::tempdir().unwrap();
-    let script = run(folder.path(), &["completions", "bash"]).out;
+    let script = run_in(folder.path(), &["completions", "bash"]).out;
     std::fs::write(folder.path().join("cachewright.bash"), script).unwrap();
     let ask = "source ./cachewright.bash && COMP_WORDS=(cachewright ren) COMP_CWORD=1 && \
                _cachewright cachewright ren cachewright && echo \"${COMPREPLY[@]}\"";
@@ -136,7 +124,7 @@ fn bash_accepts_its_completions() {
 #[test]
 fn there_is_a_manual_page_for_every_command() {
     let folder = tempfile::tempdir().unwrap();
-    let written = run(folder.path(), &["man", "-o", "man1"]);
+    let written = run_in(folder.path(), &["man", "-o", "man1"]);
     assert_eq!(written.code, Some(0), "{}", written.err);
     let mut names: Vec<String> = std::fs::read_dir(folder.path().join("man1"))
         .unwrap()
@@ -149,7 +137,7 @@ fn there_is_a_manual_page_for_every_command() {
     expected.sort();
     assert_eq!(names, expected);
     let page = |name: &str| std::fs::read_to_string(folder.path().join("man1").join(name)).unwrap();
-    assert_eq!(run(folder.path(), &["man"]).out, page("cachewright.1"));
+    assert_eq!(run_in(folder.path(), &["man"]).out, page("cachewright.1"));
     assert!(page("cachewright.1").contains("cachewright\\-render(1)"));
     let render = page("cachewright-render.1");
     assert!(

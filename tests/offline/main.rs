@@ -12,8 +12,6 @@ mod catalog_cli;
 mod check_formats;
 mod cli;
 mod corpus;
-mod corpus_rules;
-mod corpus_text;
 mod examples;
 mod fix;
 mod generated_cli;

@@ -2,10 +2,10 @@
 //! permissions and checksums of all files.
 
 use std::fmt::Write as _;
-use std::path::Path;
 
-use crate::support::texts::{Texts, findings};
-use cachewright::render::{Artifact, RenderOptions, emit, sha256_hex};
+use crate::support::files::repo_path;
+use crate::support::texts::Texts;
+use cachewright::render::{Artifact, sha256_hex};
 
 /// The complete files in the snapshots of `examples/shop/production.toml`: folders of nodes, and scripts for whole
 /// deployments.
@@ -21,10 +21,8 @@ const SHOWN: [&str; 7] = [
 
 /// Every file of an example, without secrets.
 fn render(example: &str) -> Vec<Artifact> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(example);
-    let compiled = Texts::default().compile(&path);
-    let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
-    emit(&model, &RenderOptions::default()).unwrap()
+    let path = repo_path("examples").join(example);
+    Texts::default().render(&path)
 }
 
 #[test]

@@ -2,9 +2,11 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
+
+use crate::support::cli::{Run, finish, program};
+use crate::support::files::temp_dir_with;
 
 /// A fleet of every kind of server.
 const FLEET: &str = r#"format = 1
@@ -49,27 +51,12 @@ const CANARY: &str = "c4n4ry-b1rd";
 
 /// A folder with `shop.toml` and other files.
 fn folder(spec: &str, files: &[(&str, &str)]) -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    for (path, text) in files.iter().chain(&[("shop.toml", spec)]) {
-        let path = folder.path().join(path);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, text).unwrap();
-    }
-    folder
-}
-
-struct Run {
-    code: Option<i32>,
-    out: String,
-    err: String,
+    temp_dir_with(&[files, &[("shop.toml", spec)]].concat())
 }
 
 fn run(folder: &Path, args: &[&str]) -> Run {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.args(args).current_dir(folder).stdin(Stdio::null()).env("SESSIONS_PASSWORD", CANARY);
-    let output = command.env("SENTINEL_PASSWORD", CANARY).output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+    let secrets = [("SESSIONS_PASSWORD", CANARY), ("SENTINEL_PASSWORD", CANARY)];
+    finish(program().args(args).current_dir(folder).envs(secrets))
 }
 
 /// Templates and what `check` says about them.

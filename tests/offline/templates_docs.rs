@@ -1,10 +1,12 @@
 //! The examples in `docs/templates.md` render exactly as shown.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
+
+use crate::support::cli::program;
+use crate::support::files::repo_path;
 
 fn page() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/templates.md")
+    repo_path("docs/templates.md")
 }
 
 /// The fenced blocks of a section with a file name, and that name.
@@ -36,7 +38,7 @@ fn the_examples_render_as_shown() {
         }
         for args in [&["check", "--deny", "warnings", "shop.toml"][..], &["render", "shop.toml", "-o", "out"]]
         {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+            let mut command = program();
             let run = command.args(args).current_dir(folder.path()).output().unwrap();
             let printed = String::from_utf8_lossy(&[run.stdout, run.stderr].concat()).into_owned();
             assert!(run.status.success(), "{title}: {printed}");

@@ -1,7 +1,10 @@
 //! `cachewright upgrade` on the command line.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
+
+use crate::support::cli::program;
+use crate::support::files::temp_dir_with;
 
 const SPEC: &str = r#"format = 1
 name = "shop"
@@ -37,26 +40,17 @@ replication = { password = { env = "PASSWORD" } }
 "#;
 
 fn upgrade(folder: &Path, args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+    let mut command = program();
     command.current_dir(folder).args(["upgrade", "shop.toml"]).args(args).output().unwrap()
 }
 
 fn folder(spec: &str) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("shop.toml"), spec).unwrap();
-    folder
+    temp_dir_with(&[("shop.toml", spec)])
 }
 
 /// The exit code, standard error and output as one text.
 fn transcript(folder: &Path, args: &[&str]) -> String {
-    let output = upgrade(folder, args);
-    format!(
-        "$ cachewright upgrade shop.toml {}\nexit {}\n--- standard error\n{}--- standard output\n{}",
-        args.join(" "),
-        output.status.code().unwrap(),
-        String::from_utf8(output.stderr).unwrap(),
-        String::from_utf8(output.stdout).unwrap(),
-    )
+    crate::support::cli::transcript(folder, &[&["upgrade", "shop.toml"], args].concat())
 }
 
 #[test]
@@ -111,7 +105,7 @@ fn a_configuration_file_needs_no_spec() {
                 user app on >second-secret ~* +@all\n";
     std::fs::write(folder.path().join("redis.conf"), conf).unwrap();
     let run = |args: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let mut command = program();
         let output = command.current_dir(folder.path()).args(["upgrade", "redis.conf"]).args(args);
         let output = output.output().unwrap();
         format!("{}{}", String::from_utf8(output.stderr).unwrap(), String::from_utf8(output.stdout).unwrap())

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Server, Servers};
 use cachewright::model::users::judge;
 use cachewright::servers::catalog::{self, acl};
 use cachewright::servers::text::Problem;
@@ -279,16 +279,6 @@ fn case(rules: String, target: (catalog::Engine, catalog::Version), open: bool) 
     Case { rules, ours: if why.is_empty() { Ok(()) } else { Err(why) }, strict }
 }
 
-fn target(server: &Server) -> Option<(catalog::Engine, catalog::Version)> {
-    let engine = match server.engine {
-        Engine::Redis => catalog::Engine::Redis,
-        Engine::Valkey => catalog::Engine::Valkey,
-        // A fork of 7.2 with its own names, which are not in the catalogue.
-        Engine::Redict | Engine::Memcached => return None,
-    };
-    Some((engine, server.version.to_string().parse().unwrap()))
-}
-
 /// Every name in the catalogue for both engines, with and without a subcommand.
 fn catalogue_lines() -> Vec<String> {
     let mut lines = BTreeSet::new();
@@ -368,11 +358,12 @@ fn refused_lines(text: &str) -> BTreeSet<usize> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn our_verdicts_match_those_of_servers() {
     let mut total = 0;
     let mut wrong = Vec::new();
-    for server in Servers::redis_like() {
-        let Some((engine, version)) = target(server) else { continue };
+    for server in Servers::redis_and_valkey() {
+        let (engine, version) = (server.catalog_engine(), server.catalog_version());
         let mut defaults = vec![None];
         if version >= catalog::Version::new(6, 2, 0) {
             defaults.extend([Some(true), Some(false)]);

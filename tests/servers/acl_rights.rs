@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Server, Servers};
 use cachewright::model::users::rights;
 use cachewright::servers::catalog::{self, acl};
 use cachewright::servers::text::acl::read_rules;
@@ -70,7 +70,8 @@ fn calls(running: &Running, engine: catalog::Engine, version: catalog::Version) 
     calls
 }
 
-fn check(server: &Server, engine: catalog::Engine) {
+fn check(server: &Server) {
+    let engine = server.catalog_engine();
     let version: catalog::Version = server.version.to_string().parse().unwrap();
     if version < catalog::Version::new(7, 0, 0) {
         return;
@@ -96,12 +97,9 @@ fn check(server: &Server, engine: catalog::Engine) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn computed_rights_match_those_of_servers() {
-    for server in Servers::redis_like() {
-        match server.engine {
-            Engine::Redis => check(server, catalog::Engine::Redis),
-            Engine::Valkey => check(server, catalog::Engine::Valkey),
-            Engine::Redict | Engine::Memcached => {}
-        }
+    for server in Servers::redis_and_valkey() {
+        check(server);
     }
 }

@@ -5,20 +5,23 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
 
+use crate::support::files::write;
 use crate::support::interrupt;
 use crate::support::launch::Launch;
+use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::{Engine as ServerEngine, Server, Servers, Version};
+use crate::support::servers::{Server, Servers, Version};
+use crate::support::texts::Texts;
 use cachewright::check::Checked;
 use cachewright::diagnostic::{Diagnostics, Span};
 use cachewright::model::{
     self, Assigned, Derivation, Model, Origin, Setting, Settings, Shard, ShardId, SlotRange, Slots, Topology,
 };
-use cachewright::render::{Install, RenderOptions, Secret, SecretSource, emit};
+use cachewright::render::{Install, RenderOptions, emit};
 use cachewright::servers::catalog::{self, Engine};
 use cachewright::servers::value::Value;
-use cachewright::spec::{self, ReadText, SecretRef};
+use cachewright::spec::{self, SecretRef};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
 
@@ -26,34 +29,9 @@ const PASSWORD: &str = "it's a \"secret\" $HOME";
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
-struct Text(String);
-
-impl ReadText for Text {
-    fn read(&self, _: &Path) -> Result<String, String> {
-        Ok(self.0.clone())
-    }
-}
-
-struct OnePassword(&'static str);
-
-impl SecretSource for OnePassword {
-    fn get(&self, _: &SecretRef) -> Option<Secret> {
-        Some(Secret(self.0.into()))
-    }
-}
-
-/// The engine to declare for a server; `None` for Redict.
-fn engine(server: &Server) -> Option<Engine> {
-    match server.engine {
-        ServerEngine::Redis => Some(Engine::Redis),
-        ServerEngine::Valkey => Some(Engine::Valkey),
-        ServerEngine::Redict | ServerEngine::Memcached => None,
-    }
-}
-
 /// Every server that a deployment can be declared for.
 fn declarable() -> impl Iterator<Item = (&'static Server, Engine)> {
-    Servers::chosen().filter_map(|server| engine(server).map(|engine| (server, engine)))
+    Servers::redis_and_valkey().map(|server| (server, server.catalog_engine()))
 }
 
 fn set(settings: &mut Settings, engine: Engine, name: &str, value: Assigned) {
@@ -94,7 +72,11 @@ impl<'s> Plan<'s> {
             server.version
         );
         let mut findings = Diagnostics::default();
-        let layers = spec::load(Path::new("test.toml"), &Text(text), &mut findings);
+        let layers = spec::load(
+            Path::new("test.toml"),
+            &Texts::default().with(Path::new("test.toml"), text),
+            &mut findings,
+        );
         let spec = spec::decode(&layers, &mut findings).expect("a spec");
         let mut model = model::lower(&spec, &layers, &mut findings);
         assert_eq!(findings.len(), 0, "{findings:?}");
@@ -129,7 +111,7 @@ impl<'s> Plan<'s> {
         let artifacts = emit(
             &checked,
             &RenderOptions {
-                secrets: Some(&OnePassword(password.unwrap_or_default())),
+                secrets: Some(&Passwords { all: password.map(str::to_owned) }),
                 ..RenderOptions::default()
             },
         )
@@ -245,6 +227,7 @@ fn oldest_and_newest() -> Vec<(&'static Server, Engine)> {
 
 /// Each run gets one step further before it is killed, so every possible intermediate state is tested.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_forms_however_often_the_script_is_killed() {
     for (server, engine) in oldest_and_newest() {
         let password = (server.version > Version(7, 0, 0)).then_some(PASSWORD);
@@ -299,6 +282,7 @@ fn slots_without_a_node_may_have_had_keys(fleet: &Fleet) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn servers_of_another_cluster_are_not_touched() {
     for (server, engine) in oldest_and_newest() {
         let fleet = cluster(server, engine, None);
@@ -319,6 +303,7 @@ fn servers_of_another_cluster_are_not_touched() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn nothing_changes_without_permission() {
     for (server, engine) in declarable() {
         let fleet = cluster(server, engine, Some(PLAIN_PASSWORD));
@@ -350,6 +335,7 @@ fn replicated(server: &'static Server, engine: Engine, password: Option<&'static
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn replicas_follow_and_stay() {
     for (server, engine) in declarable() {
         let spoils = match engine {
@@ -389,6 +375,7 @@ fn replicas_follow_and_stay() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn no_server_with_keys_becomes_a_replica() {
     for (server, engine) in declarable() {
         let fleet = replicated(server, engine, None);
@@ -401,9 +388,8 @@ fn no_server_with_keys_becomes_a_replica() {
 
 /// Replaces the client with one that loses a response.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_missing_response_does_not_mean_no_keys() {
-    use std::os::unix::fs::PermissionsExt;
-
     let (server, engine) = declarable().next().expect("a server");
     for (sections, fleet) in [
         (["keyspace", "memory"], replicated(server, engine, None)),
@@ -417,8 +403,7 @@ fn a_missing_response_does_not_mean_no_keys() {
             let text = format!(
                 "#!/bin/sh\ncase \"$*\" in *'INFO {section}') exit 1 ;; esac\nexec {client} \"$@\"\n"
             );
-            std::fs::write(&mute, text).expect("a client");
-            std::fs::set_permissions(&mute, std::fs::Permissions::from_mode(0o755)).expect("its mode");
+            write(&mute, text.as_bytes(), 0o755);
             let script = fleet.nodes[0].folder().join("bootstrap.sh");
             std::fs::write(&script, &fleet.script).expect("the script");
             let mut command = Command::new("sh");

@@ -1,8 +1,8 @@
 //! `cachewright learn` on real servers.
 
 use std::path::Path;
-use std::process::Command;
 
+use crate::support::cli::program;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers};
 use cachewright::learn::{facts_file, learn_program};
@@ -17,10 +17,6 @@ fn fresh(server: &Server) -> Running {
     let text = format!("port {}\nbind 127.0.0.1\ndir {}\n", launch.number(), launch.folder().display());
     let file = launch.write("fresh.conf", &text);
     launch.file(file).start()
-}
-
-fn servers() -> impl Iterator<Item = &'static Server> {
-    Servers::declarable().filter(|server| server.engine.is_redis_like())
 }
 
 /// The facts about a version that are removed from the catalogue.
@@ -75,13 +71,10 @@ fn values(kind: Kind) -> String {
 
 /// `learn` finds exactly the removed facts.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn removed_facts_are_learned_again() {
-    for server in servers().filter(|server| server.has_atomic_config_set()) {
-        let engine = if server.engine == Engine::Redis {
-            cachewright::servers::catalog::Engine::Redis
-        } else {
-            cachewright::servers::catalog::Engine::Valkey
-        };
+    for server in Servers::redis_and_valkey().filter(|server| server.has_atomic_config_set()) {
+        let engine = server.catalog_engine();
         let version = server.version.to_string().parse().unwrap();
         let Forgotten { settings, commands } = Forgotten::of(engine, version);
         let older = Learned { engine, version, settings: settings.clone(), commands: commands.clone() };
@@ -111,8 +104,7 @@ fn removed_facts_are_learned_again() {
 }
 
 fn cachewright(args: &[&str], folder: &Path) -> (Option<i32>, String) {
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_cachewright")).args(args).current_dir(folder).output().unwrap();
+    let output = program().args(args).current_dir(folder).output().unwrap();
     (
         output.status.code(),
         String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
@@ -121,8 +113,9 @@ fn cachewright(args: &[&str], folder: &Path) -> (Option<i32>, String) {
 
 /// Learning from a running server does not change it. Specs and drift then know the learned facts.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn learned_facts_can_be_used_in_a_spec() {
-    let Some(server) = servers().filter(|server| server.engine == Engine::Redis).last() else { return };
+    let server = Servers::redis_and_valkey().filter(|server| server.engine == Engine::Redis).last().unwrap();
     let running = fresh(server);
     let folder = tempfile::tempdir().unwrap();
     let run = |args: &[&str]| cachewright(args, folder.path());

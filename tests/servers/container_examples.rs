@@ -8,38 +8,30 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::support::files::{repo_path, set_mode, write};
+use crate::support::is_root;
 use crate::support::port::Port;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers, Version};
-use crate::support::texts::{Texts, findings};
+use crate::support::texts::Texts;
 use crate::support::wait;
-use cachewright::render::{Artifact, RenderOptions, emit};
 use serde::Deserialize;
 use serde_yaml_ng::Value;
 use tempfile::TempDir;
 
 fn folder(example: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(example)
-}
-
-fn rendered(texts: &Texts, spec: &Path) -> Vec<Artifact> {
-    let compiled = texts.compile(spec);
-    let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
-    emit(&model, &RenderOptions::default()).unwrap()
+    repo_path("examples").join(example)
 }
 
 /// Every rendered file and its folders, including start.sh.
 fn paths(example: &str) -> BTreeSet<String> {
-    let artifacts = rendered(&Texts::default(), &folder(example).join("cache.toml"));
+    let artifacts = Texts::default().render(&folder(example).join("cache.toml"));
     let mut paths = BTreeSet::new();
-    let without = !artifacts.iter().any(|file| file.path.ends_with("/start.sh"));
+
     for artifact in &artifacts {
         paths.insert(artifact.path.clone());
         let Some((folder, _)) = artifact.path.rsplit_once('/') else { continue };
         paths.insert(folder.to_owned());
-        if without && artifact.node.is_some() {
-            paths.insert(format!("{folder}/start.sh"));
-        }
     }
     paths
 }
@@ -159,12 +151,10 @@ impl Site {
         }
         let top = folder("container").join("here.toml");
         let texts = Texts { declared: Some((engine, format!("{major}.{minor}"))), ..Texts::default() };
-        let artifacts = rendered(&texts.with(&top, layer), &top);
+        let artifacts = texts.with(&top, layer).render(&top);
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(&path, &artifact.bytes).unwrap();
-            set_mode(&path, artifact.mode);
+            write(&path, &artifact.bytes, artifact.mode);
         }
         let secrets = "ADMIN_PASSWORD=the admin\nAPP_PASSWORD=b\nREPLICA_PASSWORD=the replica\n";
         std::fs::write(root.path().join("secrets.env"), secrets).unwrap();
@@ -187,16 +177,11 @@ impl Site {
             folder("container").join("entrypoint.sh").display(),
             server.program.canonicalize().unwrap().display(),
         );
-        std::fs::write(&program, text).unwrap();
-        set_mode(&program, 0o755);
+        write(&program, text.as_bytes(), 0o755);
         let server = Server { program, ..server.clone() };
         let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, address), self.port.number());
         server.launch().only_args([]).at(socket).login(Some("admin"), "the admin").start()
     }
-}
-
-fn set_mode(path: &Path, mode: u32) {
-    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
 }
 
 /// Gives a volume to the user of the server, like volumes of the image.
@@ -207,13 +192,10 @@ fn give_away(data: &Path) {
     }
 }
 
-fn is_root() -> bool {
-    std::fs::metadata("/proc/self").unwrap().uid() == 0
-}
-
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_entry_point_starts_every_server() {
-    for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
+    for server in Servers::redis_and_valkey() {
         let site = Site::new(server);
         let primary = site.start(server, "sessions-1", 2);
         let replica = site.start(server, "sessions-2", 3);

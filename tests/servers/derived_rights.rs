@@ -3,7 +3,7 @@
 
 use crate::support::fleet::{sentinel_field, wait_for_replica};
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
 use cachewright::model::users::{replication_rules, sentinel_rules};
 use cachewright::servers::catalog;
@@ -23,7 +23,8 @@ fn info(server: &Running, line: &str) -> bool {
     text.is_some_and(|text| text.lines().any(|other| other == line))
 }
 
-fn check(server: &Server, engine: catalog::Engine) {
+fn check(server: &Server) {
+    let engine = server.catalog_engine();
     let version = server.version.to_string().parse().unwrap();
     let channels = if version >= catalog::Version::new(6, 2, 0) { "&* " } else { "" };
     let acl = format!(
@@ -86,12 +87,7 @@ fn check(server: &Server, engine: catalog::Engine) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn derived_rights_are_enough() {
-    for server in Servers::redis_like() {
-        match server.engine {
-            Engine::Redis => check(server, catalog::Engine::Redis),
-            Engine::Valkey => check(server, catalog::Engine::Valkey),
-            Engine::Redict | Engine::Memcached => {}
-        }
-    }
+    in_parallel(Servers::redis_and_valkey(), check);
 }

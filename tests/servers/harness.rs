@@ -2,10 +2,10 @@
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Instant;
 
-use crate::support::probe::{self, Live, Verdict};
-use crate::support::servers::{Engine, Server, Servers, Version};
+use crate::support::files::write;
+use crate::support::probe::{self, Verdict};
+use crate::support::servers::{Engine, Servers, Version, in_parallel};
 use crate::support::{fleet, port, wait};
 
 /// True until a process has ended and was reaped.
@@ -14,6 +14,7 @@ fn is_alive(pid: u32) -> bool {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn versions_are_read_from_the_output_of_programs() {
     for server in Servers::all() {
         let output = Command::new(&server.program).arg("--version").output().unwrap();
@@ -23,17 +24,16 @@ fn versions_are_read_from_the_output_of_programs() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_is_found_by_its_version() {
-    if Servers::all().is_empty() {
-        return;
-    }
-    let found = Servers::find(Engine::Redis, "7.0").unwrap();
+    let found = Servers::get(Engine::Redis, "7.0");
     assert_eq!(found.version, Version(7, 0, 15));
-    assert!(Servers::find(Engine::Redis, "7").unwrap().version >= found.version);
-    assert!(Servers::find(Engine::Redis, "0.7").is_none());
+    assert!(Servers::get(Engine::Redis, "7").version >= found.version);
+    assert!(std::panic::catch_unwind(|| Servers::get(Engine::Redis, "0.7")).is_err());
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_starts_answers_saves_rewrites_and_stops() {
     for server in Servers::redis_like() {
         let running = server.launch().line("maxmemory 100mb").start();
@@ -60,6 +60,7 @@ fn a_server_starts_answers_saves_rewrites_and_stops() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_restart_keeps_data_and_rewritten_settings() {
     for server in Servers::redis_like() {
         let mut running = server.launch().line("appendonly yes").start();
@@ -73,6 +74,7 @@ fn a_restart_keeps_data_and_rewritten_settings() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_behind_a_password_counts_as_started() {
     for server in Servers::redis_like() {
         let mut running = server.launch().line("requirepass old").login(None, "old").start();
@@ -84,6 +86,7 @@ fn a_server_behind_a_password_counts_as_started() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_refused_configuration_says_where_and_why() {
     for server in Servers::redis_like() {
         let launch = server.launch();
@@ -97,6 +100,7 @@ fn a_refused_configuration_says_where_and_why() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_start_that_fails_after_parsing_says_why() {
     for server in Servers::redis_like() {
         let refusal = server.launch().line("aclfile /does/not/exist").try_start().unwrap_err();
@@ -109,16 +113,16 @@ fn a_start_that_fails_after_parsing_says_why() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn crashes_differ_from_refusals() {
     // `hz 0` divides by zero in 6.0; later versions raise it to 1.
-    let Some(server) = Servers::find(Engine::Redis, "6.0") else {
-        return;
-    };
+    let server = Servers::get(Engine::Redis, "6.0");
     let refusal = server.launch().line("dynamic-hz no").line("hz 0").try_start();
     assert!(refusal.is_err_and(|r| r.is_crash()));
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinel_mode_starts_and_rewrites_its_file() {
     for server in Servers::redis_like() {
         let sentinel = server.launch_sentinel().line("sentinel monitor main 127.0.0.1 1 1").start();
@@ -129,6 +133,7 @@ fn sentinel_mode_starts_and_rewrites_its_file() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memcached_answers() {
     for server in Servers::of(Engine::Memcached) {
         let running = server.launch().arg("-m").arg("100").start();
@@ -145,8 +150,9 @@ fn memcached_answers() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_see_their_set() {
-    in_parallel(|server| {
+    in_parallel(Servers::redis_like(), |server| {
         let replicated = fleet::replicated(server, 1, &[]);
         let sentinels = fleet::sentinels(server, &replicated, "main", 2, 1);
         let quorum = fleet::sentinel_field(&sentinels[0], "main", "quorum");
@@ -155,8 +161,9 @@ fn sentinels_see_their_set() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_forms() {
-    in_parallel(|server| {
+    in_parallel(Servers::redis_like(), |server| {
         let nodes = fleet::cluster_nodes(server, 3, &[]);
         fleet::join(&nodes);
         let info = nodes[2].text(&["CLUSTER", "INFO"]);
@@ -164,17 +171,8 @@ fn a_cluster_forms() {
     });
 }
 
-/// Runs work that mostly waits on all servers in parallel.
-fn in_parallel(work: impl Fn(&'static Server) + Sync) {
-    std::thread::scope(|scope| {
-        for server in Servers::redis_like() {
-            let work = &work;
-            scope.spawn(move || work(server));
-        }
-    });
-}
-
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_probe_distinguishes_good_and_bad_lines() {
     for server in Servers::redis_like() {
         assert_eq!(probe::file(server, &[]), Verdict::Accepted, "{server}");
@@ -199,6 +197,7 @@ fn the_probe_distinguishes_good_and_bad_lines() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn batches_give_the_same_result_as_single_lines() {
     let good = ["hz 10", "maxmemory 1gb", "timeout 0", "appendonly yes", "save 900 1"];
     let bad = ["hz x", "maxmemory 1tbx", "appendonly on", "nonsense"];
@@ -217,24 +216,6 @@ fn batches_give_the_same_result_as_single_lines() {
 }
 
 #[test]
-fn the_live_probe_agrees_and_changes_nothing() {
-    for server in Servers::redis_like() {
-        let Some(mut live) = Live::start(server) else {
-            assert!(server.version < Version(7, 0, 0));
-            continue;
-        };
-        assert!(live.value("maxmemory", "1gb").is_accepted(), "{server}");
-        assert!(live.value("rdbcompression", "no").is_accepted(), "{server}");
-        for (name, value) in
-            [("maxmemory", "1x"), ("rdbcompression", "?"), ("databases", "16"), ("no-such", "1")]
-        {
-            assert!(matches!(live.value(name, value), Verdict::Refused { .. }), "{server}: {name} {value}");
-        }
-        assert_eq!(live.running().config_get_all()["maxmemory"], "0", "{server}");
-    }
-}
-
-#[test]
 fn ports_are_held_until_dropped() {
     let first = port::Port::reserve_for_cluster();
     let numbers: Vec<u16> = (0..50).map(|_| port::Port::reserve_for_cluster().number()).collect();
@@ -242,10 +223,9 @@ fn ports_are_held_until_dropped() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_is_gone_after_a_panic() {
-    let Some(server) = Servers::redis_like().next() else {
-        return;
-    };
+    let server = Servers::redis_like().next().unwrap();
     let (sender, receiver) = std::sync::mpsc::channel();
     let outcome = std::thread::spawn(move || {
         let running = server.launch().start();
@@ -257,33 +237,20 @@ fn a_server_is_gone_after_a_panic() {
     assert!(!is_alive(receiver.recv().unwrap()));
 }
 
-/// Not a real test, but the process that the next test kills.
 #[test]
-#[ignore = "runs until it is killed; started by the test below"]
-fn child_with_a_server() {
-    let Ok(report) = std::env::var("HARNESS_REPORT") else {
-        return;
-    };
-    let running = a_server().launch().start();
-    let text = format!("{}\n{}", running.pid(), running.folder().display());
-    std::fs::write(format!("{report}.part"), text).unwrap();
-    std::fs::rename(format!("{report}.part"), report).unwrap();
-    wait::try_until(std::time::Duration::from_mins(10), || None::<()>);
-}
-
-fn a_server() -> &'static Server {
-    Servers::redis_like().next().expect("the parent test found one")
-}
-
-#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_is_gone_after_its_test_process_was_killed() {
-    if Servers::redis_like().next().is_none() {
-        return;
+    // The test runs itself in a child process, which starts a server and waits to be killed.
+    if let Some(report) = std::env::var_os("HARNESS_REPORT") {
+        let running = Servers::get(Engine::Redis, "7.0").launch().start();
+        let text = format!("{}\n{}", running.pid(), running.folder().display());
+        write(Path::new(&report), text.as_bytes(), 0o600);
+        wait::until("the parent kills this process", || false);
     }
     let folder = tempfile::tempdir().unwrap();
     let report = folder.path().join("pid");
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "--ignored", "harness::child_with_a_server"])
+        .args(["--exact", "--ignored", "harness::a_server_is_gone_after_its_test_process_was_killed"])
         .env("HARNESS_REPORT", &report)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -305,36 +272,4 @@ fn a_server_is_gone_after_its_test_process_was_killed() {
 fn is_zombie(pid: u32) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit(')').next().is_some_and(|rest| rest.trim_start().starts_with('Z'))
-}
-
-/// Only prints numbers: `cargo test --test servers harness -- --ignored --nocapture probes_per_second`.
-#[test]
-#[ignore = "measures, asserts nothing"]
-fn probes_per_second() {
-    for server in Servers::redis_like() {
-        let rate = |count: u32, work: &mut dyn FnMut()| {
-            let start = Instant::now();
-            work();
-            f64::from(count) / start.elapsed().as_secs_f64()
-        };
-        let single = rate(100, &mut || {
-            (0..100).for_each(|_| drop(probe::file(server, &["hz 10"])));
-        });
-        let good = rate(64_000, &mut || {
-            drop(probe::each(server, &vec!["hz 10"; 64_000]));
-        });
-        let mixed: Vec<&str> = (0..2_000).map(|i| if i % 10 == 0 { "hz x" } else { "hz 10" }).collect();
-        let mixed = rate(2_000, &mut || drop(probe::each(server, &mixed)));
-        let bad = rate(500, &mut || drop(probe::each(server, &["hz x"; 500])));
-        let live = Live::start(server).map(|mut live| {
-            rate(5_000, &mut || {
-                (0..5_000).for_each(|_| drop(live.value("hz", "10")));
-            })
-        });
-        println!(
-            "{server}: single {single:.0}/s, each: all good {good:.0}/s, a tenth bad {mixed:.0}/s, \
-             all bad {bad:.0}/s; live {}",
-            live.map_or("-".to_owned(), |rate| format!("{rate:.0}/s"))
-        );
-    }
 }

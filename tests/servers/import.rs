@@ -1,25 +1,23 @@
-//! An imported spec gives the same servers. Real configuration files from public repositories are imported and rendered,
+//! An imported spec gives the same servers. Corpus files are imported and rendered,
 //! and a server with the rendered file reports the same `CONFIG GET *` as one with the original.
-//!
-//! The files are not part of the repository. They must be in `../shared/corpus` next to it, or in
-//! `CACHEWRIGHT_CORPUS`. Without them, that test prints a note and passes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
+use crate::support::cli::{combined, program};
+use crate::support::corpus::Corpus;
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers};
+use crate::support::texts::Texts;
 use cachewright::import::{Files, Kind};
 use cachewright::pipeline::example::compile_example;
 use cachewright::pipeline::import::import;
 use cachewright::render::{RenderOptions, Secret, SecretSource, emit, sha256_hex};
 use cachewright::servers::text::conf::{ConfDoc, write_directive};
 use cachewright::spec::{Date, ReadText, SecretRef};
-use serde_json::Value;
 
 const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
 
@@ -74,14 +72,6 @@ const OF_MEMCACHED: [&str; 16] = [
     "--udp-port",
 ];
 
-struct Disk;
-
-impl ReadText for Disk {
-    fn read(&self, path: &Path) -> Result<String, String> {
-        std::fs::read_to_string(path).map_err(|error| error.to_string())
-    }
-}
-
 /// A server with the lines of a file that do not depend on the machine.
 fn start(server: &Server, text: &[u8]) -> Running {
     let launch = server.launch();
@@ -129,30 +119,17 @@ impl SecretSource for Found {
     }
 }
 
-fn corpus() -> Option<PathBuf> {
-    let root = std::env::var_os("CACHEWRIGHT_CORPUS")
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/corpus"), PathBuf::from);
-    if root.is_dir() {
-        return Some(root);
-    }
-    eprintln!("SKIPPED: no corpus at {}; set CACHEWRIGHT_CORPUS to its folder", root.display());
-    None
-}
-
 /// The files of a kind that Redis 7.0.15 accepts; for memcached, all files.
-fn accepted(root: &Path, kind: &str) -> Vec<PathBuf> {
-    let manifest = std::fs::read(root.join("manifest.json")).unwrap();
-    let manifest: Vec<Value> = serde_json::from_slice(&manifest).unwrap();
-    let is = |entry: &&Value| entry["kind"] == kind && entry["redis_7_0_15"]["accepted"] != false;
-    manifest.iter().filter(is).map(|entry| root.join(entry["file"].as_str().unwrap())).collect()
+fn accepted(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
+    corpus.files(&[kind]).into_iter().filter(|file| !file.is_rejected()).map(|file| file.path).collect()
 }
 
 /// Imports a file, and renders the spec with its passwords. Returns the rendered files whose name ends like this, and the
 /// spec.
 fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
-    let text = Disk.read(path).unwrap();
+    let text = std::fs::read_to_string(path).unwrap();
     let kind = Kind::of(path, &text).ok_or("not the configuration of a server")?;
-    let files = [Files::read(kind, path, text, &Disk)];
+    let files = [Files::read(kind, path, text, &Texts::default())];
     let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked() else {
@@ -183,10 +160,9 @@ fn all_same(files: &[PathBuf], least: usize, compare: impl Fn(&Path) -> Result<V
     assert!(same >= least, "only {same} files");
 }
 
-#[test]
-fn redis_conf_gives_the_same_server() {
-    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Redis, "7.0")) else { return };
-    all_same(&accepted(&root, "redis"), 100, |path| {
+fn redis_conf_gives_the_same_server(corpus: &Corpus) {
+    let server = Servers::get(Engine::Redis, "7.0");
+    all_same(&accepted(corpus, "redis"), corpus.minimum(7, 100), |path| {
         let (conf, spec) = imported(path, "7.0", "redis.conf")?;
         let before = start(server, &std::fs::read(path).unwrap());
         let mut found = differences(&before, &start(server, &conf));
@@ -197,9 +173,8 @@ fn redis_conf_gives_the_same_server() {
     });
 }
 
-#[test]
-fn acl_files_give_the_same_users() {
-    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Redis, "7.0")) else { return };
+fn acl_files_give_the_same_users(corpus: &Corpus) {
+    let server = Servers::get(Engine::Redis, "7.0");
     let users = |text: &[u8]| {
         let launch = server.launch();
         let file = launch.write("users.acl", &String::from_utf8_lossy(text));
@@ -209,21 +184,23 @@ fn acl_files_give_the_same_users() {
         for name in [None, Some("admin"), Some("app"), Some("agp32"), Some("thep200"), Some("myuser2")] {
             running.set_login(name, "corpus-secret");
             if let Ok(users) = running.try_command(&["ACL", "LIST"]) {
+                // Redis 7.0 lists commands in the order of a randomly seeded hash table.
+                let users: Vec<String> = redis::from_redis_value(users).unwrap();
+                let users: Vec<BTreeSet<&str>> = users.iter().map(|user| user.split(' ').collect()).collect();
                 return format!("{users:?}");
             }
         }
         panic!("no user may read the others: {}", String::from_utf8_lossy(text))
     };
-    all_same(&accepted(&root, "acl"), 10, |path| {
+    all_same(&accepted(corpus, "acl"), corpus.minimum(3, 10), |path| {
         let (file, spec) = imported(path, "7.0", "users.acl")?;
         let (before, after) = (users(&std::fs::read(path).unwrap()), users(&file));
         Ok(if before == after { Vec::new() } else { vec![before, after, spec] })
     });
 }
 
-#[test]
-fn sentinel_conf_gives_the_same_sentinel() {
-    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Redis, "7.0")) else { return };
+fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
+    let server = Servers::get(Engine::Redis, "7.0");
     let watched = |text: &[u8]| -> BTreeMap<String, String> {
         let launch = server.launch_sentinel();
         let folder = launch.folder().display().to_string();
@@ -231,7 +208,8 @@ fn sentinel_conf_gives_the_same_sentinel() {
         for (_, line) in ConfDoc::parse(text).directives().filter(|(_, line)| line.is("sentinel")) {
             let mut args: Vec<Vec<u8>> = line.args.iter().map(|arg| arg.value.clone()).collect();
             let name = String::from_utf8_lossy(&args[0]).to_ascii_lowercase();
-            if OF_SENTINEL.contains(&name.as_str()) {
+            // Sentinel would connect to the addresses in `known-` lines.
+            if OF_SENTINEL.contains(&name.as_str()) || name.starts_with("known-") {
                 continue;
             }
             if name == "monitor" {
@@ -261,16 +239,15 @@ fn sentinel_conf_gives_the_same_sentinel() {
         }
         all
     };
-    all_same(&accepted(&root, "sentinel"), 20, |path| {
+    all_same(&accepted(corpus, "sentinel"), corpus.minimum(3, 20), |path| {
         let (conf, spec) = imported(path, "7.0", "sentinel.conf")?;
         let (before, after) = (watched(&std::fs::read(path).unwrap()), watched(&conf));
         Ok(if before == after { Vec::new() } else { vec![format!("{before:?}\n{after:?}\n{spec}")] })
     });
 }
 
-#[test]
-fn memcached_conf_gives_the_same_server() {
-    let (Some(root), Some(server)) = (corpus(), Servers::find(Engine::Memcached, "1.6")) else { return };
+fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
+    let server = Servers::get(Engine::Memcached, "1.6");
     let settings = |args: &[String]| -> Vec<String> {
         let mut launch = server.launch();
         let mut args = args.iter().peekable();
@@ -286,15 +263,15 @@ fn memcached_conf_gives_the_same_server() {
         rows.retain(|row| !row.contains("port") && !row.contains("inter ") && !row.contains("umask"));
         rows
     };
-    let files: Vec<PathBuf> = accepted(&root, "memcached")
+    let files: Vec<PathBuf> = accepted(corpus, "memcached")
         .into_iter()
         .filter(|path| {
-            let text = Disk.read(path).unwrap();
+            let text = std::fs::read_to_string(path).unwrap();
             // Units and templates have no values.
             Kind::of(path, &text) == Some(Kind::Memcached) && !text.contains("${")
         })
         .collect();
-    all_same(&files, 10, |path| {
+    all_same(&files, corpus.minimum(3, 10), |path| {
         let text = std::fs::read_to_string(path).unwrap();
         let variable = |name: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
@@ -320,8 +297,9 @@ fn memcached_conf_gives_the_same_server() {
 
 /// The steps of docs/import.md on a primary and its replica: nothing is lost, and every client can still log in.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn running_servers_are_taken_over() {
-    let Some(server) = Servers::find(Engine::Redis, "7.0") else { return };
+    let server = Servers::get(Engine::Redis, "7.0");
     let root = tempfile::TempDir::new().unwrap();
     let root = root.path();
     let ports = Port::reserve_row(2, false);
@@ -351,11 +329,11 @@ fn running_servers_are_taken_over() {
     }
 
     let run = |arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let mut command = program();
         let secrets = std::fs::read_to_string(root.join("secrets.env")).unwrap_or_default();
         let secrets = secrets.lines().filter_map(|line| line.split_once('='));
         let output = command.args(arguments).current_dir(root).envs(secrets).output().unwrap();
-        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let printed = combined(&output);
         assert_eq!(output.status.code(), Some(0), "{arguments:?}\n{printed}");
         printed
     };
@@ -391,3 +369,14 @@ fn running_servers_are_taken_over() {
     primary.set_login(Some("old"), "known-by-hash");
     assert_eq!(primary.text(&["GET", "cart:7"]), "full");
 }
+
+crate::corpus_tests!(
+    #[ignore = "needs servers: run scripts/test"]
+    redis_conf_gives_the_same_server,
+    #[ignore = "needs servers: run scripts/test"]
+    acl_files_give_the_same_users,
+    #[ignore = "needs servers: run scripts/test"]
+    sentinel_conf_gives_the_same_sentinel,
+    #[ignore = "needs servers: run scripts/test"]
+    memcached_conf_gives_the_same_server,
+);

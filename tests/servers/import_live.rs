@@ -1,16 +1,17 @@
 //! Running servers become a spec that passes `check` and shows no drift.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
+use crate::support::cli::program;
 use crate::support::fleet::{cluster_nodes, join, replicated, sentinels};
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tls::Certificates;
 
 fn cachewright(folder: &Path, args: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.args(args).current_dir(folder).env_remove("REDISCLI_AUTH");
+    let mut command = program();
+    command.args(args).current_dir(folder);
     command.output().unwrap()
 }
 
@@ -35,8 +36,9 @@ fn import(scheme: &str, first: &Running) -> String {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_replicated_set_with_sentinels_is_imported() {
-    let Some(server) = Servers::find(Engine::Redis, "7.0") else { return };
+    let server = Servers::get(Engine::Redis, "7.0");
     let set = replicated(server, 2, &[]);
     for one in set.replicas.iter().chain([&set.primary]) {
         one.command(&[
@@ -58,8 +60,9 @@ fn a_replicated_set_with_sentinels_is_imported() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_is_imported() {
-    let Some(server) = Servers::find(Engine::Valkey, "9") else { return };
+    let server = Servers::get(Engine::Valkey, "9");
     let nodes = cluster_nodes(server, 3, &[]);
     join(&nodes);
     for node in &nodes {
@@ -70,15 +73,17 @@ fn a_cluster_is_imported() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_memcached_is_imported() {
-    let Some(server) = Servers::find(Engine::Memcached, "1.6") else { return };
+    let server = Servers::get(Engine::Memcached, "1.6");
     let spec = import("memcached", &server.launch().arg("--conn-limit=200").start());
     assert!(spec.contains("conn-limit = 200"), "{spec}");
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_with_tls_is_imported() {
-    let Some(server) = Servers::with_tls().last() else { return };
+    let server = Servers::with_tls().last().unwrap();
     let certificates = Certificates::make();
     let launch = server.launch();
     let port = launch.number();

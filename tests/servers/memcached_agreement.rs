@@ -10,7 +10,7 @@ use crate::support::servers::{Engine as Product, Server, Servers};
 use cachewright::servers::catalog::memcached::{
     MemcachedFeature, MemcachedOption, OptionFacts, OptionValue, Spelling, StatFormat, option, options,
 };
-use cachewright::servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
+use cachewright::servers::catalog::{Build, Engine, Modules, Target, VersionRange};
 use cachewright::servers::value::{judge_option, option_rules};
 
 /// Options that depend on the machine, that the harness needs itself, or that are not settings.
@@ -48,15 +48,13 @@ const MODEST: [(&str, i64); 9] = [
 type Given = Vec<(&'static str, Option<String>)>;
 
 fn target(server: &Server) -> Target {
-    let (major, minor) = (server.version.0.try_into().unwrap(), server.version.1.try_into().unwrap());
-    let version = Version::new(major, minor, server.version.2.try_into().unwrap());
     let build = Build {
         tls: built_with(server, "-Z"),
         defrag: false,
         systemd: true,
         modules: if built_with(server, "-oproxy_uring") { Modules::ANY } else { Modules::NONE },
     };
-    Target::new(Engine::Memcached, VersionRange::exactly(version), build)
+    Target::new(Engine::Memcached, VersionRange::exactly(server.catalog_version()), build)
 }
 
 /// Whether the server accepts a switch that only some builds have.
@@ -351,6 +349,7 @@ fn attempt(server: &Server, target: &Target, given: &Given) -> (Vec<String>, usi
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn starts_and_settings_agree() {
     let mut disagreements = Vec::new();
     for server in Servers::of(Product::Memcached) {

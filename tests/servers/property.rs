@@ -40,6 +40,7 @@ struct Tally {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn valid_specs_start_and_match_the_model() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<usize>().expect("a number"));
     let usual = if is_long() { CASES_IN_LONG_RUNS } else { CASES };
@@ -47,7 +48,7 @@ fn valid_specs_start_and_match_the_model() {
     let mut seeds = number("PROPERTY_SEED").unwrap_or(1) as u64..;
     let certificates = Arc::new(Certificates::make());
     let (mut specs, mut refused, mut wrong) = (0, 0, 0);
-    for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
+    for server in Servers::redis_and_valkey() {
         let exact = crate::support::target::target(server);
         let mut tally = Tally::default();
         for seed in seeds.by_ref().take(cases) {

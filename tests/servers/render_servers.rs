@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 
 use crate::support::compare;
 use crate::support::failover::fail_over;
+use crate::support::files::repo_path;
 use crate::support::fleet::sentinel_field;
 use crate::support::long::is_long;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers, Version};
+use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
 use crate::support::site::{ADMIN, NoSite, Site, log_in, loopback};
 use crate::support::texts::Texts;
 use cachewright::model::{Assigned, Deployment, Memcached, Model, SentinelSet, Topology, User};
@@ -56,10 +57,6 @@ struct Tally {
     refused: Vec<String>,
 }
 
-fn path(example: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(example)
-}
-
 /// A spec of the repository, adapted to a server and this machine with an additional layer.
 struct Moved {
     texts: Texts,
@@ -72,7 +69,7 @@ fn moved(example: &str, server: &Server, more: impl Fn(&Model) -> String) -> Mov
     let Version(major, minor, _) = server.version;
     let texts =
         Texts { declared: Some((server.engine.name(), format!("{major}.{minor}"))), ..Texts::default() };
-    let example = path(example);
+    let example = repo_path(example);
     let model = texts.compile(&example).model.expect("a model");
     let mut ports = Vec::new();
     let mut layer = format!(
@@ -125,7 +122,7 @@ fn admin(deployment: &Deployment) -> String {
     format!("[{engine}.{name}.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"")
 }
 
-/// The packages are built with TLS, except the one of Redis 6.2, and without defragmentation.
+/// The `build` key that describes the server.
 fn build(server: &Server) -> String {
     if !server.engine.is_redis_like() {
         return String::new();
@@ -135,6 +132,7 @@ fn build(server: &Server) -> String {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn every_example_starts_on_every_server() {
     let mut refused = 0;
     for server in Servers::declarable() {
@@ -163,11 +161,12 @@ fn every_example_starts_on_every_server() {
 
 /// Some versions are only known from their release notes. Their files must work on the nearest available version.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_newest_versions_start_on_the_nearest_server() {
     for (engine, known) in
         [(Engine::Redis, catalog::Engine::Redis), (Engine::Valkey, catalog::Engine::Valkey)]
     {
-        let Some(server) = Servers::of(engine).last() else { continue };
+        let server = Servers::of(engine).last().unwrap();
         let version = catalog::supported(known).last().unwrap().range;
         let port = Port::reserve();
         let spec = format!(
@@ -177,7 +176,7 @@ fn the_newest_versions_start_on_the_nearest_server() {
             port.number(),
             build(server)
         );
-        let top = path("examples/newest.toml");
+        let top = repo_path("examples/newest.toml");
         let site =
             Site::render(&Texts::default().with(&top, spec), &top, Some(Passwords::default())).unwrap();
         let deployment = &site.model.deployments[0];
@@ -342,7 +341,7 @@ fn compare_watches(sentinel: &Running, site: &Site, set: &SentinelSet) -> usize 
 
 /// Starts every memcached of a deployment with its rendered arguments, and compares `stats settings`.
 fn start_memcached(site: &Site, server: &Server, deployment: &Memcached, tally: &mut Tally) {
-    let version = compare::version(server);
+    let version = server.catalog_version();
     for node in &deployment.nodes {
         let name = &deployment.name.value;
         let argv = &site.artifact(name, &node.id.0, "memcached.argv").bytes;
@@ -379,11 +378,12 @@ fn as_stat(name: &str, value: Option<&str>) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn odd_passwords_work_exactly_or_are_refused_clearly() {
     let users = format!("users.{ADMIN} = {{ passwords = [{{ env = \"P\" }}], rules = \"~* +@all\" }}");
     // Separately: a password that is refused for one may be valid for the other.
     let logins = [(None, "replication = { password = { env = \"P\" } }"), (Some(ADMIN), users.as_str())];
-    for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
+    for server in Servers::redis_and_valkey() {
         // Characters of `requirepass` that these servers lose when they rewrite their files.
         let spoiled: &[char] = match (server.engine, server.version) {
             (Engine::Redis, Version(6, 0, _)) => &[' ', '\'', '"', '\n', '\t'],
@@ -444,8 +444,9 @@ fn fleet_servers() -> Vec<&'static Server> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_local_sentinel_set_fails_over() {
-    for server in fleet_servers() {
+    in_parallel(fleet_servers(), |server| {
         let engine = server.engine.name();
         let moved = moved("examples/local/local.toml", server, |_| {
             format!(
@@ -459,5 +460,5 @@ fn the_local_sentinel_set_fails_over() {
             .unwrap_or_else(|why| panic!("{server}: {why}"));
         fail_over(&site, server, "sessions");
         println!("{server}: a sentinel set failed over");
-    }
+    });
 }

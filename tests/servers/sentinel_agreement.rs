@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use crate::support::long::is_sampled;
 use crate::support::probe;
 use crate::support::servers::{Engine as Product, Server, Servers};
+use crate::support::target::target;
 use cachewright::servers::catalog::sentinel::{
     Scope, SentinelArg, SentinelArgKind, SentinelFacts, behaviour, directive, directives,
 };
@@ -18,24 +19,11 @@ use cachewright::servers::value::{HostNames, Verdict, judge_sentinel, sentinel_r
 /// A script that exists and is executable.
 const SCRIPT: &str = "/bin/sh";
 
-fn target(server: &Server) -> Option<Target> {
-    let engine = match server.engine {
-        Product::Redis => Engine::Redis,
-        Product::Valkey => Engine::Valkey,
-        Product::Redict | Product::Memcached => return None,
-    };
-    let number = |n: u32| u8::try_from(n).unwrap();
-    let version = Version::new(
-        number(server.version.0),
-        number(server.version.1),
-        server.version.2.try_into().unwrap(),
-    );
-    let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
-    Some(Target::new(engine, VersionRange::exactly(version), build))
-}
-
 fn sentinels() -> impl Iterator<Item = (&'static Server, Target)> {
-    Servers::all().iter().filter_map(|server| Some((server, target(server)?)))
+    Servers::all()
+        .iter()
+        .filter(|server| matches!(server.engine, Product::Redis | Product::Valkey))
+        .map(|server| (server, target(server)))
 }
 
 /// Our verdict on a line.
@@ -93,6 +81,10 @@ fn depends(facts: &SentinelFacts, args: &[String], names: HostNames, target: &Ta
     let once = !behaviour(target.engine, target.versions.first).unwrap().host_names;
     facts.args.iter().zip(args).any(|(kind, arg)| match kind.kind {
         SentinelArgKind::Executable => arg != SCRIPT && !arg.is_empty(),
+        // Unlike 6.2.14, 6.2.6 does not start if a lookup fails, which the catalog does not model.
+        SentinelArgKind::Host if arg.is_empty() && names == HostNames::Resolved => {
+            target.versions.first <= Version::new(6, 2, 6)
+        }
         SentinelArgKind::Host if arg == "localhost" || arg.is_empty() => false,
         // Host names are resolved: 6.0 refuses unknown ones, later versions wait for them.
         SentinelArgKind::Host => (once || names == HostNames::Resolved) && !is_address(arg),
@@ -390,6 +382,7 @@ fn try_chunk(server: &Server, turn: usize, target: &Target, cases: &[&Case]) -> 
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn verdicts_agree() {
     let disagreements = Mutex::new(Vec::new());
     for (turn, (server, target)) in sentinels().enumerate() {
@@ -437,6 +430,7 @@ fn primaries(running: &crate::support::running::Running) -> Vec<std::collections
 
 /// A sentinel uses the same numbers that we expect it to read.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn numbers_are_read_as_expected() {
     const TEXTS: [&str; 9] =
         ["30000", "30s", " 7", "+5", "007", "5.9", "4294967297", "1e3", "99999999999999999999"];
@@ -475,6 +469,7 @@ fn numbers_are_read_as_expected() {
 
 /// Sentinel loses exactly what we expect when it rewrites its file.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn rewrites_lose_what_we_expect() {
     const TEXTS: [&str; 8] = ["plain", "a b", "it's", "a\"b", "#x", "back\\slash", "ä", "\tx"];
     for (server, target) in sentinels() {
@@ -527,6 +522,7 @@ fn rewrites_lose_what_we_expect() {
 
 /// In 6.0, `monitor` must come before the options of its primary; later versions accept any order.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_order_of_lines_matters_as_expected() {
     for (server, target) in sentinels() {
         let lines = ["sentinel parallel-syncs main 2", "sentinel monitor main 127.0.0.1 6379 1"];

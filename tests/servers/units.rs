@@ -7,10 +7,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::support::compare;
+use crate::support::files::write;
 use crate::support::launch::Launch;
 use crate::support::port::Port;
-use crate::support::servers::{Engine, Server, Servers, Version};
+use crate::support::servers::{Engine, Server, Servers};
 use crate::support::texts::{Texts, findings};
+use crate::support::tools::{tool, tool_path};
 use cachewright::check::Checked;
 use cachewright::model::Model;
 use cachewright::render::{Artifact, RenderOptions, emit};
@@ -75,9 +77,7 @@ impl Installed {
         let artifacts = emit(&model, &RenderOptions::default()).unwrap();
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(&path, &artifact.bytes).unwrap();
-            std::fs::set_permissions(&path, PermissionsExt::from_mode(artifact.mode)).unwrap();
+            write(&path, &artifact.bytes, artifact.mode);
         }
         Installed { model, artifacts, root, port }
     }
@@ -115,14 +115,8 @@ fn wrapped(server: &Server, folder: &Path, files: &str, variable: &str) -> Serve
         "#!/bin/sh\nulimit -n {files}\n{variable}\nexec '{}' \"$@\"\n",
         server.program.canonicalize().unwrap().display()
     );
-    std::fs::write(&program, text).unwrap();
-    std::fs::set_permissions(&program, PermissionsExt::from_mode(0o755)).unwrap();
+    write(&program, text.as_bytes(), 0o755);
     Server { program, ..server.clone() }
-}
-
-fn minor(server: &Server) -> String {
-    let Version(major, minor, _) = server.version;
-    format!("{major}.{minor}")
 }
 
 /// The build of the available packages: see `tests/servers/render_servers.rs`.
@@ -131,17 +125,13 @@ fn build(server: &Server) -> String {
     format!("build = {{ tls = {tls}, defrag = false }}")
 }
 
-fn redis_like() -> impl Iterator<Item = &'static Server> {
-    Servers::declarable().filter(|server| server.engine.is_redis_like())
-}
-
 fn head() -> String {
     "format = 1\nname = \"units\"\n[hosts]\nh = { address = \"127.0.0.1\" }\n".to_owned()
 }
 
 /// A standalone server, its program a wrapper in `programs`.
 fn standalone(server: &Server, root: &Path, port: u16, programs: &Path, more: &str) -> String {
-    let (engine, version, build) = (server.engine.name(), minor(server), build(server));
+    let (engine, version, build) = (server.engine.name(), server.minor(), build(server));
     let (root, program) = (root.display(), programs.join("program"));
     format!(
         "{}[{engine}.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"h\"]\nport = {port}\n{build}\n\
@@ -154,8 +144,9 @@ fn standalone(server: &Server, root: &Path, port: u16, programs: &Path, more: &s
 /// Starts every server with the exact lines of its unit: it matches the spec, the way it is started changes no
 /// default, and it needs no more files than the unit allows.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn servers_start_like_their_units() {
-    for server in redis_like() {
+    for server in Servers::redis_and_valkey() {
         let programs = TempDir::new().unwrap();
         let site = Installed::new(|root, port| standalone(server, root, port, programs.path(), ""));
         let unit = site.unit();
@@ -190,9 +181,10 @@ impl Installed {
 
 /// `Type=notify` works: the server sends `READY=1`, unless it was built without it.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn servers_of_notifying_units_notify() {
-    let mut silent = Vec::new();
-    for server in redis_like() {
+    let mut notified = 0;
+    for server in Servers::redis_and_valkey() {
         let programs = TempDir::new().unwrap();
         let more = "config.supervised = \"systemd\"";
         let site = Installed::new(|root, port| standalone(server, root, port, programs.path(), more));
@@ -203,13 +195,14 @@ fn servers_of_notifying_units_notify() {
         let server = wrapped(server, programs.path(), "4096", &variable);
         Installed::prepare(&unit);
         let (running, _root) = site.keep(&server, &unit);
-        if !sends_ready(&socket) {
+        if sends_ready(&socket) {
+            notified += 1;
+        } else {
             let log = running.log();
             assert!(log.contains("libsystemd"), "{server} could notify and does not: {log}");
-            silent.push(server.to_string());
         }
     }
-    assert!(silent.len() <= 1, "only the redis 6.2 at hand is built without: {silent:?}");
+    assert!(notified >= 2, "Debian builds its servers with libsystemd");
 }
 
 fn sends_ready(socket: &UnixDatagram) -> bool {
@@ -224,12 +217,13 @@ fn sends_ready(socket: &UnixDatagram) -> bool {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_start_like_their_units() {
-    for server in redis_like() {
+    for server in Servers::redis_and_valkey() {
         let programs = TempDir::new().unwrap();
         let watched = Port::reserve();
         let site = Installed::new(|root, port| {
-            let (engine, version, build) = (server.engine.name(), minor(server), build(server));
+            let (engine, version, build) = (server.engine.name(), server.minor(), build(server));
             let (root, program) = (root.display(), programs.path().join("program"));
             format!(
                 "{}[sentinels.main]\nengine = \"{engine}\"\nversion = \"{version}\"\nhosts = [\"h\"]\nport = {port}\n{build}\n\
@@ -257,6 +251,7 @@ fn sentinels_start_like_their_units() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memcached_starts_like_its_unit() {
     for server in Servers::of(Engine::Memcached) {
         let programs = TempDir::new().unwrap();
@@ -317,13 +312,8 @@ config = { D = "'", lock-memory = true, daemon = true, pidfile = "/run/three/thr
 
 /// systemd itself accepts every unit without warnings.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn systemd_understands_every_unit() {
-    if Command::new("systemd-analyze").arg("--version").output().is_err() {
-        let required = std::env::var_os("REQUIRE_SERVERS").is_some();
-        assert!(!required, "systemd-analyze is not installed: install the package systemd");
-        println!("SKIPPED: systemd-analyze is not installed (the package systemd has it)");
-        return;
-    }
     let folder = TempDir::new().unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let odd = folder.path().join("odd.toml");
@@ -331,16 +321,17 @@ fn systemd_understands_every_unit() {
     let specs = EXAMPLES.iter().map(|example| root.join(example)).chain([odd]);
     let mut units = Vec::new();
     for spec in specs {
-        let compiled = Texts::default().compile(&spec);
-        let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
-        let artifacts = emit(&model, &RenderOptions::default()).unwrap();
+        let artifacts = Texts::default().render(&spec);
         for unit in artifacts.iter().filter(|file| file.path.ends_with(".service")) {
             let path = folder.path().join(unit.path.rsplit('/').next().unwrap());
             std::fs::write(&path, at_hand(std::str::from_utf8(&unit.bytes).unwrap())).unwrap();
             units.push(path);
         }
     }
-    let output = Command::new("systemd-analyze").args(["verify", "--man=no"]).args(&units).output().unwrap();
+    let mut analyze = Command::new(tool("systemd-analyze"));
+    // The units depend on the targets that come with systemd.
+    analyze.env("SYSTEMD_UNIT_PATH", tool_path("debian/root/lib/systemd/system"));
+    let output = analyze.args(["verify", "--man=no"]).args(&units).output().unwrap();
     let printed = [output.stdout, output.stderr].concat();
     assert_eq!(String::from_utf8_lossy(&printed), "", "of {} units", units.len());
     assert!(output.status.success());

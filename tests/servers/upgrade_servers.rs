@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::support::compare::version;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Server, Servers};
@@ -25,8 +24,7 @@ struct Ran {
 
 impl Ran {
     fn on(server: &'static Server, port: &Port) -> Self {
-        let engine =
-            if server.engine == Engine::Redis { catalog::Engine::Redis } else { catalog::Engine::Valkey };
+        let engine = server.catalog_engine();
         let build = format!("{{ tls = {}, defrag = false, systemd = false }}", server.has_tls());
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{engine}.s]\nversion = \"{}\"\n\
@@ -54,7 +52,7 @@ impl Ran {
     }
 
     fn minor(&self) -> &'static Minor {
-        minor(self.engine, version(self.server)).unwrap()
+        minor(self.engine, self.server.catalog_version()).unwrap()
     }
 
     /// The settings that really differ, by their newest names.
@@ -62,7 +60,7 @@ impl Ran {
         let differ =
             |(name, value): &(&String, &String)| new.config.get(*name).is_some_and(|new| new != *value);
         let names = self.config.iter().filter(differ).map(|(name, _)| {
-            let facts = directive(new.engine, name).and_then(|found| found.at(version(new.server)));
+            let facts = directive(new.engine, name).and_then(|found| found.at(new.server.catalog_version()));
             facts.map_or(name.as_str(), |facts| facts.name).to_owned()
         });
         names.collect()
@@ -90,6 +88,7 @@ impl Ran {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn upgrades_go_as_reported() {
     let port = Port::reserve();
     let can = |server: &&&Server| matches!(server.engine, Engine::Redis | Engine::Valkey);
@@ -100,10 +99,10 @@ fn upgrades_go_as_reported() {
             .find(|ran| ran.server.engine == engine && ran.server.version.to_string().starts_with(start))
     };
     let neighbours = all.windows(2).map(|pair| (&pair[0], &pair[1]));
-    let before_valkey = of(Engine::Redis, "7.2").or(of(Engine::Redis, "7.0"));
+    let before_valkey = of(Engine::Redis, "7.2");
     let moves = ["8.", "9."].map(|valkey| before_valkey.zip(of(Engine::Valkey, valkey)));
     let (mut pairs, mut differing) = (0, 0);
-    for (old, new) in neighbours.chain(moves.into_iter().flatten()) {
+    for (old, new) in neighbours.chain(moves.map(Option::unwrap)) {
         for (old, new) in [(old, new), (new, old)] {
             let what = format!("{} to {}", old.server, new.server);
             assert_eq!(old.differing(new), old.reported(new), "{what}");
@@ -116,11 +115,9 @@ fn upgrades_go_as_reported() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn old_servers_ignore_newer_append_only_files() {
-    let (Some(old), Some(new)) = (Servers::find(Engine::Redis, "6.2"), Servers::find(Engine::Redis, "7.0"))
-    else {
-        return;
-    };
+    let (old, new) = (Servers::get(Engine::Redis, "6.2"), Servers::get(Engine::Redis, "7.0"));
     let new = Ran::on(new, &Port::reserve());
     let launch = old.launch().line("appendonly yes").line(format!("dir {}", new.data.display()));
     assert_eq!(launch.start().info("db0"), None);

@@ -40,7 +40,7 @@ impl Canary {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -98,31 +98,4 @@ fn base64(part: &[u8]) -> [String; 3] {
         };
         bits[skip..].chunks_exact(6).map(digit).collect()
     })
-}
-
-#[test]
-fn a_canary_is_found_in_every_encoding() {
-    let canary = Canary(7);
-    let value = canary.value();
-    let escaped = |form: &dyn Fn(u8) -> String| value.bytes().map(form).collect::<String>();
-    for text in [
-        value.clone(),
-        value.to_uppercase(),
-        format!("requirepass \"c4n\\4ry{}\"", &value[7..]),
-        "it is 'c4n''4ry0'".to_owned(),
-        hex(value.as_bytes()),
-        escaped(&|byte| format!("%{byte:02X}")),
-        escaped(&|byte| format!("\\x{byte:02x}")),
-        escaped(&|byte| format!("\\{byte:o}")),
-        format!("{:?}", value.as_bytes()),
-        value.chars().rev().collect(),
-        // `c4n4ry0007b1rd` after zero, one and two bytes.
-        "YzRuNHJ5MDAwN2IxcmQ=".to_owned(),
-        "eGM0bjRyeTAwMDdiMXJk".to_owned(),
-        "eHhjNG40cnkwMDA3YjFyZA==".to_owned(),
-        canary.hash(),
-    ] {
-        assert!(shown(text.as_bytes(), &[canary]).is_some(), "{text}");
-    }
-    assert_eq!(shown(b"requirepass: secret env:S0007, left out", &[canary]), None);
 }

@@ -9,7 +9,6 @@ use cachewright::servers::value::Value;
 
 use super::passwords::Passwords;
 use super::running::Running;
-use super::servers::Server;
 
 /// The result of a comparison.
 #[derive(Debug, Default)]
@@ -22,13 +21,6 @@ pub(crate) struct Compared {
     pub(crate) wrong: Vec<String>,
 }
 
-/// The version of a server as a catalogue version.
-pub(crate) fn version(server: &Server) -> Version {
-    let number = |n: u32| u8::try_from(n).unwrap();
-    let version = server.version;
-    Version::new(number(version.0), number(version.1), version.2.try_into().unwrap())
-}
-
 /// Compares CONFIG GET * with the expected values of the node, row by row, in both directions.
 pub(crate) fn config(
     running: &Running,
@@ -39,7 +31,7 @@ pub(crate) fn config(
     let mut connection = running.connect().unwrap();
     let printed: BTreeMap<String, Vec<u8>> =
         redis::cmd("CONFIG").arg("GET").arg("*").query(&mut connection).expect("CONFIG GET *");
-    let version = version(running.server());
+    let version = running.server().catalog_version();
     let rows = effective(deployment, node, version);
     let mut compared = Compared::default();
     for (name, row) in &rows {

@@ -4,17 +4,15 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use cachewright::render::{Artifact, RenderOptions, emit};
+use cachewright::render::Artifact;
 
-use super::texts::{Texts, findings};
+use super::texts::Texts;
 
 /// The files of a spec.
 #[track_caller]
 pub(crate) fn render(spec: &str) -> Vec<Artifact> {
     let path = Path::new("test.toml");
-    let compiled = Texts::default().with(path, spec.to_owned()).compile(path);
-    let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
-    emit(&model, &RenderOptions::default()).unwrap()
+    Texts::default().with(path, spec.to_owned()).render(path)
 }
 
 /// Writes a file with its mode.
@@ -27,7 +25,11 @@ pub(crate) fn write(path: &Path, bytes: &[u8], mode: u32) {
     let mut file = std::fs::File::options().create_new(true).write(true).mode(0o600).open(&aside).unwrap();
     file.write_all(bytes).unwrap();
     file.set_permissions(std::fs::Permissions::from_mode(mode)).unwrap();
+    // A process that another thread forks now inherits the open file, and until it closes it, running the file fails
+    // with ETXTBSY. It inherits the lock too, so locking again waits for that.
+    file.lock().unwrap();
     drop(file);
+    std::fs::File::open(&aside).unwrap().lock_shared().unwrap();
     std::fs::rename(aside, path).unwrap();
 }
 
@@ -46,4 +48,26 @@ pub(crate) fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         }
     }
     files
+}
+
+pub(crate) fn set_mode(path: &Path, mode: u32) {
+    std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
+}
+
+/// A temporary directory with these relative paths and contents.
+pub(crate) fn temp_dir_with(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    for (path, text) in files {
+        write(&dir.path().join(path), text.as_bytes(), 0o644);
+    }
+    dir
+}
+
+pub(crate) fn repo_path(relative: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(relative)
+}
+
+pub(crate) fn sha256(bytes: impl AsRef<[u8]>) -> String {
+    use sha2::Digest as _;
+    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -1,6 +1,5 @@
 //! Kills scripts while they work on servers.
 
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -23,10 +22,7 @@ pub(crate) fn killed_after(changes: usize, script: &Path, client: &Path) -> Comm
     let folder = script.parent().expect("a folder");
     let (wrapper, left) = (folder.join("killing-client"), folder.join("changes-left"));
     std::fs::write(&left, changes.to_string()).expect("the number of changes");
-    if !wrapper.exists() {
-        std::fs::write(&wrapper, CLIENT).expect("a client");
-        std::fs::set_permissions(&wrapper, std::fs::Permissions::from_mode(0o755)).expect("its mode");
-    }
+    super::files::write(&wrapper, CLIENT.as_bytes(), 0o755);
     let mut command = Command::new("sh");
     command.args(["-c", "exec env GROUP=$$ sh \"$0\" \"$@\""]).arg(script).process_group(0);
     command.env("CACHE_CLI", wrapper).env("CLIENT", client).env("LEFT", left);

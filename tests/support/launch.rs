@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -220,7 +219,7 @@ impl<'a> Launch<'a> {
     /// Writes a file, mode 0600, into the server's folder and returns its path.
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.folder.path().join(name);
-        write_private(&path, text);
+        super::files::write(&path, text.as_bytes(), 0o600);
         path
     }
 
@@ -305,7 +304,7 @@ impl<'a> Launch<'a> {
                     line.push(self.port.number().to_string());
                 }
                 // It refuses to run as root without this option (memcached.c).
-                if super::user_id() == 0 {
+                if super::is_root() {
                     line.extend(["-u", "root"].map(str::to_owned));
                 }
             }
@@ -388,15 +387,4 @@ fn ask(address: SocketAddr, line: &str) -> Option<String> {
 
 pub(super) fn read(path: &Path) -> String {
     std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default()
-}
-
-fn write_private(path: &Path, text: &str) {
-    File::options()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(path)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .unwrap_or_else(|e| panic!("{}: {e}", path.display()));
 }

@@ -6,10 +6,12 @@
 // Each test binary compiles its own copy and uses only a part of it.
 #![allow(dead_code)]
 // The harness panics on errors, with a description of what it waited for, and prints to stderr.
-#![allow(clippy::unwrap_used, clippy::print_stderr)]
+#![allow(clippy::unwrap_used, clippy::print_stderr, clippy::format_collect)]
 
 pub(crate) mod canary;
+pub(crate) mod cli;
 pub(crate) mod compare;
+pub(crate) mod corpus;
 pub(crate) mod failover;
 pub(crate) mod files;
 pub(crate) mod fleet;
@@ -31,6 +33,13 @@ pub(crate) mod tls;
 pub(crate) mod tools;
 pub(crate) mod wait;
 pub(crate) mod watchdog;
+
+/// The ID of the unprivileged user `nobody`.
+pub(crate) const NOBODY: u32 = 65_534;
+
+pub(crate) fn is_root() -> bool {
+    user_id() == 0
+}
 
 /// The user of this process: the owner of its /proc entry.
 fn user_id() -> u32 {

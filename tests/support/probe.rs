@@ -1,10 +1,9 @@
 //! Would a server accept this line? Finds out without starting it, tens of thousands of times.
 //!
-//! There are two ways. [`file`] and [`each`] run the program with a file whose last line is always refused. The line
-//! in the error shows whether those above were parsed, and the server never starts. [`Live`] tests values on one
-//! long-lived server with a CONFIG SET that always fails as a whole.
+//! [`file`] and [`each`] run the program with a file whose last line is always refused. The line
+//! in the error shows whether those above were parsed, and the server never starts.
 //!
-//! Both only test the parser. Later checks (a port in use, a missing file, conflicting settings) need a real start,
+//! This only tests the parser. Later checks (a port in use, a missing file, conflicting settings) need a real start,
 //! and so do names that the parser keeps for modules: any unknown one on Redis 8.0, and those with a dot from 7.0 on.
 
 use std::io::Read;
@@ -16,7 +15,6 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use super::refusal::Refusal;
-use super::running::{Running, command};
 use super::servers::Server;
 
 /// Refused by every version, in a file and in CONFIG SET: `rdbcompression` only accepts yes and no.
@@ -199,50 +197,4 @@ fn run(command: &mut Command) -> Refusal {
     let output = in_time.unwrap_or_else(|_| receiver.recv().unwrap_or_default());
     let _ = reading.join();
     Refusal::new((!timed_out).then_some(status), output)
-}
-
-/// A long-lived server to test values without lasting changes (7.0 and later).
-///
-/// CONFIG SET checks all pairs before it changes anything, and an error shows the invalid pair. A second pair that is
-/// always wrong prevents the first from being applied, and is reported exactly if the first is valid.
-pub(crate) struct Live {
-    connection: redis::Connection,
-    running: Running,
-}
-
-impl Live {
-    /// Starts the server; `None` if its CONFIG SET is not atomic.
-    pub(crate) fn start(server: &Server) -> Option<Self> {
-        server.has_atomic_config_set().then(|| {
-            let running = server.launch().start();
-            let connection = running.connect().expect("a connection");
-            Self { connection, running }
-        })
-    }
-
-    /// The server for testing values.
-    pub(crate) fn running(&self) -> &Running {
-        &self.running
-    }
-
-    /// Tests one value as a single argument of CONFIG SET, including quotes. A directive that cannot be changed at
-    /// run time is refused with the server's message for that.
-    pub(crate) fn value(&mut self, name: &str, value: &str) -> Verdict {
-        // A pair must not be repeated.
-        let guard =
-            if name.eq_ignore_ascii_case("rdbcompression") { "activerehashing" } else { "rdbcompression" };
-        let error = match command(&mut self.connection, &["CONFIG", "SET", name, value, guard, "?"]) {
-            Ok(answer) => {
-                panic!("CONFIG SET {name} {value:?} with a wrong {guard} was taken: {answer:?}")
-            }
-            Err(error) => error,
-        };
-        let Some(message) = error.detail() else {
-            return Verdict::Crashed { story: error.to_string() };
-        };
-        if message.contains(&format!("(possibly related to argument '{guard}')")) {
-            return Verdict::Accepted;
-        }
-        Verdict::Refused { line: 1, message: message.to_owned() }
-    }
 }

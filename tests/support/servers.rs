@@ -1,10 +1,12 @@
-//! The available servers, installed by `scripts/servers`.
+//! The available servers, installed by `scripts/fetch`.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::str::FromStr;
 use std::sync::OnceLock;
+
+use cachewright::servers::catalog;
 
 use super::long::is_long;
 
@@ -82,7 +84,9 @@ impl fmt::Display for Server {
 impl Server {
     /// The server in `folder`, if there is one.
     fn in_folder(folder: &Path) -> Option<Self> {
-        Engine::ALL.into_iter().find_map(|engine| {
+        // The directory name decides, because some Valkey packages also have a `redis-server`.
+        let name = folder.file_name()?.to_str()?;
+        Engine::ALL.into_iter().filter(|engine| name.starts_with(engine.name())).find_map(|engine| {
             let bin = folder.join("bin");
             let program = if engine.is_redis_like() {
                 bin.join(format!("{}-server", engine.name()))
@@ -91,11 +95,30 @@ impl Server {
             };
             program.is_file().then(|| Self {
                 engine,
-                version: version_of(folder, &program),
+                version: recorded_version(folder),
                 client: engine.is_redis_like().then(|| bin.join(format!("{}-cli", engine.name()))),
                 program,
             })
         })
+    }
+
+    /// Panics for Redict, which is not in the catalog.
+    pub(crate) fn catalog_engine(&self) -> catalog::Engine {
+        match self.engine {
+            Engine::Redis => catalog::Engine::Redis,
+            Engine::Valkey => catalog::Engine::Valkey,
+            Engine::Memcached => catalog::Engine::Memcached,
+            Engine::Redict => panic!("{self} is not in the catalog"),
+        }
+    }
+
+    pub(crate) fn catalog_version(&self) -> catalog::Version {
+        self.version.to_string().parse().unwrap()
+    }
+
+    /// The version without its patch number, such as `7.2`.
+    pub(crate) fn minor(&self) -> String {
+        format!("{}.{}", self.version.0, self.version.1)
     }
 
     /// Whether its build supports TLS. Such a server complains about a missing certificate; others do not know TLS.
@@ -114,24 +137,6 @@ impl Server {
     }
 }
 
-/// The version that the program prints. `scripts/servers` stores this text in version.txt; otherwise, the program is
-/// run.
-fn version_of(folder: &Path, program: &Path) -> Version {
-    let said = std::fs::read_to_string(folder.join("version.txt")).unwrap_or_else(|_| {
-        let output = Command::new(program)
-            .arg("--version")
-            .output()
-            .unwrap_or_else(|e| panic!("{} does not run: {e}", program.display()));
-        String::from_utf8_lossy(&output.stdout).into_owned()
-    });
-    parse_version(&said).unwrap_or_else(|| panic!("{} says no version: {said:?}", program.display()))
-}
-
-/// The version in texts such as `Redis server v=7.0.15 sha=…` and `memcached 1.6.18`.
-fn parse_version(said: &str) -> Option<Version> {
-    said.split_whitespace().find_map(|word| word.trim_start_matches("v=").parse().ok())
-}
-
 /// The available servers, looked up once per process and sorted by engine and version.
 ///
 /// Behaviour is tested on the oldest and the newest server of each engine, which are [`Servers::chosen`], and on
@@ -139,17 +144,16 @@ fn parse_version(said: &str) -> Option<Version> {
 pub(crate) struct Servers;
 
 impl Servers {
-    /// All servers, for facts that differ between versions. With `REQUIRE_SERVERS=1`, there must be at least one.
+    /// All servers, for facts that differ between versions. Panics if an engine is missing.
     pub(crate) fn all() -> &'static [Server] {
         static ALL: OnceLock<Vec<Server>> = OnceLock::new();
-        let all = ALL.get_or_init(|| find_in(&folder()));
-        if all.is_empty() {
-            let complaint = format!("no servers in {}: run scripts/servers first", folder().display());
+        let all = ALL.get_or_init(|| find_in(&super::files::repo_path(".servers")));
+        for engine in Engine::ALL {
             assert!(
-                std::env::var_os("REQUIRE_SERVERS").is_none_or(|v| v != "1"),
-                "{complaint} (REQUIRE_SERVERS=1)"
+                all.iter().any(|s| s.engine == engine),
+                "{} is missing: run scripts/fetch",
+                engine.name()
             );
-            eprintln!("SKIPPED, NOTHING WAS TESTED: {complaint}");
         }
         all
     }
@@ -181,25 +185,24 @@ impl Servers {
         Self::chosen().filter(move |s| s.engine == engine)
     }
 
-    /// One server for each of these minors. Some packages get updated to a newer minor, which is then used instead.
+    /// The chosen Redis and Valkey servers.
+    pub(crate) fn redis_and_valkey() -> impl Iterator<Item = &'static Server> {
+        Self::redis_like().filter(|s| s.engine != Engine::Redict)
+    }
+
+    /// One server for each of these minor versions.
     pub(crate) fn wanted(minors: &[(Engine, &str)]) -> Vec<&'static Server> {
-        let or_newer = |(engine, minor): &(Engine, &str)| {
-            let oldest: Version = format!("{minor}.0").parse().unwrap();
-            let newer = || Self::all().iter().find(|s| s.engine == *engine && s.version >= oldest);
-            Self::find(*engine, minor).or_else(newer)
-        };
-        let found: Vec<_> = minors.iter().filter_map(or_newer).collect();
-        assert!(found.len() == minors.len() || Self::all().is_empty(), "not all at hand: {minors:?}");
-        found
+        minors.iter().map(|(engine, minor)| Self::get(*engine, minor)).collect()
     }
 
     /// The newest server of an engine whose version is `prefix` or begins with it: "7.0" finds 7.0.15, not 7.2.1.
-    pub(crate) fn find(engine: Engine, prefix: &str) -> Option<&'static Server> {
+    pub(crate) fn get(engine: Engine, prefix: &str) -> &'static Server {
         Self::all()
             .iter()
             .filter(|s| s.engine == engine)
             .filter(|s| format!("{}.", s.version).starts_with(&format!("{prefix}.")))
             .max_by_key(|s| s.version)
+            .unwrap_or_else(|| panic!("{} {prefix} is missing: run scripts/fetch", engine.name()))
     }
 }
 
@@ -211,13 +214,8 @@ fn ends(servers: &[&'static Server]) -> impl Iterator<Item = &'static Server> + 
             || same_engine.next_back().is_some_and(|last| *last == server)
     };
     let chosen: Vec<_> = servers.iter().copied().filter(|server| is_long() || is_end(server)).collect();
+    assert!(!chosen.is_empty(), "no suitable server: run scripts/fetch");
     chosen.into_iter()
-}
-
-/// The folder where `scripts/servers` installs them.
-fn folder() -> PathBuf {
-    std::env::var_os("CACHEWRIGHT_SERVERS")
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join(".servers"), PathBuf::from)
 }
 
 fn find_in(folder: &Path) -> Vec<Server> {
@@ -228,4 +226,28 @@ fn find_in(folder: &Path) -> Vec<Server> {
         .collect();
     found.sort_by_key(|s| (s.engine, s.version));
     found
+}
+
+/// Parses the output of `--version` that `scripts/fetch` saved: `Redis server v=7.0.15 sha=…` or `memcached 1.6.18`.
+fn recorded_version(dir: &Path) -> Version {
+    let output = std::fs::read_to_string(dir.join("version.txt")).expect("version.txt: run scripts/fetch");
+    output.split_whitespace().find_map(|word| word.trim_start_matches("v=").parse().ok()).expect("a version")
+}
+
+/// Runs a test on several servers at a time, because most of the time is spent waiting.
+pub(crate) fn in_parallel(
+    servers: impl IntoIterator<Item = &'static Server>,
+    test: impl Fn(&'static Server) + Sync,
+) {
+    const MAX_THREADS: usize = 5;
+    for batch in servers.into_iter().collect::<Vec<_>>().chunks(MAX_THREADS) {
+        std::thread::scope(|scope| {
+            for server in batch {
+                std::thread::Builder::new()
+                    .name(server.to_string())
+                    .spawn_scoped(scope, || test(server))
+                    .unwrap();
+            }
+        });
+    }
 }

@@ -12,6 +12,7 @@ use cachewright::render::{Artifact, RenderOptions, emit};
 use cachewright::servers::value::Value;
 use tempfile::TempDir;
 
+use super::files::write;
 use super::launch::Launch;
 use super::passwords::Passwords;
 use super::running::Running;
@@ -218,15 +219,6 @@ pub(crate) fn log_in<'s>(launch: Launch<'s>, site: &Site, deployment: &Deploymen
 pub(crate) fn start_all(site: &Site, server: &Server, deployment: &Deployment) -> Vec<Running> {
     let start = |node| log_in(site.launch(server, deployment, node), site, deployment).start();
     deployment.nodes.iter().map(start).collect()
-}
-
-fn write(path: &Path, bytes: &[u8], mode: u32) {
-    use std::io::Write as _;
-
-    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-    let mut file =
-        std::fs::OpenOptions::new().create(true).truncate(true).write(true).mode(mode).open(path).unwrap();
-    file.write_all(bytes).unwrap();
 }
 
 /// The layer that gives every node a folder.

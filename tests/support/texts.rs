@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use cachewright::pipeline::{Compiled, compile};
+use cachewright::render::{Artifact, RenderOptions, emit};
 use cachewright::report::{self, Options};
 use cachewright::spec::{Date, ReadText};
 
@@ -31,12 +32,24 @@ impl ReadText for Texts {
             None => text,
         })
     }
+
+    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+        Ok(super::files::tree(dir).keys().map(|path| path.display().to_string()).collect())
+    }
 }
 
 impl Texts {
     /// The spec at a path.
     pub(crate) fn compile(&self, path: &Path) -> Compiled {
         compile(path, self, TODAY)
+    }
+
+    /// Renders a valid spec without its secrets.
+    #[track_caller]
+    pub(crate) fn render(&self, path: &Path) -> Vec<Artifact> {
+        let compiled = self.compile(path);
+        let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
+        emit(&model, &RenderOptions::default()).unwrap()
     }
 
     /// Adds a text in memory.

@@ -1,24 +1,25 @@
-//! The programs that `scripts/tools` installs.
+//! The programs that `scripts/fetch` installs.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-/// A file in `.tools/`. With `REQUIRE_SERVERS=1`, it must be there.
-pub(crate) fn tool(name: &str) -> Option<PathBuf> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(".tools").join(name);
-    if !path.exists() {
-        assert!(std::env::var_os("REQUIRE_SERVERS").is_none_or(|v| v != "1"), "no {name}: run scripts/tools");
-        eprintln!("SKIPPED, NOTHING WAS TESTED: no {name}: run scripts/tools");
-        return None;
-    }
-    Some(path)
+/// A path in `.tools/`. Panics if it is missing.
+pub(crate) fn tool_path(relative: &str) -> PathBuf {
+    let path = super::files::repo_path(".tools").join(relative);
+    assert!(path.exists(), "{} is missing: run scripts/fetch", path.display());
+    path
+}
+
+/// A binary from a Debian package.
+pub(crate) fn tool(name: &str) -> PathBuf {
+    tool_path(&format!("debian/bin/{name}"))
 }
 
 /// Python with the packages of `tests/requirements.txt`.
-pub(crate) fn python() -> Option<Command> {
+pub(crate) fn python() -> Command {
     let mut command = Command::new("python3");
-    command.env("PYTHONPATH", tool("python")?);
-    Some(command)
+    command.env("PYTHONPATH", tool_path("python"));
+    command
 }
 
 /// Runs a command that must succeed, and returns its standard output.

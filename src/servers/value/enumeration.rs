@@ -53,6 +53,10 @@ pub(super) fn read_flags(
     if set.contains(&"save") && set.contains(&"nosave") {
         return Err(Reason::ExclusiveWords("save", "nosave"));
     }
+    // In `cluster-slot-stats-enabled`, `yes` means all statistics, and is printed in their place.
+    if set.contains(&"yes") || ["cpu", "net", "mem"].iter().all(|word| set.contains(word)) {
+        set = vec!["yes"];
+    }
     // The word for the empty set has no effect next to others.
     let empty_flag = words.iter().map(|word| word.word).find(|word| context.facts.default == Some(word));
     let mut flags: Vec<_> =

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use super::specs::Planted;
-use super::{program, tree};
+use super::tree;
 use crate::support::canary::shown;
+use crate::support::cli::program;
 
 /// Runs a command in the folder of a spec, and searches its output.
 #[track_caller]
@@ -39,48 +40,50 @@ fn checking_and_rendering_show_no_secret_of_any_version() {
     }
 }
 
+/// Arguments and the expected exit code.
+const ENDS: &[(&[&str], i32)] = &[
+    (&["check", "spec.toml"], 0),
+    (&["diff", "spec.toml", "spec.toml"], 0),
+    (&["check", "spec.toml", "--color", "always", "--deny", "warnings"], 0),
+    (&["render", "spec.toml", "-o", "out"], 0),
+    (&["render", "spec.toml", "-o", "out", "--check", "--color", "always"], 0),
+    (&["render", "spec.toml", "-o", "hosts", "--layout", "host"], 0),
+    (&["render", "spec.toml", "-o", "out", "--layout", "host", "--check"], 1),
+    (&["render", "spec.toml", "-o", "secret", "--with-secrets"], 0),
+    (&["import", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl", "--report"], 0),
+    (&["check", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl"], 0),
+    (&["render", "spec.toml", "whole/h1/users.acl"], 0),
+    (&["render", "spec.toml", "sentinels-whole/h1/sentinel.conf"], 0),
+    (&["render", "spec.toml", "sentinels-whole/h1/start.sh"], 0),
+    (&["render", "spec.toml", "manifest.json"], 0),
+    (&["render", "spec.toml", "no-such-file", "--with-secrets"], 2),
+    // There are no servers to ask here; tests/servers/drift looks for secrets with real servers.
+    (&["drift", "spec.toml", "--connect-timeout", "50ms"], 3),
+    (&["drift", "spec.toml", "@h1", "--connect-timeout", "50ms", "--format", "json"], 3),
+    (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
+    (&["design", "session"], 0),
+    (&["graph", "spec.toml"], 0),
+    (&["mcp", "--live", "spec.toml"], 2),
+    (&["why", "spec.toml", "no-such-node"], 2),
+    (&["explain"], 0),
+    (&["explain", "literal-secret"], 0),
+    (&["catalog"], 0),
+    (&["catalog", "requirepass"], 0),
+    (&["catalog", "auth-pass", "--color", "always"], 0),
+    (&["learn", "127.0.0.1:1"], 3),
+    (&["place", "spec.toml"], 2),
+    (&["place", "spec.toml", "--write", "pins.toml"], 2),
+    (&["init", "cluster"], 0),
+    (&["init", "sentinel", "-o", "new.toml"], 0),
+    (&["schema", "-o", "schema.json"], 0),
+    (&["man"], 0),
+    (&["man", "-o", "man"], 0),
+    (&["completions", "bash"], 0),
+    (&["--help"], 0),
+];
+
 #[test]
 fn no_command_shows_a_secret() {
-    const ENDS: &[(&[&str], i32)] = &[
-        (&["check", "spec.toml"], 0),
-        (&["diff", "spec.toml", "spec.toml"], 0),
-        (&["check", "spec.toml", "--color", "always", "--deny", "warnings"], 0),
-        (&["render", "spec.toml", "-o", "out"], 0),
-        (&["render", "spec.toml", "-o", "out", "--check", "--color", "always"], 0),
-        (&["render", "spec.toml", "-o", "hosts", "--layout", "host"], 0),
-        (&["render", "spec.toml", "-o", "out", "--layout", "host", "--check"], 1),
-        (&["render", "spec.toml", "-o", "secret", "--with-secrets"], 0),
-        (&["import", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl", "--report"], 0),
-        (&["check", "secret/sentinels-whole/h1/sentinel.conf", "secret/whole/h1/users.acl"], 0),
-        (&["render", "spec.toml", "whole/h1/users.acl"], 0),
-        (&["render", "spec.toml", "sentinels-whole/h1/sentinel.conf"], 0),
-        (&["render", "spec.toml", "sentinels-whole/h1/start.sh"], 0),
-        (&["render", "spec.toml", "manifest.json"], 0),
-        (&["render", "spec.toml", "no-such-file", "--with-secrets"], 2),
-        // There are no servers to ask here; tests/servers/drift looks for secrets with real servers.
-        (&["drift", "spec.toml", "--connect-timeout", "50ms"], 3),
-        (&["drift", "spec.toml", "@h1", "--connect-timeout", "50ms", "--format", "json"], 3),
-        (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
-        (&["design", "session"], 0),
-        (&["graph", "spec.toml"], 0),
-        (&["mcp", "--live", "spec.toml"], 2),
-        (&["why", "spec.toml", "no-such-node"], 2),
-        (&["explain"], 0),
-        (&["explain", "literal-secret"], 0),
-        (&["catalog"], 0),
-        (&["catalog", "requirepass"], 0),
-        (&["catalog", "auth-pass", "--color", "always"], 0),
-        (&["learn", "127.0.0.1:1"], 3),
-        (&["place", "spec.toml"], 2),
-        (&["place", "spec.toml", "--write", "pins.toml"], 2),
-        (&["init", "cluster"], 0),
-        (&["init", "sentinel", "-o", "new.toml"], 0),
-        (&["schema", "-o", "schema.json"], 0),
-        (&["man"], 0),
-        (&["man", "-o", "man"], 0),
-        (&["completions", "bash"], 0),
-        (&["--help"], 0),
-    ];
     for planted in Planted::newest() {
         for &(args, code) in ENDS {
             assert_eq!(run(&planted, args), Some(code), "{args:?}");
@@ -118,28 +121,11 @@ fn no_command_is_forgotten() {
         .filter_map(|line| line.split_whitespace().next())
         .collect();
     names.retain(|name| *name != "help");
-    let known = [
-        "check",
-        "import",
-        "render",
-        "drift",
-        "analyze",
-        "graph",
-        "diff",
-        "upgrade",
-        "why",
-        "explain",
-        "catalog",
-        "learn",
-        "place",
-        "init",
-        "design",
-        "mcp",
-        "schema",
-        "completions",
-        "man",
-    ];
-    assert_eq!(names, known);
+    assert_eq!(names, crate::generated_cli::COMMANDS);
+    // `upgrade` is run separately, because its exit code depends on the engine.
+    for name in names {
+        assert!(name == "upgrade" || ENDS.iter().any(|(args, _)| args[0] == name), "{name}");
+    }
 }
 
 /// Errors about a secret that is missing or invalid show its reference.

@@ -6,11 +6,12 @@ use std::path::Path;
 use cachewright::diagnostic::{Diagnostics, Rule, Sources, builtin};
 use cachewright::pipeline::{self, Compiled};
 use cachewright::report::{Options, human, json};
-use cachewright::spec::{Date, ReadText};
+use cachewright::spec::Date;
 
 use super::specs::Planted;
-use super::{program, tree};
+use super::tree;
 use crate::support::canary::{Canary, shown};
+use crate::support::cli::program;
 use crate::support::texts::Texts;
 
 const CANARY: Canary = Canary(9999);
@@ -312,7 +313,8 @@ fn in_tables_that_are_removed() {
     let text = planted.text.replacen("format = 1\n", "format = 1\nextends = [\"base.toml\"]\n", 1);
     let text = text.replacen(".plain.config]\n", ".plain.config]\nunset = [\"user\"]\n", 1);
     std::fs::write(planted.spec(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
-    let compiled = pipeline::compile(&planted.spec(), &Files, Date { year: 2026, month: 1, day: 1 });
+    let compiled =
+        pipeline::compile(&planted.spec(), &Texts::default(), Date { year: 2026, month: 1, day: 1 });
     let found = compiled.findings.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
     assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.findings);
     for args in [
@@ -434,26 +436,13 @@ fn filled_in(planted: &Planted, line: &str) -> Compiled {
     let spec = planted.text.replacen("name =", "templates = \"templates\"\nname =", 1);
     let spec = format!("{spec}\n[artifacts.own]\ntemplate = \"own.j2\"\nper = \"node\"\npath = \"own\"\n");
     std::fs::write(planted.spec(), spec).unwrap();
-    let mut compiled = pipeline::compile(&planted.spec(), &Files, Date { year: 2026, month: 1, day: 1 });
+    let mut compiled =
+        pipeline::compile(&planted.spec(), &Texts::default(), Date { year: 2026, month: 1, day: 1 });
     compiled.try_templates();
     let read = !compiled.findings.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
     let codes: Vec<&'static Rule> = compiled.findings.iter().map(|finding| finding.rule).collect();
     assert!(read && !codes.is_empty(), "{line}: {codes:?}");
     compiled
-}
-
-/// Reads files from the disk, with flat folders.
-struct Files;
-
-impl ReadText for Files {
-    fn read(&self, path: &Path) -> Result<String, String> {
-        std::fs::read_to_string(path).map_err(|error| error.to_string())
-    }
-
-    fn list(&self, folder: &Path) -> Result<Vec<String>, String> {
-        let entries = std::fs::read_dir(folder).map_err(|error| error.to_string())?;
-        Ok(entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect())
-    }
 }
 
 /// The same, but with commands.

@@ -8,13 +8,32 @@ mod places;
 mod specs;
 mod with_secrets;
 
-use std::process::{Command, Stdio};
-
+use crate::support::canary::{Canary, hex, shown};
 use crate::support::files::tree;
 
-/// The program, with only the secrets of a spec in its environment.
-fn program() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.env_remove("NO_COLOR").stdin(Stdio::null());
-    command
+#[test]
+fn a_canary_is_found_in_every_encoding() {
+    let canary = Canary(7);
+    let value = canary.value();
+    let escaped = |form: &dyn Fn(u8) -> String| value.bytes().map(form).collect::<String>();
+    for text in [
+        value.clone(),
+        value.to_uppercase(),
+        format!("requirepass \"c4n\\4ry{}\"", &value[7..]),
+        "it is 'c4n''4ry0'".to_owned(),
+        hex(value.as_bytes()),
+        escaped(&|byte| format!("%{byte:02X}")),
+        escaped(&|byte| format!("\\x{byte:02x}")),
+        escaped(&|byte| format!("\\{byte:o}")),
+        format!("{:?}", value.as_bytes()),
+        value.chars().rev().collect(),
+        // `c4n4ry0007b1rd` after zero, one and two bytes.
+        "YzRuNHJ5MDAwN2IxcmQ=".to_owned(),
+        "eGM0bjRyeTAwMDdiMXJk".to_owned(),
+        "eHhjNG40cnkwMDA3YjFyZA==".to_owned(),
+        canary.hash(),
+    ] {
+        assert!(shown(text.as_bytes(), &[canary]).is_some(), "{text}");
+    }
+    assert_eq!(shown(b"requirepass: secret env:S0007, left out", &[canary]), None);
 }

@@ -135,7 +135,7 @@ impl Planted {
         let of_sentinels = below(&["sentinels", "*", "config"]);
         let mut text = String::from("format = 1\nname = \"canary\"\n[hosts]\n");
         for host in 1..=3 {
-            writeln!(text, "h{host} = {{ address = \"10.0.0.{host}\" }}").unwrap();
+            writeln!(text, "h{host} = {{ address = \"127.0.9.{host}\" }}").unwrap();
         }
         text += &self.directives(&names, "profiles.shared.config");
         for (name, port, more) in

@@ -12,6 +12,7 @@ use super::commands::run;
 use super::specs::Planted;
 use super::tree;
 use crate::support::canary::{Canary, shown};
+use crate::support::cli::BINARY;
 
 const RENDER: [&str; 5] = ["render", "spec.toml", "-o", "out", "--with-secrets"];
 
@@ -120,7 +121,7 @@ fn a_killed_run_leaves_no_readable_secrets() {
         let _ = std::fs::remove_dir_all(&out);
         let mut command = Command::new("sh");
         planted.give(&mut command);
-        command.args(["-c", "umask 000; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_cachewright")]);
+        command.args(["-c", "umask 000; exec \"$0\" \"$@\"", BINARY]);
         command.args(RENDER).current_dir(planted.folder.path());
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         // As soon as there are files, then a little later each time.

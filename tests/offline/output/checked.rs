@@ -2,7 +2,8 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use super::{Place, Run, deployment, finish, program, spec};
+use super::{Place, deployment, spec};
+use crate::support::cli::{Run, finish, program};
 
 /// The output, with the name of the folder replaced.
 fn said(place: &Place, run: &Run) -> String {

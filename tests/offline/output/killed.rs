@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
-use super::{Place, Tree, WORK, finish, program, spec};
+use super::{Place, Tree, WORK, spec};
+use crate::support::cli::{finish, program};
 
 /// Pseudo-random numbers, the same in every run.
 struct Numbers(u64);

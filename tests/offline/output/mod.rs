@@ -10,32 +10,13 @@ mod same_bytes;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
+use crate::support::cli::{Run, finish, program};
+
 /// The work folder of a run.
 const WORK: &str = ".cachewright";
-
-/// How a run ended.
-#[derive(Debug)]
-struct Run {
-    code: Option<i32>,
-    out: String,
-    err: String,
-}
-
-fn program() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.env_remove("NO_COLOR").stdin(Stdio::null());
-    command
-}
-
-fn finish(command: &mut Command) -> Run {
-    let output = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
-}
 
 /// A folder with specs and an output folder.
 struct Place {

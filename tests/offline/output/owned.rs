@@ -3,6 +3,7 @@
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
 use super::{Place, WORK, deployment, spec};
+use crate::support::cli::{finish, program};
 
 const CONF: &str = "s/a-6379/redis.conf";
 
@@ -188,9 +189,9 @@ fn files_with_secrets_are_private() {
     place.rendered(&one);
     let mode = || std::fs::metadata(place.out().join("s/a/redis.conf")).unwrap().mode() & 0o777;
     assert_eq!(mode(), 0o640);
-    let mut command = super::program();
+    let mut command = program();
     command.arg("render").arg(&one).arg("-o").arg(place.out()).arg("--with-secrets");
-    let run = super::finish(command.env("CW_OUTPUT_PASSWORD", "hunter2"));
+    let run = finish(command.env("CW_OUTPUT_PASSWORD", "hunter2"));
     assert_eq!(run.code, Some(0), "{run:?}");
     assert_eq!(mode(), 0o600);
 }

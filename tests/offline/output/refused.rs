@@ -1,16 +1,16 @@
 //! Places that cannot or must not be written to.
 
 use std::ffi::OsStr;
-use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
-use std::os::unix::process::CommandExt;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{Place, Run, WORK, finish, program, spec, tree};
+use super::{Place, WORK, spec, tree};
+use crate::support::cli::{Run, finish, program, unprivileged};
+use crate::support::files::set_mode;
+use crate::support::tools::succeed;
 
 const CONF: &str = "s/a-6379/redis.conf";
-/// A user without rights, `nobody` on most systems.
-const NOBODY: u32 = 65534;
 
 #[track_caller]
 fn refused(run: &Run, words: &[&str]) {
@@ -133,26 +133,6 @@ fn wrong_types_of_files_are_refused() {
     assert_eq!(place.tree(), place.clean(&one));
 }
 
-/// The program, run by a user with limited permissions.
-fn without_rights(place: &Place) -> Command {
-    let is_root = std::fs::metadata(place.folder.path()).unwrap().uid() == 0;
-    if !is_root {
-        return program();
-    }
-    let copy = place.path("cachewright");
-    if !copy.exists() {
-        std::fs::copy(env!("CARGO_BIN_EXE_cachewright"), &copy).unwrap();
-        std::fs::set_permissions(place.folder.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
-    }
-    let mut command = Command::new(copy);
-    command.uid(NOBODY).gid(NOBODY);
-    command
-}
-
-fn set_mode(path: &Path, mode: u32) {
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
-}
-
 #[test]
 fn a_folder_that_cannot_be_written_stays_as_it_is() {
     let place = Place::new();
@@ -160,7 +140,8 @@ fn a_folder_that_cannot_be_written_stays_as_it_is() {
     let two = place.spec("two.toml", &spec(2, 20));
     place.rendered(&one);
     let before = place.tree();
-    let render = || finish(without_rights(&place).arg("render").arg(&two).arg("-o").arg(place.out()));
+    let render =
+        || finish(unprivileged(place.folder.path()).arg("render").arg(&two).arg("-o").arg(place.out()));
     set_mode(&place.out(), 0o555);
     refused(&render(), &["cannot write", "Permission denied"]);
     assert_eq!(place.tree(), before);
@@ -176,13 +157,15 @@ fn a_folder_that_cannot_be_written_stays_as_it_is() {
     assert_eq!(place.tree(), before);
     set_mode(&place.out().join("s/a-6380"), 0o755);
     // A file that cannot be read.
-    set_mode(&place.out().join(CONF), 0o600);
+    set_mode(&place.out().join(CONF), 0o200);
     refused(&render(), &["cannot read", CONF, "Permission denied"]);
+    set_mode(&place.out().join(CONF), 0o600);
     // A folder that cannot be created.
     let below = place.path("closed");
     std::fs::create_dir(&below).unwrap();
     set_mode(&below, 0o555);
-    let run = finish(without_rights(&place).arg("render").arg(&two).arg("-o").arg(below.join("out")));
+    let run =
+        finish(unprivileged(place.folder.path()).arg("render").arg(&two).arg("-o").arg(below.join("out")));
     refused(&run, &["cannot create the folder", "Permission denied"]);
     place.rendered(&two);
     assert_eq!(place.tree(), place.clean(&two));
@@ -194,24 +177,11 @@ struct Small {
 }
 
 impl Small {
-    /// `None` if mounting is not allowed, which is printed. Root must be able to if all tests are required.
-    fn mount(at: &Path, size: &str) -> Option<Self> {
+    fn mount(at: &Path, size: &str) -> Self {
         std::fs::create_dir(at).unwrap();
         let options = format!("size={size},mode=777");
-        let mounted =
-            Command::new("mount").args(["-t", "tmpfs", "-o", &options, "cachewright-test"]).arg(at).output();
-        match mounted {
-            Ok(output) if output.status.success() => return Some(Small { at: at.to_owned() }),
-            Ok(output) => eprintln!("mount: {}", String::from_utf8_lossy(&output.stderr)),
-            Err(error) => eprintln!("mount: {error}"),
-        }
-        let is_root = std::fs::metadata("/proc/self").is_ok_and(|metadata| metadata.uid() == 0);
-        assert!(
-            !(is_root && std::env::var_os("REQUIRE_SERVERS").is_some()),
-            "the test of a full disk has to run, and nothing can be mounted"
-        );
-        eprintln!("SKIPPED: the test of a full disk needs to mount a tmpfs");
-        None
+        succeed(Command::new("mount").args(["-t", "tmpfs", "-o", &options, "cachewright-test"]).arg(at));
+        Small { at: at.to_owned() }
     }
 }
 
@@ -222,9 +192,10 @@ impl Drop for Small {
 }
 
 #[test]
-fn a_full_disk_leaves_everything_as_it_was() {
+#[ignore = "needs root: run scripts/test --hosts"]
+fn a_full_disk_leaves_everything_as_it_was_as_root() {
     let place = Place::new();
-    let Some(small) = Small::mount(&place.path("small"), "256k") else { return };
+    let small = Small::mount(&place.path("small"), "256k");
     let out = small.at.join("out");
     let render = |spec: &Path| finish(program().arg("render").arg(spec).arg("-o").arg(&out));
     let one = place.spec("one.toml", &spec(4, 10));
@@ -246,9 +217,10 @@ fn a_full_disk_leaves_everything_as_it_was() {
 }
 
 #[test]
-fn a_file_system_that_cannot_be_written() {
+#[ignore = "needs root: run scripts/test --hosts"]
+fn a_file_system_that_cannot_be_written_as_root() {
     let place = Place::new();
-    let Some(small) = Small::mount(&place.path("small"), "1m") else { return };
+    let small = Small::mount(&place.path("small"), "1m");
     let out = small.at.join("out");
     let one = place.spec("one.toml", &spec(4, 10));
     assert_eq!(finish(program().arg("render").arg(&one).arg("-o").arg(&out)).code, Some(0));

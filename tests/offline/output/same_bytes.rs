@@ -3,11 +3,13 @@
 use std::path::Path;
 use std::process::Command;
 
-use super::{Place, Tree, finish, program, tree};
+use super::{Place, Tree, tree};
+use crate::support::cli::{BINARY, finish, program};
+use crate::support::files::repo_path;
 
 /// A folder with the example of several layers.
 fn example(place: &Place) -> std::path::PathBuf {
-    let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/shop");
+    let from = repo_path("examples/shop");
     let to = place.path("shop");
     std::fs::create_dir(&to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {
@@ -54,7 +56,7 @@ fn from_any_folder_in_any_environment() {
 /// A command that runs the program with a umask.
 fn with_umask(umask: &str) -> Command {
     let mut command = Command::new("sh");
-    command.args(["-c", &format!("umask {umask}; exec \"$@\""), "sh"]).arg(env!("CARGO_BIN_EXE_cachewright"));
+    command.args(["-c", &format!("umask {umask}; exec \"$@\""), "sh"]).arg(BINARY);
     command
 }
 
@@ -74,11 +76,8 @@ fn the_number_of_processors_does_not_matter() {
     let spec = example(&place).join("production.toml");
     let expected = rendered(&place, &mut program(), &spec);
     let mut one = Command::new("taskset");
-    one.args(["-c", "0"]).arg(env!("CARGO_BIN_EXE_cachewright"));
-    if Command::new("taskset").arg("--version").output().is_err() {
-        eprintln!("SKIPPED: taskset is not installed");
-        return;
-    }
+    one.args(["-c", "0"]).arg(BINARY);
+
     for _ in 0..5 {
         assert_eq!(rendered(&place, &mut program(), &spec), expected);
     }

@@ -18,6 +18,7 @@ use lines::{Line, lines};
 const SHOWN: usize = 40;
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_parsers_agree() {
     let mut disagreements = 0;
     for (turn, server) in servers().enumerate() {
@@ -55,6 +56,7 @@ fn disagreement(line: &Line, verdict: &Verdict) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_servers_print_our_canonical_form() {
     let mut disagreements = 0;
     for (turn, server) in servers().enumerate() {
@@ -73,9 +75,10 @@ fn the_servers_print_our_canonical_form() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn verdicts_on_whole_files_match_real_starts() {
     let mut disagreements = 0;
-    for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
+    for server in Servers::redis_and_valkey() {
         let (tried, wrong) = files::compare(server, &target(server));
         println!("{server}: {tried} files tried, {} disagreements", wrong.len());
         wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));

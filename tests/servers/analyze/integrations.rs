@@ -6,18 +6,21 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::{cachewright, spec_for};
+use crate::support::cli::BINARY;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tools::{python, succeed, tool};
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn graph_prints_mermaid() {
     let graph = succeed(&mut cachewright(&["graph", "examples/shop/production.toml", "--format", "mermaid"]));
     insta::assert_snapshot!("mermaid", graph);
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
-    let Some(promtool) = tool("promtool") else { return };
+    let promtool = tool("promtool");
     let out = tempfile::tempdir().unwrap();
     succeed(cachewright(&["render", "tests/servers/analyze/monitored.toml", "-o"]).arg(out.path()));
     insta::assert_snapshot!("mcp", fs::read_to_string(out.path().join(".mcp.json")).unwrap());
@@ -37,10 +40,11 @@ fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_official_mcp_client_lists_and_calls_the_tools() {
-    let (Some(mut python), Some(server)) = (python(), Servers::find(Engine::Redis, "7.0")) else { return };
+    let (mut python, server) = (python(), Servers::get(Engine::Redis, "7.0"));
     let one = server.launch().start();
     let (folder, _) = spec_for(&one, "config.hz = 20\n");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/servers/analyze/mcp_client.py");
-    succeed(python.args([script, env!("CARGO_BIN_EXE_cachewright")]).current_dir(folder.path()));
+    succeed(python.args([script, BINARY]).current_dir(folder.path()));
 }

@@ -8,24 +8,16 @@ mod recommendations;
 use std::process::Command;
 use std::thread;
 
+use crate::support::cli::program;
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::Engine;
 use crate::support::wait;
 use serde_json::Value;
 
 fn cachewright(args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-    command.args(args).env_remove("REDISCLI_AUTH");
+    let mut command = program();
+    command.args(args);
     command
-}
-
-/// Runs a test on the oldest and newest Redis and Valkey, at the same time.
-fn on_each(test: impl Fn(&'static Server) + Sync) {
-    thread::scope(|scope| {
-        for server in Servers::declarable().filter(|server| server.engine.is_redis_like()) {
-            thread::Builder::new().name(server.to_string()).spawn_scoped(scope, || test(server)).unwrap();
-        }
-    });
 }
 
 fn url(running: &Running) -> String {

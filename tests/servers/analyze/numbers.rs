@@ -6,10 +6,10 @@ use std::process::Stdio;
 
 use cachewright::live::{self, Limits, Reading, Sample, Server, State};
 
-use super::{analyze, cachewright, on_each, repeat, run, spec_for, under_load, url};
+use super::{analyze, cachewright, repeat, run, spec_for, under_load, url};
 use crate::support::fleet::{cluster_nodes, join, replicated};
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Servers};
+use crate::support::servers::{Engine, Servers, in_parallel};
 use crate::support::tools::succeed;
 use crate::support::wait;
 
@@ -24,6 +24,7 @@ pub(crate) fn reading(one: &Running) -> (Server, Reading) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn samples_change_neither_the_hit_rate_nor_idle_times() {
     for server in Servers::all().iter().filter(|server| server.engine.is_redis_like()) {
         let one = server.launch().start();
@@ -45,8 +46,9 @@ fn samples_change_neither_the_hit_rate_nor_idle_times() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn rates_come_from_two_readings_and_samples_from_a_replica() {
-    let Some(server) = Servers::find(Engine::Valkey, "9") else { return };
+    let server = Servers::get(Engine::Valkey, "9");
     let set = replicated(server, 1, &[]);
     repeat(&set.primary, 5000, "GET #");
     repeat(&set.primary, 500, "SET # x");
@@ -66,8 +68,9 @@ fn rates_come_from_two_readings_and_samples_from_a_replica() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_slice_stays_the_same_while_the_table_grows() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let cluster = cluster_nodes(server, 1, &[]);
         join(&cluster);
         for one in [&server.launch().start(), &cluster[0]] {
@@ -85,8 +88,9 @@ fn the_slice_stays_the_same_while_the_table_grows() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_observer_needs_each_right_and_sees_no_values() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let mut one = server.launch().start();
         run(&one, "SET key value");
         let (_folder, spec) =
@@ -123,8 +127,9 @@ fn the_observer_needs_each_right_and_sees_no_values() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn every_format_shows_problems_and_unchecked_nodes() {
-    let Some(server) = Servers::find(Engine::Redis, "7.0") else { return };
+    let server = Servers::get(Engine::Redis, "7.0");
     let one = server.launch().lines(["maxmemory 64mb", "min-replicas-to-write 1"]).start();
     let (folder, spec) = spec_for(&one, "[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n");
     let texts = ["human", "github", "junit", "json", "prometheus"].map(|format| {

@@ -4,16 +4,17 @@ use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
 
-use super::{fires, fires_with, is_silent, on_each, repeat, run, spec_for};
+use super::{fires, fires_with, is_silent, repeat, run, spec_for};
 use crate::support::fleet::{cluster_nodes, join, replicated, sentinels, wait_for_cluster, wait_for_replica};
 use crate::support::port::Port;
-use crate::support::servers::Servers;
+use crate::support::servers::{Servers, in_parallel};
 use crate::support::tls::Certificates;
 use crate::support::tools::succeed;
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn refused_writes_name_their_error() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let one = server.launch().line("save 3600 100000").start();
         is_silent(&one);
         run(&one, "CONFIG SET min-replicas-to-write 1");
@@ -38,8 +39,9 @@ fn refused_writes_name_their_error() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_full_disk_stops_the_append_only_file() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         // Above its limit for files, a process that ignores the signal gets errors, as with a full disk.
         let launch = server.launch();
         let (port, folder) = (launch.number(), launch.folder().display());
@@ -57,8 +59,9 @@ fn a_full_disk_stops_the_append_only_file() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn servers_that_cannot_serve_are_found() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let one = server.launch().lines(["lua-time-limit 10", "maxclients 20", "rdbcompression no"]).start();
         let connect = || TcpStream::connect(one.socket()).unwrap();
         let mut clients: Vec<_> = (0..17).map(|_| connect()).collect();
@@ -83,8 +86,9 @@ fn servers_that_cannot_serve_are_found() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn replicas_and_sentinels_fail() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let mut set = replicated(server, 1, &[]);
         let mut watching = sentinels(server, &set, "shop", 2, 2);
         [&set.primary, &set.replicas[0], &watching[0]].into_iter().for_each(is_silent);
@@ -100,8 +104,9 @@ fn replicas_and_sentinels_fail() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_loses_a_replica_and_a_shard() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let mut nodes =
             cluster_nodes(server, 4, &["repl-diskless-sync-delay 0", "cluster-node-timeout 2000"]);
         join(&nodes[..3]);
@@ -117,8 +122,9 @@ fn a_cluster_loses_a_replica_and_a_shard() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_certificate_expires_in_two_days() {
-    let Some(server) = Servers::with_tls().last() else { return };
+    let server = Servers::with_tls().last().unwrap();
     let (files, launch) = (Certificates::make(), server.launch());
     let lines = format!(
         "port 0\ntls-port {}\ntls-auth-clients no\ntls-cert-file {}\ntls-key-file {}",
@@ -132,8 +138,9 @@ fn a_certificate_expires_in_two_days() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_set_has_two_primaries_and_then_none() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let start = |port| server.launch().port(port).line("repl-diskless-sync-delay 0").start();
         let mut set: Vec<_> = Port::reserve_row(2, false).into_iter().map(start).collect();
         let (_folder, spec) = spec_for(&set[0], "initial-primary = \"a\"\nsurvives = \"nothing\"\n");

@@ -9,13 +9,14 @@ use cachewright::live::{Route, State};
 use cachewright::spec::Date;
 
 use super::numbers::reading;
-use super::{fires, fires_with, is_silent, on_each, repeat, run, spec_for, under_load, url};
+use super::{fires, fires_with, is_silent, repeat, run, spec_for, under_load, url};
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Servers};
+use crate::support::servers::{Engine, Servers, in_parallel};
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn only_a_declared_cache_is_told_to_evict() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let one = server.launch().start();
         repeat(&one, 2000, "SETRANGE # 2000 x");
         let used: u64 = one.info("used_memory").unwrap().parse().unwrap();
@@ -35,8 +36,9 @@ fn only_a_declared_cache_is_told_to_evict() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn samples_find_big_hot_and_outgrown_keys() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let lines = ["maxmemory-policy allkeys-lfu", "lfu-log-factor 0", "hash-max-ziplist-entries 32"];
         let one = server.launch().lines(lines).start();
         let fields = |count| (0..count).map(|field| format!("f{field} 1")).collect::<Vec<_>>().join(" ");
@@ -57,8 +59,9 @@ fn samples_find_big_hot_and_outgrown_keys() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn load_shows_churn_and_tracked_keys() {
-    let Some(server) = Servers::find(Engine::Redis, "8.6") else { return };
+    let server = Servers::get(Engine::Redis, "8.6");
     let one = server.launch().start();
     under_load(
         || repeat(&one, 5, "INCR visits"),
@@ -70,8 +73,9 @@ fn load_shows_churn_and_tracked_keys() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn deleted_keys_leave_gaps() {
-    let Some(server) = Servers::find(Engine::Redis, "7.0") else { return };
+    let server = Servers::get(Engine::Redis, "7.0");
     let one = server.launch().start();
     one.command(&["EVAL", "for i = 1, 200000 do redis.call('SETRANGE', i, 1000, 'x') end", "0"]);
     is_silent(&one);
@@ -81,8 +85,9 @@ fn deleted_keys_leave_gaps() {
 
 /// No test can wait for a week, so this changes the uptime in a real answer.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memory_is_unused_after_a_week() {
-    let Some(server) = Servers::find(Engine::Redis, "7.0") else { return };
+    let server = Servers::get(Engine::Redis, "7.0");
     let one = server.launch().line("maxmemory 4gb").start();
     is_silent(&one);
     let (server, mut last) = reading(&one);
@@ -114,6 +119,7 @@ fn send(one: &Running, times: u32, command: &str) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memcached_wastes_and_evicts() {
     let set = |bytes| format!("set {bytes}-# 0 0 {bytes} noreply\r\n{}\r\n", "x".repeat(bytes));
     for server in Servers::of(Engine::Memcached) {

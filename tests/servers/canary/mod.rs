@@ -12,7 +12,8 @@ use tempfile::TempDir;
 
 use self::shims::Shims;
 use crate::support::canary::{Canary, shown};
-use crate::support::files::{render, write};
+use crate::support::files::{render, repo_path, write};
+use crate::support::is_root;
 use crate::support::port::Port;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers};
@@ -112,6 +113,7 @@ fn newest() -> impl Iterator<Item = &'static Server> {
 
 /// Secrets from the environment, from a common file, and from separate files.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn servers_sentinels_and_bootstrap() {
     for server in newest() {
         let host = Host::new(server);
@@ -169,9 +171,10 @@ fn everything_is_private(root: &Path) {
 
 /// The entry point of the container example; as root, it switches to another user.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_entry_point_of_a_container() {
     const NOBODY: &str = "nobody";
-    let is_root = std::fs::metadata("/proc/self").unwrap().uid() == 0;
+    let is_root = is_root();
     for server in newest() {
         let host = Host::new(server);
         let root = host.root.path();
@@ -191,7 +194,7 @@ fn the_entry_point_of_a_container() {
             // As in the environment of a container.
             ("APP", APP.value()),
         ];
-        let entry_point = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/container/entrypoint.sh");
+        let entry_point = repo_path("examples/container/entrypoint.sh");
         let running = host.start(0, &entry_point, &shims, &environment);
         // All programs have the environment of the container until the server starts.
         let ran = shims.judge(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });

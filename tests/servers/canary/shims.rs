@@ -3,11 +3,9 @@
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use crate::support::canary::shown;
 use crate::support::files::write;
-use crate::support::wait;
 
 const PROGRAMS: [&str; 30] = [
     "awk",
@@ -62,7 +60,7 @@ impl Shims {
              /usr/bin/tr '\\0' '\\n' </proc/$$/environ; }} >>'{log}'\nexec \"$(/usr/bin/readlink '{target}'/\"$name\")\" \"$@\"\n"
         );
         write(&note, text.as_bytes(), 0o755);
-        symlink("/bin/true", real.join("note")).unwrap();
+
         symlink("/bin/sh", bin.join("sh")).unwrap();
         let known = |name: &&&str| Path::new("/usr/bin").join(name).exists();
         let system = PROGRAMS.iter().filter(known).map(|name| Path::new("/usr/bin").join(name));
@@ -71,8 +69,7 @@ impl Shims {
             symlink("note", bin.join(name)).unwrap();
             symlink(&program, real.join(name)).unwrap();
         }
-        // It can only run when no newly forked process has it open any more.
-        wait::until("it runs", || Command::new(&note).stdin(Stdio::null()).output().is_ok());
+
         shims
     }
 

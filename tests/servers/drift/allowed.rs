@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use cachewright::live::Question;
 
-use super::observed::{How, declared, drift, render, servers};
+use super::observed::{How, declared, drift, render};
 use super::{memcached, sentinels};
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
@@ -52,9 +52,10 @@ pub(crate) fn commands(said: &[u8]) -> Vec<Vec<String>> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn only_listed_commands_are_sent() {
     let mut seen = BTreeSet::new();
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         for topology in [
             "topology = \"standalone\"\nhosts = [\"a\"]",
@@ -92,8 +93,9 @@ fn only_listed_commands_are_sent() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_only_get_their_commands() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let ports = [Port::reserve_row(3, false), Port::reserve_row(3, false)];
         let site = render(&sentinels::spec(server, (ports[0][0].number(), ports[1][0].number())));
         let set = &site.model.sentinels[0];
@@ -128,6 +130,7 @@ fn sentinels_only_get_their_commands() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memcached_only_gets_its_commands() {
     for server in Servers::of(Engine::Memcached) {
         let (site, _running, port) = memcached::start(server, "");

@@ -5,12 +5,11 @@ use std::time::Duration;
 use cachewright::change::Action;
 use redis::Value;
 
-use super::observed::{How, declared, differences, drift, on_every_server, render};
-use crate::support::compare::version;
+use super::observed::{How, declared, differences, drift, render};
 use crate::support::fleet::wait_for_cluster;
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
 
@@ -79,8 +78,9 @@ fn follow_advice(site: &Site, server: &Server) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn moved_slots_are_drift_but_failovers_are_not() {
-    on_every_server(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let ports = Port::reserve_row(2, true);
         let site = render(&spec(server, ports[0].number()));
         let deployment = &site.model.deployments[0];
@@ -185,6 +185,6 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let wanted = format!("slots 100: not moving -> moving to {}", deployment.nodes[to].id);
         let open = differences(&site, &How::default());
         assert!(open.iter().any(|line| line.ends_with(&wanted)), "{server}: {wanted}: {open:?}");
-        println!("{server} ({}): a cluster swapped, moved and met", version(server));
+        println!("{server} ({}): a cluster swapped, moved and met", server.catalog_version());
     });
 }

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 
 use cachewright::change::{Change, Class, Standing, Subject};
 use cachewright::model::NodeId;
-use sha2::{Digest, Sha256};
 
-use super::observed::{How, declared, drift_with, render, servers};
+use super::observed::{How, declared, drift_with, render};
+use crate::support::files::sha256;
 use crate::support::port::Port;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers};
 use crate::support::site::{Site, text_setting};
 
 fn spec(server: &Server, port: u16) -> String {
@@ -26,7 +26,7 @@ fn spec(server: &Server, port: u16) -> String {
 
 /// The text of a working file that `start.sh` creates from a rendered one.
 fn working(rendered: &str) -> String {
-    let sum = Sha256::digest(rendered).iter().fold(String::new(), |sum, byte| sum + &format!("{byte:02x}"));
+    let sum = sha256(rendered);
     format!("# Working file, made by start.sh of the SHA-256 {sum}\n{rendered}")
 }
 
@@ -76,8 +76,9 @@ impl Host {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_state_of_files_is_reported() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
         let site = render(&spec(server, port.number()));
         let mut host = Host::of(&site);

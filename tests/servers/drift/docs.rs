@@ -3,12 +3,12 @@
 use cachewright::change::{Class, Standing, Subject};
 use cachewright::live::{ErrorKind, Question};
 
-use super::observed::servers;
 use crate::support::port::Port;
+use crate::support::servers::Servers;
 
 /// The lines of a block in docs/drift.md.
 fn block(name: &str) -> Vec<String> {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/drift.md");
+    let path = crate::support::files::repo_path("docs/drift.md");
     let page = std::fs::read_to_string(path).unwrap();
     let (_, rest) = page.split_once(&format!("<!-- {name} -->\n```text\n")).unwrap();
     let (lines, _) = rest.split_once("```\n").unwrap();
@@ -57,10 +57,11 @@ fn the_page_lists_every_command_that_is_sent() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_rights_on_the_page_are_sufficient_and_necessary() {
     let rules = block("rights").join(" ");
     let rules: Vec<&str> = rules.split_whitespace().collect();
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let running = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();
         let mut set = vec!["ACL", "SETUSER", "watcher", "reset", "on", "nopass"];
         set.extend(&rules);
@@ -93,7 +94,7 @@ fn the_rights_on_the_page_are_sufficient_and_necessary() {
 
 #[test]
 fn the_page_lists_every_class_and_kind() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/drift.md");
+    let path = crate::support::files::repo_path("docs/drift.md");
     let page = std::fs::read_to_string(path).unwrap();
     let classes = Class::ALL.iter().map(|class| class.name());
     let errors = [

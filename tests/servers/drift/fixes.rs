@@ -1,10 +1,11 @@
 //! Runs the commands that the program suggests, exactly as printed.
 
-use std::path::Path;
 use std::process::Command;
 
+use crate::support::cli::{combined, program};
 use crate::support::servers::Server;
 use crate::support::site::Site;
+use crate::support::tools::tool;
 
 /// The file of a site's spec, with the layer that gives every node a folder.
 pub(crate) const SPEC: &str = "on-this-machine.toml";
@@ -29,7 +30,7 @@ pub(crate) fn after_check(site: &Site, args: &[&str]) -> Vec<String> {
 }
 
 fn report(site: &Site, args: &[&str]) -> String {
-    let mut program = with_passwords(Command::new(env!("CARGO_BIN_EXE_cachewright")));
+    let mut program = with_passwords(program());
     program.arg("drift").arg(site.root().join(SPEC)).args(["--format", "json"]).args(args);
     String::from_utf8(program.output().unwrap().stdout).unwrap()
 }
@@ -52,14 +53,12 @@ fn fixes(report: &str, kind: &str) -> Option<Vec<String>> {
 #[track_caller]
 pub(crate) fn run(server: &Server, lines: &str) {
     let folder = tempfile::tempdir().unwrap();
-    if !["/usr/bin/nc", "/bin/nc"].iter().any(|path| Path::new(path).exists()) {
-        std::os::unix::fs::symlink("/usr/bin/busybox", folder.path().join("nc")).unwrap();
-    }
+    std::os::unix::fs::symlink(tool("busybox"), folder.path().join("nc")).unwrap();
     let programs = server.program.parent().unwrap().display();
     let path = format!("{programs}:{}:/usr/bin:/bin", folder.path().display());
     let mut shell = with_passwords(Command::new("sh"));
     let output = shell.arg("-c").arg(lines).env("PATH", path).output().unwrap();
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let said = combined(&output);
     assert!(output.status.success(), "{server}: {lines}: {said}");
     assert!(
         !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| said.contains(word)),

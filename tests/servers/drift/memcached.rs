@@ -6,7 +6,6 @@ use cachewright::servers::catalog::memcached::{StatFormat, options};
 
 use super::fixes;
 use super::observed::{How, differences, render};
-use crate::support::compare::version;
 use crate::support::port::Port;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers};
@@ -44,6 +43,7 @@ pub(crate) fn safe() -> How {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_fresh_memcached_shows_no_drift() {
     for server in Servers::of(Engine::Memcached) {
         for config in SETS {
@@ -79,7 +79,7 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
     .into();
     // Commands with a number as the only argument.
     for option in options() {
-        let Some(facts) = option.at(version(server)) else { continue };
+        let Some(facts) = option.at(server.catalog_version()) else { continue };
         let (Some(command), Some(stat)) = (facts.runtime, facts.stat) else { continue };
         let known = ["slabs automove window", "slabs automove freeratio"].contains(&command)
             || command.starts_with("extstore") && !matches!(stat.format, StatFormat::Fixed(_));
@@ -93,6 +93,7 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn every_changed_setting_is_reported_alone() {
     for server in Servers::of(Engine::Memcached) {
         let (site, running, _port) = start(server, "");
@@ -128,6 +129,7 @@ fn every_changed_setting_is_reported_alone() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn declared_settings_can_be_changed() {
     for server in Servers::of(Engine::Memcached) {
         let (site, running, _port) = start(server, SETS[2]);
@@ -147,6 +149,7 @@ fn declared_settings_can_be_changed() {
 
 /// Asking for the settings crashes an old server with `-N`, which may not be in the spec.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn an_old_memcached_is_not_asked_for_dangerous_settings() {
     for server in Servers::of(Engine::Memcached) {
         let (site, running, port) = start(server, "");
@@ -157,7 +160,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
         let running = server.launch().only_args(lines).at(socket).start();
         let said = differences(&site, &How::default());
-        let old = version(server) < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
+        let old = server.catalog_version() < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
         if old {
             assert!(said.len() == 1 && said[0].contains("--without-napi-ids"), "{server}: {said:?}");
             running.memcached("cache_memlimit 100");
@@ -171,6 +174,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_memcached_with_logins_is_reported() {
     for server in Servers::of(Engine::Memcached) {
         let (site, running, port) = start(server, "");

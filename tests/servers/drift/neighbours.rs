@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use cachewright::live::{self, Error, Limits, Login, Server, ServerState};
 use cachewright::servers::text::acl::Sensitive;
 
-use super::observed::{How, declared, differences, render, servers};
+use super::observed::{How, declared, differences, render};
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
 use crate::support::wait;
@@ -119,8 +119,9 @@ fn errors_are_distinguished() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn errors_of_real_servers() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         // It needs a login.
         let locked = server.launch().line("requirepass right").login(None, "right").start();
         assert_eq!(error(locked.port()), Error::NeedsLogin, "{server}");
@@ -191,8 +192,9 @@ fn timeouts_run_in_parallel() {
 
 /// Two nodes that are the same server: it is unclear which one, so no differences are reported.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn one_server_does_not_count_as_two() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         let ports = Port::reserve_row(2, false);
         let first = ports[0].number();

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Mutex;
 
 use cachewright::change::{self, Change, Context, Copies};
 use cachewright::live::{self, Access, Address, GivenLogin, Limits, TlsSettings};
@@ -13,16 +12,9 @@ use time::OffsetDateTime;
 
 use super::fixes;
 use crate::support::passwords::Passwords;
-use crate::support::servers::{Engine, Server, Servers, Version};
+use crate::support::servers::{Server, Version};
 use crate::support::site::Site;
 use crate::support::texts::Texts;
-
-/// The servers that a spec can declare.
-pub(crate) fn servers() -> Vec<&'static Server> {
-    let wanted = std::env::var("DRIFT_ON").unwrap_or_default();
-    let can = |server: &&Server| server.engine != Engine::Redict && server.to_string().contains(&wanted);
-    Servers::redis_like().filter(can).collect()
-}
 
 /// The first lines of a deployment's table: its version and the build of the packages.
 pub(crate) fn declared(server: &Server) -> String {
@@ -110,13 +102,12 @@ pub(crate) fn differences(site: &Site, how: &How) -> Vec<String> {
     lines
 }
 
-/// Does the same on all servers, several in parallel, because most of the time is spent waiting.
-pub(crate) fn on_every_server(work: impl Fn(&'static Server) + Sync) {
-    let left = Mutex::new(servers().into_iter());
-    let next = || left.lock().unwrap().next();
-    std::thread::scope(|scope| {
-        for _ in 0..4 {
-            scope.spawn(|| std::iter::from_fn(next).for_each(&work));
-        }
-    });
+/// A spec with the standalone node `one/a`. `extra` continues the table of its deployment.
+pub(crate) fn standalone(server: &Server, port: u16, extra: &str) -> String {
+    format!(
+        "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [{}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}{extra}",
+        server.engine.name(),
+        declared(server)
+    )
 }

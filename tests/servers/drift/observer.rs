@@ -5,12 +5,11 @@ use cachewright::servers::text::acl::write_rule;
 
 use super::allowed::{commands, recording};
 use super::fixes;
-use super::observed::{How, declared, differences, render, servers};
-use crate::support::compare::version;
+use super::observed::{How, declared, differences, render};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
 
@@ -62,8 +61,9 @@ fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, Running, P
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_observer_can_compare_a_server() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         let rest =
             format!("topology = \"standalone\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n");
@@ -80,8 +80,9 @@ fn the_observer_can_compare_a_server() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn an_open_server_stays_open_with_an_observer() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let (site, running, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
         assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
         let open = redis::Client::open(format!("redis://{}/", running.socket())).unwrap();
@@ -90,8 +91,9 @@ fn an_open_server_stays_open_with_an_observer() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_observer_can_compare_a_cluster() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let row = Port::reserve_row(3, true);
         let engine = server.engine.name();
         let site = render(&format!(
@@ -118,16 +120,12 @@ fn the_observer_can_compare_a_cluster() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_observer_can_compare_sentinels() {
-    let with_users = |server: &&&Server| {
-        let engine = match server.engine {
-            crate::support::servers::Engine::Valkey => cachewright::servers::catalog::Engine::Valkey,
-            _ => cachewright::servers::catalog::Engine::Redis,
-        };
-        behaviour(engine, version(server)).is_some_and(|behaviour| behaviour.users)
+    let with_users = |server: &&Server| {
+        behaviour(server.catalog_engine(), server.catalog_version()).is_some_and(|behaviour| behaviour.users)
     };
-    let servers = servers();
-    for server in servers.iter().filter(with_users) {
+    for server in Servers::redis_and_valkey().filter(with_users) {
         let (one, row) = (Port::reserve_row(2, false), Port::reserve());
         let engine = server.engine.name();
         let built = declared(server);
@@ -167,8 +165,9 @@ fn the_observer_can_compare_sentinels() {
 
 /// A server that rejects the observer gets no other password, because it may be the wrong server.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_rejected_observer_is_not_replaced_by_the_admin() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         let port = Port::reserve();
         let number = port.number();

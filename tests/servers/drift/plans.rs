@@ -13,11 +13,10 @@ use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
 use cachewright::servers::value::observed;
 
 use super::mutate::candidates;
-use super::observed::{How, declared, differences, on_every_server, render};
-use crate::support::compare::version;
+use super::observed::{How, differences, render, standalone};
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers, in_parallel};
 
 /// Settings that send signals, the port that these tests use, and the data folder, whose files must move first.
 const LEFT_OUT: [&str; 3] = ["dir", "port", "watchdog-period"];
@@ -25,16 +24,6 @@ const LEFT_OUT: [&str; 3] = ["dir", "port", "watchdog-period"];
 /// Settings that need a certificate, or a build without a package.
 const UNAVAILABLE: [&str; 6] =
     ["activedefrag", "rdma-bind", "rdma-port", "tls-cluster", "tls-port", "tls-replication"];
-
-fn spec(server: &Server, port: u16) -> String {
-    let engine = server.engine.name();
-    format!(
-        "format = 1\nname = \"diff\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-         [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
-         [{engine}.one.config]\nmaxmemory = \"1gb\"\nmaxclients = 500\n",
-        declared(server)
-    )
-}
 
 /// A spec and its files.
 struct Spec {
@@ -86,10 +75,12 @@ fn run(running: &Running, change: &Change) -> Option<Result<(), String>> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn diffs_are_correct() {
-    on_every_server(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let port = Port::reserve();
-        let mut site = render(&spec(server, port.number()));
+        let mut site =
+            render(&standalone(server, port.number(), "config = { maxmemory = \"1gb\", maxclients = 500 }"));
         let node = &site.model.deployments[0].nodes[0];
         let running = site.launch(server, &site.model.deployments[0], node).start();
         let old = Spec::of((*site.model).clone());
@@ -137,7 +128,7 @@ fn try_one(
     old: &Spec,
     directive: &'static Directive,
 ) -> Option<Result<Option<Setting>, String>> {
-    let version = version(server);
+    let version = server.catalog_version();
     let facts = directive.at(version)?;
     let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
     if !shown || directive.owner == Owner::Server || directive.secret || LEFT_OUT.contains(&directive.name) {

@@ -2,11 +2,11 @@
 
 use cachewright::change::{Action, Class};
 
-use super::observed::{How, declared, differences, drift, on_every_server, render};
+use super::observed::{How, declared, differences, drift, render};
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
 
@@ -42,8 +42,9 @@ fn follow(replica: &Running, primary: &Running) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn failovers_are_not_drift_but_lost_replicas_are() {
-    on_every_server(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let port = Port::reserve_row(3, false);
         let site = render(&spec(server, port[0].number()));
         let mut fleet = start_all(&site, server, &site.model.deployments[0]);

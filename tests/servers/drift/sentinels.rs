@@ -3,12 +3,11 @@
 use cachewright::servers::catalog::sentinel::{Scope, directives};
 
 use super::fixes;
-use super::observed::{How, declared, differences, render, servers};
-use crate::support::compare::version;
+use super::observed::{How, declared, differences, render};
 use crate::support::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::wait;
 
@@ -19,12 +18,13 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
     let engine = server.engine.name();
     let built = declared(server);
     // Their login for each other is known from 6.2 on.
-    let asks =
-        if version(server) >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first {
-            "requirepass = { env = \"WATCH\" }\nsentinel-pass = { env = \"WATCH\" }\n"
-        } else {
-            ""
-        };
+    let asks = if server.catalog_version()
+        >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first
+    {
+        "requirepass = { env = \"WATCH\" }\nsentinel-pass = { env = \"WATCH\" }\n"
+    } else {
+        ""
+    };
     format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [sentinels.main]\nengine = \"{engine}\"\n{built}hosts = [\"a\", \"a\", \"a\"]\nport = {}\n\
@@ -39,7 +39,10 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
          [{engine}.one.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* &* +@all\"\n",
         ports.0, ports.1
     )
-    .replace(" &*", if version(server).minor < 2 && version(server).major == 6 { "" } else { " &*" })
+    .replace(
+        " &*",
+        if server.catalog_version().minor < 2 && server.catalog_version().major == 6 { "" } else { " &*" },
+    )
 }
 
 /// Servers and their sentinels, all running and in sync.
@@ -109,9 +112,10 @@ impl Stage {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_are_compared() {
     std::thread::scope(|scope| {
-        for server in servers() {
+        for server in Servers::redis_and_valkey() {
             let ports = [Port::reserve_row(3, false), Port::reserve_row(3, false)].into_iter().flatten();
             let ports: Vec<Port> = ports.collect();
             scope.spawn(move || {
@@ -132,7 +136,7 @@ fn options(stage: &Stage, server: &Server) -> usize {
     let node = format!("sentinels-main/{}", stage.site.model.sentinels[0].nodes[1].id);
     let mut tried = 0;
     for directive in directives(stage.site.model.deployments[0].target.engine) {
-        let Some(facts) = directive.at(version(server)) else { continue };
+        let Some(facts) = directive.at(server.catalog_version()) else { continue };
         let (true, Some(option), Scope::Primary) = (facts.shown, facts.sentinel_set, directive.scope) else {
             continue;
         };

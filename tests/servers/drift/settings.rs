@@ -7,13 +7,12 @@ use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
 
 use super::fixes;
 use super::mutate::candidates;
-use super::observed::{How, declared, differences, drift, render, servers};
-use crate::support::compare::version;
+use super::observed::{How, declared, differences, drift, render};
 use crate::support::site::Site;
 
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers};
 
 const NODE: &str = "one/a";
 
@@ -30,9 +29,10 @@ struct Tally {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn every_changed_setting_is_reported_alone() {
-    let (mut wrong, mut none) = (0, true);
-    for server in servers() {
+    let mut wrong = 0;
+    for server in Servers::redis_and_valkey() {
         let tally = try_all(server);
         println!(
             "{server}: {} settings changed alone, {} fixed by suggested commands, {} missed, {} extra, {} not to be changed",
@@ -46,16 +46,16 @@ fn every_changed_setting_is_reported_alone() {
         tally.extra.iter().for_each(|story| println!("    extra: {story}"));
         println!("    not to be changed: {}", tally.refused.join(", "));
         wrong += tally.missed.len() + tally.extra.len();
-        none &= tally.tried == 0;
+
         assert!(tally.fixed * 2 > tally.tried, "{server}: few commands are suggested");
     }
     assert_eq!(wrong, 0);
-    assert!(!none || servers().is_empty(), "nothing was tested");
 }
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
-    let protected = if version(server).major >= 7 { "enable-protected-configs = true\n" } else { "" };
+    let protected =
+        if server.catalog_version().major >= 7 { "enable-protected-configs = true\n" } else { "" };
     format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
@@ -88,7 +88,7 @@ fn try_all(server: &'static Server) -> Tally {
     let mut all = Vec::new();
     let mut connection = stage.running.connect().unwrap();
     for directive in directives(stage.site.model.deployments[0].target.engine) {
-        let Some(facts) = directive.at(version(server)) else { continue };
+        let Some(facts) = directive.at(server.catalog_version()) else { continue };
         let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
         if !facts.runtime || !shown || directive.owner == Owner::Server {
             continue;

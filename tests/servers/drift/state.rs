@@ -3,22 +3,18 @@
 
 use std::thread;
 
-use super::observed::{How, declared, differences, render, servers};
+use super::observed::{How, declared, differences, render, standalone};
 use crate::support::port::Port;
+use crate::support::servers::Servers;
 use crate::support::site::start_all;
 use crate::support::wait;
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_that_refuses_writes_is_reported() {
-    for server in servers() {
-        let engine = server.engine.name();
+    for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&format!(
-            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}",
-            port.number(),
-            declared(server)
-        ));
+        let site = render(&standalone(server, port.number(), ""));
         let deployment = &site.model.deployments[0];
         let running = site.launch(server, deployment, &deployment.nodes[0]).start();
         let state = || -> Vec<String> {
@@ -60,16 +56,11 @@ fn a_server_that_refuses_writes_is_reported() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_server_that_loads_its_data_is_not_called_clean() {
-    for server in servers() {
-        let engine = server.engine.name();
+    for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&format!(
-            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}",
-            port.number(),
-            declared(server)
-        ));
+        let site = render(&standalone(server, port.number(), ""));
         let deployment = &site.model.deployments[0];
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
         let launch =
@@ -95,8 +86,9 @@ fn a_server_that_loads_its_data_is_not_called_clean() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_first_sync_of_a_replica_is_not_an_error() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         let port = Port::reserve_row(2, false);
         let site = render(&format!(

@@ -1,14 +1,13 @@
 //! ACL rules on running servers.
 
 use super::fixes;
-use super::observed::{How, declared, differences, render, servers};
-use crate::support::compare::version;
+use super::observed::{How, declared, differences, render, standalone};
 use crate::support::port::Port;
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers};
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
-    let new = if version(server).major >= 7 {
+    let new = if server.catalog_version().major >= 7 {
         "[{engine}.one.users.split]\npasswords = [{ env = \"S\" }]\nrules = \"%R~in:* (%W~out:* +set) +get +config|get\"\n"
     } else {
         ""
@@ -26,9 +25,10 @@ fn spec(server: &Server, port: u16) -> String {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn every_changed_user_is_reported_alone() {
     let mut tried = 0;
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
         let site = render(&spec(server, port.number()));
         let deployment = &site.model.deployments[0];
@@ -39,8 +39,8 @@ fn every_changed_user_is_reported_alone() {
             ..How::default()
         };
         assert_eq!(differences(&site, &how), [""; 0], "{server}, fresh");
-        let with_channels =
-            version(server) >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first;
+        let with_channels = server.catalog_version()
+            >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first;
         // The last field is whether it can be reverted without affecting clients. Otherwise, they must be checked
         // first.
         let mut changes: Vec<(&str, &[&str], &str, bool)> = vec![
@@ -68,7 +68,7 @@ fn every_changed_user_is_reported_alone() {
                 false,
             ));
         }
-        if version(server).major >= 7 {
+        if server.catalog_version().major >= 7 {
             changes.push(("split", &["(~x +get)"], "its selectors differ", false));
             changes.push(("split", &["clearselectors"], "its selectors differ", true));
             changes.push(("split", &["%W~in:*"], "its keys, channels or databases differ", false));
@@ -152,17 +152,11 @@ fn split(line: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn missing_and_changed_passwords_are_reported() {
-    for server in servers() {
+    for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let engine = server.engine.name();
-        let site = render(&format!(
-            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\
-             [{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
-            port.number(),
-            declared(server)
-        ));
+        let site = render(&standalone(server, port.number(), "config.requirepass.env = \"P\""));
         let deployment = &site.model.deployments[0];
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
         let running = launch.login(None, "secret-of-env:P").start();

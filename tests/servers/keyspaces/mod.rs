@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
+use crate::support::cli::{BINARY, program};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
@@ -13,11 +14,10 @@ use crate::support::servers::{Engine, Servers};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::texts::{Texts, findings};
 use crate::support::tls::Certificates;
-use crate::support::tools::{python, succeed, tool};
+use crate::support::tools::{python, succeed, tool_path};
 use cachewright::pipeline::example::compile_example;
 use cachewright::render::{RenderOptions, emit_one};
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_cachewright");
 const PASSWORD: &str = "correct-horse";
 const MAIN: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
                     [redis.main]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
@@ -50,7 +50,7 @@ fn site(engine: Engine, version: &str, topology: &str, port: u16, more: &str, pa
 }
 
 fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
-    let (Some(mut python), Some(server)) = (python(), Servers::find(engine, minor)) else { return };
+    let (mut python, server) = (python(), Servers::get(engine, minor));
     let (ports, file) = (Port::reserve_row(6, true), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, format!("{PASSWORD}\n")).unwrap();
     let (files, mut tls) = (Arc::new(Certificates::make()), String::new());
@@ -82,49 +82,56 @@ fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn redis_standalone() {
     scenarios(Engine::Redis, "6.0", "standalone", false);
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn valkey_standalone() {
     scenarios(Engine::Valkey, "9", "standalone", false);
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn redis_sentinel() {
-    scenarios(Engine::Redis, "8.10", "sentinel", false);
+    scenarios(Engine::Redis, "8", "sentinel", false);
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn valkey_sentinel_with_tls() {
     scenarios(Engine::Valkey, "8.0", "sentinel", true);
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn redis_cluster() {
     scenarios(Engine::Redis, "7.0", "cluster", false);
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn valkey_cluster_with_tls() {
     scenarios(Engine::Valkey, "8.1", "cluster", true);
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
-    let Some(ruff) = tool("python/bin/ruff") else { return };
+    let ruff = tool_path("python/bin/ruff");
     let site = site(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
     let folder = site.root().join("out/clients/python");
     let client = fs::read_to_string(folder.join("app.py")).unwrap();
     insta::assert_snapshot!("declarations", client[client.find("deployments[\"main\"] =").unwrap()..]);
     succeed(Command::new(ruff).arg("check").current_dir(&folder));
     fs::write(folder.join("typed.py"), include_str!("typed.py")).unwrap();
-    succeed(python().unwrap().args(["-m", "mypy", "--strict", "."]).current_dir(&folder));
+    succeed(python().args(["-m", "mypy", "--strict", "."]).current_dir(&folder));
     let script = "import symtable\n\
         names = lambda t: {s.get_name() for s in t.get_symbols() if s.is_global()}.union(*map(names, t.get_children()))\n\
         print(*names(symtable.symtable(open('templates/clients/runtime.py').read(), '', 'exec')))";
-    let names = succeed(python().unwrap().args(["-c", script]));
+    let names = succeed(python().args(["-c", script]));
     for name in names.split_whitespace().filter(|name| name.starts_with(char::is_lowercase)) {
         let spec = format!("{MAIN}[keyspaces.{name}]\ndeployment = \"main\"\nkey = \"k\"");
         assert!(findings(&compile_example(&spec, &[])).contains("client-name-clash"), "{name}");
@@ -133,10 +140,10 @@ fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
 
 #[test]
 fn every_design_passes_check_and_its_user_may_run_its_commands() {
-    let list = succeed(Command::new(PROGRAM).arg("design"));
+    let list = succeed(program().arg("design"));
     assert_eq!(list.lines().count(), 13);
     for name in list.lines().skip(1).filter_map(|line| line.split(' ').next()) {
-        let text = succeed(Command::new(PROGRAM).args(["design", name, "--entries", "2M"]));
+        let text = succeed(program().args(["design", name, "--entries", "2M"]));
         let line = |start| text.lines().find_map(|line| line.strip_prefix(start)).unwrap().trim();
         let policy = line("# Policy:").split(',').next().unwrap();
         let more = format!(
@@ -169,12 +176,11 @@ fn another_language_is_another_template() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_example_shows_a_miss_a_hit_an_invalidation_and_an_outage() {
-    let (Some(packages), Some(server)) = (tool("python"), Servers::find(Engine::Redis, "7.0")) else {
-        return;
-    };
+    let (packages, server) = (tool_path("python"), Servers::get(Engine::Redis, "7.0"));
     let (port, mut demo) = (Port::reserve(), Command::new("examples/local/demo.sh"));
-    demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", PROGRAM).env("SERVER", &server.program);
+    demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", BINARY).env("SERVER", &server.program);
     let text = succeed(demo.env("PORT", port.number().to_string()));
     insta::with_settings!({ filters => vec![(r" +\d+ ms", " N ms")] }, { insta::assert_snapshot!("demo", text) });
 }

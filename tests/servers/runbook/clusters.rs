@@ -11,14 +11,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tempfile::TempDir;
 
 use super::links::field;
-use super::on_each;
 use super::restart::{block, run_with};
 use super::writer::Writer;
+use crate::support::cli::{combined, program};
 use crate::support::files::write;
 use crate::support::interrupt;
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Engine, Server, Servers, in_parallel};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
 
@@ -67,10 +67,10 @@ impl Site {
 
     #[track_caller]
     fn cachewright(&self, arguments: &[&str]) {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let mut program = program();
         program.args(arguments).current_dir(self.root.path()).env("ADMIN", PASSWORD).env("REPLICA", "r");
         let output = program.output().unwrap();
-        assert!(output.status.success(), "{arguments:?}: {}", said(&output));
+        assert!(output.status.success(), "{arguments:?}: {}", combined(&output));
     }
 
     /// Starts the nodes that are not running yet.
@@ -118,7 +118,7 @@ impl Site {
     #[track_caller]
     fn converge(&self, code: i32) -> String {
         let output = self.run("out/catalog/bootstrap.sh --user admin");
-        let printed = said(&output);
+        let printed = combined(&output);
         assert_eq!(output.status.code(), Some(1), "{}: {printed}", self.server);
         let line = printed.lines().find(|line| line.contains("move-slots.sh")).expect("what to do next");
         // It can be stopped at any point.
@@ -129,16 +129,12 @@ impl Site {
             drop(command.output().unwrap());
         }
         let output = self.run(line);
-        let printed = said(&output);
+        let printed = combined(&output);
         assert_eq!(output.status.code(), Some(code), "{}: {printed}", self.server);
         assert!(!printed.contains(PASSWORD), "{printed}");
         assert!(!printed.contains("key by key"), "{}: {printed}", self.server);
         printed
     }
-}
-
-fn said(output: &Output) -> String {
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// Stops the writer, even if the test fails.
@@ -173,7 +169,7 @@ fn grow_and_shrink(site: &mut Site, writer: Writer) {
             drop(site.run(line));
         }
         let output = site.run("out/catalog/bootstrap.sh --user admin");
-        assert!(output.status.success(), "{}: {}", site.server, said(&output));
+        assert!(output.status.success(), "{}: {}", site.server, combined(&output));
         drop(stopped);
         let written = writer.join().unwrap().verify();
         println!("{}: grown and shrunk, {written} keys kept", site.server);
@@ -204,6 +200,7 @@ fn restart_all(site: &mut Site) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_is_restarted_under_writes() {
     check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 1, |site, writer| {
         let stop = AtomicBool::new(false);
@@ -219,18 +216,20 @@ fn a_cluster_is_restarted_under_writes() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_grows_and_shrinks_under_writes() {
     // Key by key, and as whole slots with the commands of each engine.
-    check(&[(Engine::Redis, "6.0"), (Engine::Redis, "8.10"), (Engine::Valkey, "9.1")], 1, grow_and_shrink);
+    check(&[(Engine::Redis, "6.0"), (Engine::Redis, "8"), (Engine::Valkey, "9.1")], 1, grow_and_shrink);
 }
 
 /// Its only server, with all data of the shard, is no longer in the spec.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_shard_without_replicas_leaves() {
     check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |site, _| {
         let run = |site: &Site, script: &str| {
             let output = site.run(&format!("out/catalog/{script} --user admin"));
-            (output.status.code(), said(&output))
+            (output.status.code(), combined(&output))
         };
         site.change(&["a", "b", "c", "d"], 4);
         site.start_new();
@@ -245,7 +244,7 @@ fn a_shard_without_replicas_leaves() {
 
 /// Runs a test with each of these servers, on a cluster with three shards on three hosts.
 fn check(wanted: &[(Engine, &str)], replicas: usize, test: impl Fn(&mut Site, Writer) + Sync) {
-    on_each(&Servers::wanted(wanted), |server| {
+    in_parallel(Servers::wanted(wanted), |server| {
         let root = TempDir::with_prefix("cachewright-cluster-").unwrap();
         let ports = Port::reserve_row(4, true);
         let home = format!("127.0.0.1:{}", ports[0].number());
@@ -253,7 +252,7 @@ fn check(wanted: &[(Engine, &str)], replicas: usize, test: impl Fn(&mut Site, Wr
         site.change(&["a", "b", "c"], 3);
         site.start_new();
         let output = site.run("out/catalog/bootstrap.sh --user admin");
-        assert!(output.status.success(), "{server}: {}", said(&output));
+        assert!(output.status.success(), "{server}: {}", combined(&output));
         test(&mut site, Writer::new(home, "admin", PASSWORD));
     });
 }

@@ -9,6 +9,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use crate::support::cli::combined;
 use crate::support::files::{render, write};
 use crate::support::port::Port;
 use crate::support::running::Running;
@@ -229,8 +230,7 @@ impl Ground {
         command.arg(self.rendered().join(SERVERS).join("bootstrap.sh")).args(["--user", user]);
         command.env("REDISCLI_AUTH", password).env("CACHE_CLI", self.server.client.as_ref().unwrap());
         let output = command.output().unwrap();
-        let printed = [output.stdout, output.stderr].concat();
-        let printed = String::from_utf8_lossy(&printed).into_owned();
+        let printed = combined(&output);
         assert_eq!(output.status.code(), Some(0), "{}: {printed}", self.server);
         printed
     }

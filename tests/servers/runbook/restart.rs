@@ -9,12 +9,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::ground::{Ground, HOSTS, Login, SENTINELS, SERVERS};
+use super::links;
 use super::links::field;
 use super::sentinels::{SECRETS, with};
-use super::{links, on_each};
 use crate::support::fleet::wait_for_sentinel;
 use crate::support::running::{Running, command};
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::wait;
 
 const PAGE: &str = include_str!("../../../docs/rollout.md");
@@ -203,7 +203,7 @@ fn lose_primary(ground: &mut Ground, topology: Topology) {
 
 fn check(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
     let servers = Servers::wanted(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")]);
-    on_each(&servers, |server| {
+    in_parallel(servers, |server| {
         let saves = saves(server);
         let mut ground = start(server, topology, &topology.spec(saves));
         let (stop, acknowledged, port) = (AtomicBool::new(false), Mutex::new(Vec::new()), ground.port());
@@ -229,19 +229,22 @@ fn check(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_sentinel_set_is_restarted() {
     check(Topology::Sentinel, |server| server.engine == Engine::Valkey);
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_replicated_set_is_restarted() {
     check(Topology::Replicated, |server| server.engine == Engine::Redis);
 }
 
 /// Without `save` in its file, it writes no snapshot when it stops, so an existing one is old.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn redis_6_0_does_not_save_by_default() {
-    let server = Servers::find(Engine::Redis, "6.0").unwrap();
+    let server = Servers::get(Engine::Redis, "6.0");
     let spec = Topology::Replicated.spec(false).replace("save = []", "");
     let ground = start(server, Topology::Replicated, &spec);
     let primary = ground.on(SERVERS, "a");

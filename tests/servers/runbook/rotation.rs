@@ -2,9 +2,9 @@
 //! out.
 
 use super::ground::{Ground, HOSTS, Login, SERVERS};
-use super::{links, oldest_and_newest, on_each};
+use super::links;
 use crate::support::running::{Running, command};
-use crate::support::servers::Server;
+use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
 
 /// A primary and two replicas.
@@ -53,8 +53,9 @@ fn restart_each(ground: &mut Ground, holds: impl Fn(bool, &Running)) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_user_has_two_passwords_while_one_is_rotated() {
-    on_each(&oldest_and_newest(), |server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let spec = |passwords: &str| {
             format!(
                 "{SET}replication = {{ user = \"replica\", password = {{ env = \"REPLICA_PASSWORD\" }} }}\n{CONFIG}\
@@ -106,8 +107,9 @@ const TWO: &str = "[ENGINE.cache.users.replica]\n\
     passwords = [{ env = \"REPLICA_PASSWORD\" }, { env = \"REPLICA_PASSWORD_NEXT\" }]\n";
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn replicas_can_always_log_in_while_their_password_is_rotated() {
-    on_each(&oldest_and_newest(), |server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let mut ground = with_admin(server);
         let both = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
         ground.roll_out(&replicas("REPLICA_PASSWORD", ""));
@@ -135,8 +137,9 @@ fn replicas_can_always_log_in_while_their_password_is_rotated() {
 
 /// Why the order matters: a replica with the new password is locked out until its primary has it too.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
-    on_each(&oldest_and_newest(), |server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let mut ground = with_admin(server);
         // A primary that saves nothing does not start while a replica refuses to report its data.
         let saving = replicas("REPLICA_PASSWORD", "").replace("save = []", "save = [\"3600 1\"]");
@@ -156,8 +159,9 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
 
 /// The same steps with commands instead of restarts, in addition to rolling out the files of each step.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn passwords_are_rotated_without_a_restart() {
-    on_each(&oldest_and_newest(), |server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let mut ground = with_admin(server);
         let both = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
         ground.roll_out(&replicas("REPLICA_PASSWORD", ""));
@@ -195,8 +199,9 @@ fn passwords_are_rotated_without_a_restart() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn one_password_for_all_is_rotated_through_the_default_user() {
-    on_each(&oldest_and_newest(), |server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let spec = |password: &str, users: &str| {
             format!("{SET}replication = {{ password = {{ env = \"{password}\" }} }}\n{CONFIG}{users}")
         };

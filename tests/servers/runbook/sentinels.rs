@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use super::ground::{Ground, HOSTS, Login, SENTINELS, SERVERS};
 use super::links::{self, field};
-use super::on_each;
 use crate::support::fleet::{sentinel_field, wait_for_sentinel};
 use crate::support::running::Running;
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tls::Certificates;
 use crate::support::wait;
 
@@ -131,9 +130,10 @@ pub(crate) fn with(sentinels: &str, servers: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_set_moves_to_tls_and_back() {
     let certificates = Arc::new(Certificates::make());
-    on_each(&servers(), |server| {
+    in_parallel(servers(), |server| {
         let tls = |more: &str| {
             let files = (certificates.cert(), certificates.key(), certificates.authority());
             let (cert, key, authority) = files;
@@ -179,8 +179,9 @@ fn a_set_moves_to_tls_and_back() {
 
 /// A new node follows the current primary and not the initial one.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_node_is_added_after_a_failover() {
-    on_each(&servers(), |server| {
+    in_parallel(servers(), |server| {
         let two = with("", "").replace("replicas = [\"b\", \"c\"]", "replicas = [\"b\"]");
         let mut set = Set::start_on(server, &two, &HOSTS[..2]);
         assert_eq!(set.fail_over(), "b", "{server}");
@@ -220,8 +221,9 @@ fn priorities(said: redis::Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_sentinel_is_removed_from_a_set() {
-    on_each(&servers(), |server| {
+    in_parallel(servers(), |server| {
         let mut set = Set::start(server, &with("", ""));
         // A failover needs both of two sentinels, so no host may fail.
         let two = with("", "").replacen("hosts = [\"a\", \"b\", \"c\"]", "hosts = [\"a\", \"b\"]", 1);
@@ -250,8 +252,9 @@ fn a_sentinel_is_removed_from_a_set() {
 
 /// New sentinels only ask the server in the spec.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn new_sentinels_find_the_set_through_the_primary() {
-    on_each(&servers(), |server| {
+    in_parallel(servers(), |server| {
         let mut set = Set::start(server, &with("", ""));
         let leader = set.fail_over();
         let others: Vec<String> =
@@ -283,8 +286,9 @@ fn sentinels_log_in_again(set: &Set) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_can_always_log_in_while_their_password_is_rotated() {
-    on_each(&servers(), |server| {
+    in_parallel(servers(), |server| {
         // There must be no failover while servers are restarted.
         let spec = |password: &str, users: &str| {
             let spec = with("", "").replace("= 3000", "= 60000") + users;

@@ -31,6 +31,7 @@ impl Clients {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn clients_are_accepted_as_declared() {
     let certificates = Arc::new(Certificates::make());
     let other = Certificates::make();
@@ -77,6 +78,7 @@ fn clients_are_accepted_as_declared() {
 
 /// `tls-key-file-pass` came with 6.2.2.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn keys_can_have_a_password() {
     let certificates = Arc::new(Certificates::make());
     let key = certificates.protected_key(&Passwords::default().value(&key_password()));

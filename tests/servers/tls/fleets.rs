@@ -6,12 +6,12 @@ use std::sync::Arc;
 use cachewright::spec::SecretRef;
 
 use super::specs::Spec;
-use super::{compare_all, on_each, three_servers_with_tls};
+use super::{compare_all, three_servers_with_tls};
 use crate::support::failover::fail_over;
 use crate::support::fleet::{wait_for_cluster, wait_for_replica};
 use crate::support::passwords::Passwords;
 use crate::support::running::Running;
-use crate::support::servers::{Server, Servers};
+use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::tls::Certificates;
 use crate::support::wait;
@@ -20,9 +20,10 @@ use crate::support::wait;
 const PORTS: [bool; 2] = [false, true];
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn replicas_follow_over_tls() {
     let certificates = Arc::new(Certificates::make());
-    on_each(&Servers::with_tls().collect::<Vec<_>>(), |server| {
+    in_parallel(Servers::with_tls(), |server| {
         for beside in PORTS {
             let mut spec = Spec::new(server, &certificates);
             let (port, tls_port) = (spec.ports(1), spec.ports(1));
@@ -50,9 +51,10 @@ fn replicas_follow_over_tls() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_fail_over_with_tls() {
     let certificates = Arc::new(Certificates::make());
-    on_each(&three_servers_with_tls(), |server| {
+    in_parallel(three_servers_with_tls(), |server| {
         let mut spec = Spec::new(server, &certificates);
         let port = spec.ports(1);
         let keys = format!(
@@ -68,9 +70,10 @@ fn sentinels_fail_over_with_tls() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_cluster_forms_over_tls() {
     let certificates = Arc::new(Certificates::make());
-    on_each(&three_servers_with_tls(), |server| {
+    in_parallel(three_servers_with_tls(), |server| {
         form(server, &certificates, false, false);
         form(server, &certificates, true, true);
     });

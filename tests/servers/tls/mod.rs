@@ -22,15 +22,6 @@ fn three_servers_with_tls() -> Vec<&'static Server> {
     chosen.into_iter().flatten().filter(|server| seen.insert(server.to_string())).collect()
 }
 
-/// Runs a test on all servers in parallel, because most of the time is spent waiting.
-fn on_each(servers: &[&'static Server], test: impl Fn(&'static Server) + Sync) {
-    std::thread::scope(|scope| {
-        for server in servers {
-            scope.spawn(|| test(server));
-        }
-    });
-}
-
 /// CONFIG GET * of every node matches the model.
 #[track_caller]
 fn compare_all(site: &Site, deployment: &Deployment, running: &[Running]) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
-use crate::support::servers::{Server, Version};
+use crate::support::servers::Server;
 use crate::support::site::{ADMIN, NoSite, Site};
 use crate::support::texts::Texts;
 use crate::support::tls::Certificates;
@@ -38,7 +38,7 @@ impl<'s> Spec<'s> {
     /// Adds a deployment; `keys` are lines of its table.
     pub(crate) fn deployment(&mut self, name: &str, keys: &str) {
         let engine = self.server.engine.name();
-        let version = self.version();
+        let version = self.server.minor();
         writeln!(
             self.text,
             "[{engine}.{name}]\nversion = \"{version}\"\nbuild = {{ tls = true, defrag = false }}\n{keys}"
@@ -65,7 +65,7 @@ impl<'s> Spec<'s> {
 
     /// Adds the sentinels `main`.
     pub(crate) fn sentinels(&mut self, tls: &str) {
-        let (engine, version, port) = (self.server.engine.name(), self.version(), self.ports(1));
+        let (engine, version, port) = (self.server.engine.name(), self.server.minor(), self.ports(1));
         writeln!(
             self.text,
             "[sentinels.main]\nengine = \"{engine}\"\nversion = \"{version}\"\nhosts = [\"a\", \"b\", \"c\"]\nport = {port}\n\
@@ -107,11 +107,5 @@ impl<'s> Spec<'s> {
             Ok(_) => panic!("{}: nothing was found\n{}", self.server, self.text),
             Err(why) => why.to_string(),
         }
-    }
-
-    /// The version in the syntax of specs.
-    fn version(&self) -> String {
-        let Version(major, minor, _) = self.server.version;
-        format!("{major}.{minor}")
     }
 }

@@ -10,11 +10,12 @@ use std::process::Command;
 
 use super::script::{Script, shells};
 use super::site::write;
+use crate::support::NOBODY;
+use crate::support::files::{set_mode, sha256};
+use crate::support::is_root;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
-
-/// The user for servers if the tests run as root: one without any files.
-const NOBODY: u32 = 65_534;
+use crate::support::tools::tool;
 
 /// How the user gets access to files of root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +73,9 @@ impl Unit {
     /// Does the same as `LoadCredential=`.
     fn load(&self, name: &str, text: &str) {
         let path = self.credentials.join(name);
+        set_mode(&self.credentials, 0o700);
         write(&path, text.as_bytes(), 0o400);
+        self.let_in(&self.credentials, 0o500, "r-x");
         self.let_in(&path, 0o400, "r--");
     }
 
@@ -83,7 +86,7 @@ impl Unit {
             (Access::Owner, Some(user)) => chown(path, Some(user), Some(user)).unwrap(),
             (Access::List, Some(user)) => {
                 let entry = format!("u:{user}:{rights}");
-                let status = Command::new("setfacl").args(["-m", &entry]).arg(path).status();
+                let status = Command::new(tool("setfacl")).args(["-m", &entry]).arg(path).status();
                 assert!(status.unwrap().success());
                 let seen = std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
                 assert_eq!(seen, mode | (mode & 0o700) >> 3, "it looks like a group's");
@@ -105,49 +108,52 @@ impl Unit {
 
 impl Drop for Unit {
     fn drop(&mut self) {
+        set_mode(&self.credentials, 0o700);
         let _ = std::fs::remove_dir_all(&self.credentials);
     }
 }
 
-fn is_root() -> bool {
-    use std::os::unix::fs::MetadataExt;
-    std::fs::metadata("/proc/self").unwrap().uid() == 0
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn credentials_of_systemd_are_used() {
+    assert_credentials_are_used(Access::Owner);
 }
 
 #[test]
-fn credentials_of_systemd_are_used() {
-    let server = Servers::find(Engine::Redis, "7.0").expect("Redis 7.0");
-    let has_lists = is_root() && Command::new("setfacl").arg("--version").output().is_ok();
-    if !has_lists {
-        println!("LEFT OUT: files with an access list, which need root and setfacl");
-    }
-    let ways = [Some(Access::Owner), has_lists.then_some(Access::List)];
-    for access in ways.into_iter().flatten() {
-        for shell in shells() {
-            let port = Port::reserve();
-            let unit = Unit::new(shell, port.number(), access);
-            let why = unit.prepare().unwrap_err();
-            assert!(why.contains("one, where a secret should be"), "{shell:?}: {why}");
-            unit.load("one", "first\n");
-            let why = unit.prepare().unwrap_err();
-            assert!(why.contains("secrets are missing: TWO;"), "{shell:?}: {why}");
-            unit.load("secrets.env", "TWO=second\n");
-            unit.prepare().unwrap_or_else(|why| panic!("{shell:?}: {why}"));
+#[ignore = "needs root: run scripts/test --hosts"]
+fn credentials_with_an_access_list_are_used_as_root() {
+    assert!(is_root(), "this test needs root");
+    assert_credentials_are_used(Access::List);
+}
 
-            let working = unit.script.data.join("redis.conf");
-            let launch = server.launch().file(working).port(port).login(None, "second");
-            let running = launch.start();
-            for (password, works) in [("first", true), ("second", true), ("third", false)] {
-                let answer = running.try_command(&["AUTH", "default", password]);
-                assert_eq!(answer.is_ok(), works, "{shell:?}, {access:?}: {password}");
-            }
-            println!("{shell:?}, {access:?}: {server} has its passwords from credentials");
+fn assert_credentials_are_used(access: Access) {
+    let server = Servers::get(Engine::Redis, "7.0");
+
+    for shell in shells() {
+        let port = Port::reserve();
+        let unit = Unit::new(shell, port.number(), access);
+        let why = unit.prepare().unwrap_err();
+        assert!(why.contains("one, where a secret should be"), "{shell:?}: {why}");
+        unit.load("one", "first\n");
+        let why = unit.prepare().unwrap_err();
+        assert!(why.contains("secrets are missing: TWO;"), "{shell:?}: {why}");
+        unit.load("secrets.env", "TWO=second\n");
+        unit.prepare().unwrap_or_else(|why| panic!("{shell:?}: {why}"));
+
+        let working = unit.script.data.join("redis.conf");
+        let launch = server.launch().file(working).port(port).login(None, "second");
+        let running = launch.start();
+        for (password, works) in [("first", true), ("second", true), ("third", false)] {
+            let answer = running.try_command(&["AUTH", "default", password]);
+            assert_eq!(answer.is_ok(), works, "{shell:?}, {access:?}: {password}");
         }
+        println!("{shell:?}, {access:?}: {server} has its passwords from credentials");
     }
 }
 
 /// The file in the data folder is only used without credentials, and `CACHEWRIGHT_SECRETS` overrides both.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn secrets_have_one_source() {
     for shell in shells() {
         let mut unit = Unit::new(shell, 6379, Access::Owner);
@@ -157,10 +163,7 @@ fn secrets_have_one_source() {
         chown(&own, unit.user, unit.user).unwrap();
         let users_have = |unit: &Unit, secret: &str| {
             unit.prepare().unwrap_or_else(|why| panic!("{shell:?}: {why}"));
-            assert!(
-                unit.script.text("users.acl").contains(&super::verify::hash(secret)),
-                "{shell:?}: {secret}"
-            );
+            assert!(unit.script.text("users.acl").contains(&sha256(secret)), "{shell:?}: {secret}");
         };
         users_have(&unit, "own");
         unit.load("secrets.env", "TWO=handed over\n");

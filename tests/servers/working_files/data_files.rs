@@ -83,11 +83,12 @@ fn assert_keys(running: &Running, count: i64) {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn keys_survive_changes_of_data_files() {
     for (engine, version) in
         [(Engine::Redis, "6.0"), (Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")]
     {
-        let server = Servers::find(engine, version).unwrap_or_else(|| panic!("{engine:?} {version}"));
+        let server = Servers::get(engine, version);
         let site = Site::new(server);
         let mut running = site.start();
         let fill = "for i = 1, 1000 do redis.call('SET', 'key' .. i, i) end";
@@ -170,6 +171,7 @@ fn files(folder: &Path) -> BTreeMap<String, String> {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn data_files_get_their_new_names() {
     const NAMES: &str = "appendonly = true\nappendfilename = \"x\"\nappenddirname = \"y\"";
     // The old and the new settings, the files before, and the files afterwards or why it refuses.
@@ -206,6 +208,7 @@ fn data_files_get_their_new_names() {
 
 /// Redis 6 writes to the first part of the AOF, so it must be a copy.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn a_snapshot_without_space_for_a_copy_stays_unchanged() {
     for shell in shells() {
         let script = Script::new(shell, &spec("redis", "6.2", 6379, ""), "cache", "here");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::operation::Operation;
 use super::site::{Shape, Site, State};
 use super::verify::{self, Users};
+use crate::support::fleet::wait_for_replica;
 use crate::support::running::Running;
 
 /// The expected state of a server after its next start.
@@ -85,7 +86,7 @@ impl<'s> Fleet<'s> {
             verify::modes(self.site, at)?;
         }
         if operations.len() > 3 {
-            verify::replication(&self.nodes[1 - self.primary].0);
+            wait_for_replica(&self.nodes[1 - self.primary].0);
         }
         Ok(())
     }

@@ -40,6 +40,7 @@ fn replica(shell: &[&'static str]) -> Script {
 /// In a container, everything below `/` may be writable. A folder replaces it here: if nothing changed, there is no
 /// folder for new files, and paths below it would begin at `/`.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn an_unchanged_start_does_not_touch_the_root() {
     for shell in shells() {
         let script = replica(shell);
@@ -60,6 +61,7 @@ fn an_unchanged_start_does_not_touch_the_root() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn users_of_others_are_kept_as_a_copy() {
     for shell in shells() {
         let mut script = replica(shell);
@@ -79,6 +81,7 @@ fn users_of_others_are_kept_as_a_copy() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn obstacles_are_found_before_anything_moves() {
     for shell in shells() {
         for blocked in ["redis.conf", "users.acl", "users.acl.stamp", "redis.conf.before", "users.acl.before"]
@@ -104,6 +107,7 @@ fn obstacles_are_found_before_anything_moves() {
 
 /// Environment variables with the same names as those of the script.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn variables_of_the_script_do_not_leak_secrets() {
     for shell in shells() {
         for name in ["PASSWORD", "data", "value", "secret_1", "file", "newline"] {
@@ -132,6 +136,7 @@ fn followed(script: &Script) -> String {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn a_role_moves_with_replication_between_plain_and_tls() {
     let tls = |replication: bool| {
         format!(

@@ -21,15 +21,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use crate::support::servers::{Engine, Server, Servers};
+use crate::support::servers::{Server, Servers};
 use fleet::Fleet;
 use orders::Batch;
 use site::Site;
-
-/// The servers that a spec can declare.
-fn servers() -> Vec<&'static Server> {
-    Servers::redis_like().filter(|server| server.engine != Engine::Redict).collect()
-}
 
 /// The results of the tested orders.
 #[derive(Default)]
@@ -41,13 +36,15 @@ struct Tally {
 /// Long random orders of operations; in long runs also every ordered pair (see `orders::batches`). `ORDERS_ON`
 /// selects the servers by a part of their names (`redis 7`).
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn every_order_ends_in_the_rendering() {
     let wanted = std::env::var("ORDERS_ON").unwrap_or_default();
     let tasks: Vec<(&'static Server, Batch)> = (0..)
-        .zip(servers())
+        .zip(Servers::redis_and_valkey())
         .filter(|(_, server)| server.to_string().contains(&wanted))
         .flat_map(|(number, server)| orders::batches(number).into_iter().map(move |batch| (server, batch)))
         .collect();
+    assert!(!tasks.is_empty(), "ORDERS_ON matches no server");
     let (next, tallies, started) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()), Instant::now());
     let work = || {
         while let Some((server, batch)) = tasks.get(next.fetch_add(1, Ordering::Relaxed)) {

@@ -42,6 +42,7 @@ fn assert_renewed(script: &Script) {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn renew_undoes_what_the_server_saved() {
     for shell in shells() {
         let script = changed(shell);
@@ -64,6 +65,7 @@ fn renew_undoes_what_the_server_saved() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn unknown_options_are_refused() {
     for shell in shells() {
         let script = changed(shell);

@@ -2,6 +2,7 @@
 
 use super::script::{Script, shells};
 use super::site::write;
+use crate::support::servers::Servers;
 use crate::support::wait;
 
 const SPEC: &str = r#"
@@ -40,6 +41,7 @@ fn change(script: &Script, edition: u32) {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn the_role_survives_roll_outs() {
     for shell in shells() {
         let script = replica(shell);
@@ -71,6 +73,7 @@ fn the_role_survives_roll_outs() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn with_data_the_role_must_be_set() {
     for shell in shells() {
         for lost in [None, Some(&b""[..]), Some(b"\0\0\0\n")] {
@@ -118,6 +121,7 @@ fn with_data_the_role_must_be_set() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn other_topologies_have_no_initial_role() {
     for shell in shells() {
         let alone = SPEC.replace(
@@ -133,6 +137,7 @@ fn other_topologies_have_no_initial_role() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn an_engine_takes_over_from_another() {
     for shell in shells() {
         let script = replica(shell);
@@ -160,6 +165,7 @@ fn an_engine_takes_over_from_another() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn two_starts_at_once_make_one_whole_file() {
     for shell in shells() {
         let script = replica(shell);
@@ -178,6 +184,7 @@ fn two_starts_at_once_make_one_whole_file() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn a_failure_leaves_everything_as_it_was() {
     for shell in shells() {
         let script = replica(shell);
@@ -221,10 +228,11 @@ impl Drop for Orphan {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn files_of_a_running_server_are_not_changed() {
     for (nth, shell) in shells().iter().enumerate() {
         // Test one shell with all servers, and the others with one.
-        let servers = super::servers();
+        let servers = Servers::redis_and_valkey().collect::<Vec<_>>();
         for server in if nth == 0 { &servers[..] } else { &servers[servers.len() - 1..] } {
             let script = replica(shell);
             script.prepare();

@@ -9,22 +9,14 @@ use cachewright::servers::text::conf::ConfDoc;
 use tempfile::TempDir;
 
 use super::site::{render, write};
+use crate::support::tools::tool;
 
-/// Commands of the shells that scripts must support. Those of the two most common systems are required if servers
-/// are.
+/// Commands of the shells that scripts must support.
 pub(crate) fn shells() -> &'static [Vec<&'static str>] {
     static FOUND: OnceLock<Vec<Vec<&str>>> = OnceLock::new();
     FOUND.get_or_init(|| {
-        let known = [vec!["dash"], vec!["busybox", "sh"], vec!["bash", "--posix"]];
-        let there = |shell: &Vec<&str>| {
-            let run = Command::new(shell[0]).args(&shell[1..]).args(["-c", "exit 0"]).status();
-            let works = run.is_ok_and(|status| status.success());
-            let required =
-                shell[0] != "bash" && std::env::var_os("REQUIRE_SERVERS").is_some_and(|v| v == "1");
-            assert!(works || !required, "{shell:?} is not there");
-            works
-        };
-        known.into_iter().filter(there).collect()
+        let path = |name| -> &str { tool(name).display().to_string().leak() };
+        vec![vec![path("dash")], vec![path("busybox"), "sh"], vec!["bash", "--posix"]]
     })
 }
 

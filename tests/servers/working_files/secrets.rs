@@ -1,17 +1,14 @@
 //! Where start.sh gets secrets from, what it refuses, and that it does not leak them.
 
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::script::{Script, shells};
 use super::site::write;
-use super::verify::hash;
+use crate::support::files::{set_mode, sha256};
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
-use crate::support::wait;
 
 /// A server with a password and a user.
 const SPEC: &str = r#"
@@ -51,11 +48,8 @@ fn script(shell: &[&'static str], version: &str) -> Script {
     script
 }
 
-fn set_mode(path: &Path, mode: u32) {
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
-}
-
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn odd_passwords_work_from_every_source() {
     for shell in shells() {
         let script = script(shell, "7.0");
@@ -65,7 +59,7 @@ fn odd_passwords_work_from_every_source() {
             command.env("PASSWORD", std::ffi::OsStr::from_bytes(secret));
             assert!(command.status().unwrap().success());
             assert_eq!(script.directive("redis.conf", "requirepass"), [secret], "{shell:?}");
-            assert!(script.text("users.acl").contains(&format!("#{} #{}", hash(secret), hash(b"next"))));
+            assert!(script.text("users.acl").contains(&format!("#{} #{}", sha256(secret), sha256(b"next"))));
 
             let lines =
                 [b"OTHER=x\nPASSWORD=old\n#PASSWORD=no\nPASSWORD=", secret, b"\nPASSWORD2=x"].concat();
@@ -82,6 +76,7 @@ fn odd_passwords_work_from_every_source() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn windows_line_endings_are_refused() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
@@ -97,6 +92,7 @@ fn windows_line_endings_are_refused() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn missing_and_readable_secrets_are_refused() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
@@ -142,6 +138,7 @@ fn missing_and_readable_secrets_are_refused() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn secrets_that_a_server_would_change_are_refused() {
     for shell in shells() {
         let spec = SPEC.replace("VERSION", "6.0.16");
@@ -169,12 +166,13 @@ fn secrets_that_a_server_would_change_are_refused() {
 
 /// Accepted passwords stay the same after the server rewrites its file.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn passwords_survive_config_rewrite() {
     let spec = SPEC.split("masterauth").next().unwrap();
     for (engine, version, keeps) in
         [(Engine::Redis, "6.0", 1), (Engine::Valkey, "8.1", 2), (Engine::Redis, "7.0", 4)]
     {
-        let server = Servers::find(engine, version).unwrap_or_else(|| panic!("{engine:?} {version}"));
+        let server = Servers::get(engine, version);
         let mut accepted = 0;
         for secret in ["a b", "it's", "a\"b", "a\\b"] {
             let port = Port::reserve();
@@ -200,6 +198,7 @@ fn passwords_survive_config_rewrite() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn long_secrets_are_fast() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
@@ -213,6 +212,7 @@ fn long_secrets_are_fast() {
 }
 
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn conflicting_values_are_reported() {
     for shell in shells() {
         let mut script = script(shell, "7.0");
@@ -231,6 +231,7 @@ fn conflicting_values_are_reported() {
 
 /// Replaces the programs that start.sh runs with ones that log their arguments and environment.
 #[test]
+#[ignore = "needs tools: run scripts/test"]
 fn secrets_are_not_leaked() {
     const PROGRAMS: [&str; 18] = [
         "awk",
@@ -252,7 +253,7 @@ fn secrets_are_not_leaked() {
         "dirname",
         "server",
     ];
-    for shell in shells().iter().filter(|shell| shell[0] != "busybox") {
+    for shell in shells().iter().filter(|shell| !shell[0].ends_with("busybox")) {
         let mut script = script(shell, "7.0");
         let (bin, log) = (script.root.path().join("bin"), script.root.path().join("log"));
         for program in PROGRAMS {
@@ -265,10 +266,8 @@ fn secrets_are_not_leaked() {
                 real.trim()
             );
             write(&bin.join(program), text.as_bytes(), 0o755);
-            // It can only run when no newly forked process has it open any more.
-            wait::until("it runs", || Command::new(bin.join(program)).stdin(Stdio::null()).output().is_ok());
         }
-        std::fs::remove_file(&log).unwrap();
+
         write(&script.root.path().join("data/masterauth"), b"canary-file", 0o600);
         write(&script.data.join("secrets.env"), b"NEXT_PASSWORD=canary-next\n", 0o600);
         write(&script.data.join("redis.conf"), b"port 1\n", 0o600);

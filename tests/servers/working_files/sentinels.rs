@@ -11,7 +11,8 @@ use super::site::{render, write};
 use crate::support::fleet::{replicated, sentinel_field};
 use crate::support::port::Port;
 use crate::support::running::Running;
-use crate::support::servers::Server;
+use crate::support::servers::{Engine, Server, Servers, in_parallel};
+use crate::support::tools::tool;
 use crate::support::wait;
 
 /// A watched deployment in the spec.
@@ -117,13 +118,9 @@ impl Watched {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinel_state_survives_roll_outs() {
-    // Sentinels are slow, so run them in parallel.
-    std::thread::scope(|scope| {
-        for server in super::servers() {
-            scope.spawn(|| keeps_what_it_learned(server));
-        }
-    });
+    in_parallel(Servers::redis_and_valkey(), keeps_what_it_learned);
 }
 
 fn keeps_what_it_learned(server: &'static Server) {
@@ -200,20 +197,20 @@ fn keeps_what_it_learned(server: &'static Server) {
     println!("{server}: ID, epoch {epoch} and address kept, settings replaced");
 }
 
-/// The same with every available awk, and with lines that Sentinel does not write.
+/// The same with every awk, and with lines that Sentinel does not write.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn files_are_merged_by_every_awk() {
-    let server = super::servers()[0];
+    let server = Servers::get(Engine::Redis, "6.0");
     let watch = Watch { port: 7000, quorum: 2, settings: "down-after-milliseconds = 900" };
     let text =
         spec(server, 26379, Path::new("DATA"), &[("b", Watch { port: 7010, ..watch.clone() }), ("a", watch)]);
     let bin = TempDir::new().unwrap();
-    let mut tried = 0;
+
     for shell in shells() {
         for awk in ["mawk", "gawk", "busybox"] {
-            let Some(real) = find(awk) else { continue };
             let _ = std::fs::remove_file(bin.path().join("awk"));
-            std::os::unix::fs::symlink(real, bin.path().join("awk")).unwrap();
+            std::os::unix::fs::symlink(tool(awk), bin.path().join("awk")).unwrap();
             let mut script = Script::new(shell, &text, "sentinels-main", "here-26379");
             script.set("AUTH", "p");
             script.set("PATH", &format!("{}:{}", bin.path().display(), std::env::var("PATH").unwrap()));
@@ -246,14 +243,6 @@ fn files_are_merged_by_every_awk() {
                 "current-epoch 7",
             ];
             assert_eq!(lines, expected, "{shell:?} {awk}");
-            tried += 1;
         }
     }
-    assert!(tried > 0);
-    println!("{tried} combinations of shell and awk");
-}
-
-fn find(program: &str) -> Option<std::path::PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file())
 }

@@ -1,14 +1,13 @@
 //! Checks of a server after a start.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use sha2::{Digest, Sha256};
+use sha2::Digest;
 
 use super::site::{SECRETS, Shape, Site, State};
-use crate::support::fleet::wait_for_replica;
+use crate::support::files::sha256;
 use crate::support::running::Running;
 
 /// ACL LIST with sorted lines and words, because servers before 8.0 print commands in their own order.
@@ -87,7 +86,7 @@ fn places(site: &Site, generation: u32) -> Vec<(String, String)> {
     let mut places = Vec::new();
     for name in SECRETS {
         let secret = site.secret(name, generation);
-        places.push((hash(&secret), format!("<hash of {name}>")));
+        places.push((sha256(&secret), format!("<hash of {name}>")));
         places.push((secret, format!("<{name}>")));
     }
     places.push((site.root.path().display().to_string(), "<root>".into()));
@@ -95,14 +94,6 @@ fn places(site: &Site, generation: u32) -> Vec<(String, String)> {
         places.push((site.node(at), format!("<node {at}>")));
     }
     places
-}
-
-/// SHA-256 in the syntax of ACL files.
-pub(crate) fn hash(secret: impl AsRef<[u8]>) -> String {
-    Sha256::digest(secret).iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").unwrap();
-        text
-    })
 }
 
 pub(crate) fn same_settings(
@@ -174,9 +165,4 @@ pub(crate) fn modes(site: &Site, at: usize) -> Outcome {
         wrong.push("no working file".into());
     }
     if wrong.is_empty() { Ok(()) } else { Err(wrong.join(", ")) }
-}
-
-/// The replica is logged in on its primary.
-pub(crate) fn replication(replica: &Running) {
-    wait_for_replica(replica);
 }

@@ -38,17 +38,15 @@ fn compare(binary: &Path) -> Result<CatalogComparison> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
 
     use cachewright::learn::Aspect;
 
     use super::*;
 
     #[test]
-    #[ignore = "needs the servers that scripts/servers installs"]
+    #[ignore = "needs servers: run scripts/test"]
     fn the_catalog_matches_every_installed_server() {
-        let root = std::env::var_os("CACHEWRIGHT_SERVERS")
-            .map_or_else(|| crate::repo_path(".servers"), PathBuf::from);
+        let root = crate::repo_path(".servers");
         let dirs: Vec<_> = std::fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).collect();
         let redis: &[_] = &[(Aspect::Names, 200), (Aspect::Defaults, 120), (Aspect::Ranges, 50)];
         let memcached: &[_] = &[(Aspect::Names, 70), (Aspect::Defaults, 50)];
@@ -56,8 +54,12 @@ mod tests {
         for (name, min_counts) in
             [("redis-server", redis), ("valkey-server", redis), ("memcached", memcached)]
         {
-            let binaries: Vec<_> =
-                dirs.iter().map(|dir| dir.join("bin").join(name)).filter(|path| path.is_file()).collect();
+            // Some Valkey packages have a link named `redis-server`.
+            let binaries: Vec<_> = dirs
+                .iter()
+                .map(|dir| dir.join("bin").join(name))
+                .filter(|path| path.is_file() && !path.is_symlink())
+                .collect();
             assert!(!binaries.is_empty(), "no {name} is installed");
             for binary in binaries {
                 let report = compare(&binary).unwrap();

@@ -3,8 +3,9 @@
 use super::{Stage, server};
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn a_baseline_only_accepts_known_drift() {
-    let Some(server) = server() else { return };
+    let server = server();
     let stage = Stage::start(server);
     let (file, name) = (stage.file("baseline.toml"), "baseline.toml");
     let path = file.to_str().unwrap();

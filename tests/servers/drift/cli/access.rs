@@ -1,16 +1,16 @@
 //! Logins, other addresses, and TLS.
 
-use std::process::Command;
-
-use super::{CANARY, Run, Stage, finish, server};
+use super::{CANARY, Stage, server};
 use crate::drift::fixes;
 use crate::drift::observed::declared;
+use crate::support::cli::{Run, finish, program};
 use crate::support::port::Port;
 use crate::support::tls::Certificates;
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn logins_work_like_in_redis_cli() {
-    let Some(server) = server() else { return };
+    let server = server();
     let users = "[redis.one.users.default]\npasswords = [{ env = \"PASSWORD\" }]\nrules = \"~* &* +@all\"\n\
                  [redis.one.users.reader]\npasswords = [{ env = \"READER\" }]\n\
                  rules = \"+info +config|get +acl|list\"\n[redis.one.users.pinger]\npasswords = [{ env = \"PINGER\" }]\n\
@@ -40,8 +40,8 @@ fn logins_work_like_in_redis_cli() {
     let spec = folder.path().join("spec.toml");
     std::fs::write(&spec, &text).unwrap();
     let drift = |args: &[&str], variables: &[(&str, &str)]| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-        program.arg("drift").arg(&spec).args(args).env_remove("REDISCLI_AUTH");
+        let mut program = program();
+        program.arg("drift").arg(&spec).args(args);
         let known =
             [("READER", "reader-password"), ("PINGER", "pinger-password"), ("PASSWORD", "default-password")];
         finish(program.envs(known.into_iter().chain(variables.iter().copied())))
@@ -89,8 +89,9 @@ fn logins_work_like_in_redis_cli() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn nodes_can_have_other_addresses() {
-    let Some(server) = server() else { return };
+    let server = server();
     let stage = Stage::start(server);
     let [first, second] = [0, 1].map(|at| format!("127.0.0.1:{}", stage.ports[at].number()));
     let elsewhere = stage.file("elsewhere.toml");
@@ -98,8 +99,8 @@ fn nodes_can_have_other_addresses() {
     // The network in the spec cannot be reached from here.
     std::fs::write(&elsewhere, text.replace("\"127.0.0.1\"", "\"192.0.2.7\"")).unwrap();
     let drift = |args: &[&str]| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-        program.arg("drift").arg(&elsewhere).args(args).env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
+        let mut program = program();
+        program.arg("drift").arg(&elsewhere).args(args).env("PASSWORD", CANARY);
         finish(program.args(["--connect-timeout", "500ms"]))
     };
     let [from_first, from_second] =
@@ -131,8 +132,9 @@ fn nodes_can_have_other_addresses() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn tls_errors_suggest_options() {
-    let Some(server) = server() else { return };
+    let server = server();
     let (own, other) = (Certificates::make(), Certificates::make());
     let (port, folder) = (Port::reserve(), tempfile::tempdir().unwrap());
     let spec = folder.path().join("spec.toml");
@@ -160,8 +162,8 @@ fn tls_errors_suggest_options() {
     let running = running.lines(lines).tls(own.client()).start();
     let drift = |files: &str, args: &[&str]| {
         std::fs::write(&spec, text(&declared(server), files)).unwrap();
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-        let run = finish(program.arg("drift").arg(&spec).args(args).env_remove("REDISCLI_AUTH"));
+        let mut program = program();
+        let run = finish(program.arg("drift").arg(&spec).args(args));
         (run.code, run.out.split_whitespace().collect::<Vec<_>>().join(" "))
     };
     let pair = ["--cert", cert.as_str(), "--key", key.as_str()];

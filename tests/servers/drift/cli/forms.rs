@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Stage, server};
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn metrics_are_valid_and_zero_without_drift() {
-    let Some(server) = server() else { return };
+    let server = server();
     let mut stage = Stage::start(server);
     stage.servers[0].command(&["CONFIG", "SET", "hz", "20"]);
     let series = metrics(&stage.drift(&["--format", "prometheus"]).out);
@@ -81,8 +82,9 @@ fn metrics(text: &str) -> BTreeMap<String, f64> {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn annotations_are_at_the_lines_of_the_spec() {
-    let Some(server) = server() else { return };
+    let server = server();
     let stage = Stage::start(server);
     stage.servers[0].command(&["CONFIG", "SET", "maxmemory", "2gb"]);
     let text = std::fs::read_to_string(stage.spec()).unwrap();

@@ -12,18 +12,13 @@ use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
 use crate::drift::observed::declared;
+use crate::support::cli::{Run, finish, program};
 use crate::support::port::Port;
 use crate::support::running::Running;
 use crate::support::servers::{Engine, Server, Servers};
 
 /// Secrets that must never appear.
 const CANARY: &str = "c4n4ry-right-p4ssword";
-
-struct Run {
-    code: Option<i32>,
-    out: String,
-    err: String,
-}
 
 /// Two servers of one deployment with a password, and their spec.
 struct Stage {
@@ -32,8 +27,8 @@ struct Stage {
     servers: Vec<Running>,
 }
 
-fn server() -> Option<&'static Server> {
-    Servers::find(Engine::Redis, "7.0")
+fn server() -> &'static Server {
+    Servers::get(Engine::Redis, "7.0")
 }
 
 impl Stage {
@@ -88,9 +83,9 @@ impl Stage {
     }
 
     fn program(&self, command: &str) -> Command {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let mut program = program();
         program.arg(command).arg(self.spec()).stdin(Stdio::null());
-        program.env_remove("REDISCLI_AUTH").env_remove("NO_COLOR").env("PASSWORD", CANARY);
+        program.env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
         program
     }
 
@@ -99,15 +94,10 @@ impl Stage {
     }
 }
 
-fn finish(command: &mut Command) -> Run {
-    let output = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
-}
-
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn exit_codes_distinguish_clean_drift_and_unchecked() {
-    let Some(server) = server() else { return };
+    let server = server();
     let mut stage = Stage::start(server);
     let run = stage.drift(&[]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 2 nodes compared\n"), "{}", run.err);
@@ -146,8 +136,9 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn no_dangerous_commands_are_suggested() {
-    let Some(server) = server() else { return };
+    let server = server();
     let stage = Stage::start(server);
     let changes = [
         ("appendonly", "yes"),
@@ -182,8 +173,9 @@ fn no_dangerous_commands_are_suggested() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn typos_in_selectors_are_reported_before_asking_servers() {
-    let Some(server) = server() else { return };
+    let server = server();
     let stage = Stage::start(server);
     let near = stage.node(0).replace("one/", "on/");
     for (selector, hint) in
@@ -202,7 +194,7 @@ fn errors_in_the_spec_are_reported_but_not_lints() {
     let folder = tempfile::tempdir().unwrap();
     let spec = folder.path().join("spec.toml");
     let drift = |path: &Path| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
+        let mut program = program();
         finish(program.arg("drift").arg(path).args(["--connect-timeout", "200ms", "--retries", "0"]))
     };
     let port = Port::reserve();

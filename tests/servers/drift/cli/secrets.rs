@@ -4,10 +4,11 @@ use std::fs::Permissions;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
 
-use super::{CANARY, Run, Stage, finish, server};
+use super::{CANARY, Stage, server};
 use crate::drift::observed::declared;
+use crate::support::cli::{Run, finish, program};
+use crate::support::files::sha256;
 use crate::support::port::Port;
 
 const WRONG: &str = "c4n4ry-wrong-p4ssword";
@@ -16,8 +17,9 @@ const LIVE: &str = "c4n4ry-live-p4ssword";
 const FORMATS: [&str; 6] = ["human", "json", "junit", "github", "sarif", "prometheus"];
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn passwords_are_not_in_any_report() {
-    let Some(server) = server() else { return };
+    let server = server();
     let user = |name: &str, rules: &str| {
         format!("[redis.one.users.{name}]\npasswords = [{{ env = \"PASSWORD\" }}]\nrules = \"{rules}\"\n")
     };
@@ -25,7 +27,7 @@ fn passwords_are_not_in_any_report() {
     let more = format!("masterauth = {{ env = \"PASSWORD\" }}\n{users}");
     let stage = Stage::start_with(server, &more);
     let secrets = [CANARY, WRONG, LIVE];
-    let sums: Vec<String> = secrets.iter().map(|text| sha256(text)).collect();
+    let sums: Vec<String> = secrets.iter().map(sha256).collect();
     let check = |what: &str, run: &Run, codes: &[i32]| {
         assert!(codes.contains(&run.code.unwrap()), "{what}: {:?}\n{}{}", run.code, run.out, run.err);
         for secret in secrets.iter().copied().chain(sums.iter().map(String::as_str)) {
@@ -74,8 +76,9 @@ fn passwords_are_not_in_any_report() {
 
 /// A file with secrets is read like in `start.sh`. A shell would execute parts of this password.
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn secrets_can_come_from_the_file_of_start_sh() {
-    let Some(server) = server() else { return };
+    let server = server();
     let password = r#"a$(touch x)b"'\ c"#;
     let port = Port::reserve();
     let folder = tempfile::tempdir().unwrap();
@@ -94,8 +97,8 @@ fn secrets_can_come_from_the_file_of_start_sh() {
     let may_read =
         |mode| std::fs::set_permissions(path("secrets.env"), Permissions::from_mode(mode)).unwrap();
     let program = |args: &[&str]| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-        program.args(args).current_dir(folder.path()).env_remove("REDISCLI_AUTH").env_remove("PASSWORD");
+        let mut program = program();
+        program.args(args).current_dir(folder.path()).env_remove("PASSWORD");
         finish(program.env("CACHEWRIGHT_SECRETS", "secrets.env"))
     };
     may_read(0o600);
@@ -113,8 +116,9 @@ fn secrets_can_come_from_the_file_of_start_sh() {
 }
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn the_password_does_not_leak_if_auth_is_renamed() {
-    let Some(server) = server() else { return };
+    let server = server();
     let port = Port::reserve();
     let number = port.number();
     let running = server.launch().port(port).line("rename-command AUTH ENTER").start();
@@ -129,8 +133,8 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
         )
     };
     let drift = || {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_cachewright"));
-        finish(program.arg("drift").arg(&spec).env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY))
+        let mut program = program();
+        finish(program.arg("drift").arg(&spec).env("PASSWORD", CANARY))
     };
     std::fs::write(&spec, text("")).unwrap();
     let run = drift();
@@ -142,9 +146,4 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
     assert!(run.code != Some(3), "{}{}", run.out, run.err);
     assert!(!run.out.contains(&CANARY[..4]), "{}", run.out);
     drop(running);
-}
-
-fn sha256(text: &str) -> String {
-    use sha2::Digest as _;
-    sha2::Sha256::digest(text).iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}"))
 }

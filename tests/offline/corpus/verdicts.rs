@@ -1,0 +1,69 @@
+//! Our verdicts on corpus files match those of Redis 7.0.15: accepted, or
+//! refused at a line.
+//!
+//! When the verdicts were recorded, paths were changed to existing ones, `replicaof` and announced addresses were
+//! removed, modules were not loaded, and sentinels monitored 127.0.0.1. The test does the same.
+
+use cachewright::check::conf::{ConfReader, ConfVerdict, judge_conf};
+use cachewright::servers::catalog::{Build, Engine, Modules, Target};
+use cachewright::servers::text::conf::ConfDoc;
+
+use crate::support::corpus::Corpus;
+
+/// Debian's build of the server that gave the verdicts.
+fn target() -> Target {
+    let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
+    Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build)
+}
+
+/// The file as the server got it. Lines keep their numbers.
+fn mapped(mut bytes: Vec<u8>) -> ConfDoc {
+    let doc = ConfDoc::parse(bytes.clone());
+    for (at, line) in doc.directives() {
+        let name = line.key();
+        let taken_out = matches!(name.as_ref(), "replicaof" | "slaveof" | "loadmodule")
+            || name.starts_with("cluster-announce");
+        if taken_out {
+            bytes[doc.lines()[at].content.range()].fill(b'#');
+        }
+    }
+    let monitors: Vec<_> = doc
+        .directives()
+        .filter(|(_, line)| line.is("sentinel") && line.args.len() == 5)
+        .filter(|(_, line)| line.args[0].value.eq_ignore_ascii_case(b"monitor"))
+        .map(|(_, line)| line.args[2].span.range())
+        .collect();
+    for host in monitors.into_iter().rev() {
+        bytes.splice(host, *b"127.0.0.1");
+    }
+    ConfDoc::parse(bytes)
+}
+
+fn ours(verdict: &ConfVerdict) -> Option<(usize, String)> {
+    match verdict.first_refusal() {
+        Some(line) => Some((line.line, line.problem.as_ref().map(ToString::to_string).unwrap_or_default())),
+        None if verdict.combinations.is_empty() => None,
+        None => Some((0, format!("{:?}", verdict.combinations))),
+    }
+}
+
+fn our_verdicts_match_those_of_redis_7_0_15(corpus: &Corpus) {
+    let (mut agreed, mut disagreed) = (0, Vec::new());
+    for entry in corpus.files(&["redis", "sentinel"]) {
+        let doc = mapped(entry.bytes());
+        let recorded = entry.verdict.unwrap();
+        let reader = if entry.kind == "sentinel" { ConfReader::Sentinel } else { ConfReader::Server };
+        let ours = ours(&judge_conf(&doc, &target(), reader));
+        if ours.as_ref().map(|(line, _)| *line) == recorded.error_line {
+            agreed += 1;
+        } else {
+            disagreed
+                .push(format!("{}: the server says {recorded:?}, we say {ours:?}", entry.path.display()));
+        }
+    }
+    eprintln!("{} files: {agreed} agreed, {} disagreed", agreed + disagreed.len(), disagreed.len());
+    assert!(disagreed.is_empty(), "\n{}", disagreed.join("\n"));
+    assert!(agreed >= corpus.minimum(15, 151), "only {agreed} files have a verdict");
+}
+
+crate::corpus_tests!(our_verdicts_match_those_of_redis_7_0_15,);
