@@ -11,24 +11,24 @@ use crate::servers::text::acl::write_rule;
 use crate::servers::value::Value;
 
 /// The user of connections without a login.
-pub(super) const DEFAULT: &str = "default";
+pub(super) const DEFAULT_USER: &str = "default";
 
 /// The first version where `bind` does not turn off protected mode (networking.c of 6.2.14 and 7.0.15).
-const BIND_IS_NO_EXCUSE: Version = Version::new(7, 0, 0);
+const PROTECTED_MODE_IGNORES_BIND: Version = Version::new(7, 0, 0);
 
-/// What a client without credentials can do on a server.
+/// Whether clients must log in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Door {
+pub(super) enum Authentication {
     /// No password is needed, but protected mode may refuse the client.
-    Open,
-    /// Credentials are needed, because of the setting at this place.
-    Locked(Span),
+    NotRequired,
+    /// Credentials are needed, because of the setting at this span.
+    Required(Span),
     /// Users are written by hand, in lines or a file, so it is unknown.
     Unknown,
 }
 
 /// Whether a setting that affects logins could not be read.
-pub(super) fn has_invalid(deployment: &Deployment) -> bool {
+pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
     const NAMES: [&str; 13] = [
         "replication",
         "observer",
@@ -49,33 +49,32 @@ pub(super) fn has_invalid(deployment: &Deployment) -> bool {
 
 /// The default user, if users are declared or derived.
 pub(super) fn default_user(deployment: &Deployment) -> Option<&User> {
-    deployment.users.iter().find(|user| user.name.value == DEFAULT)
+    deployment.users.iter().find(|user| user.name.value == DEFAULT_USER)
 }
 
-/// What a client without credentials can do on a node.
-pub(super) fn door(deployment: &Deployment, node: &Node) -> Door {
+pub(super) fn authentication(deployment: &Deployment, node: &Node) -> Authentication {
     if let Some(user) = default_user(deployment) {
-        if is_open(deployment, user) {
-            return Door::Open;
+        if is_passwordless(deployment, user) {
+            return Authentication::NotRequired;
         }
         let password = user.passwords.first().filter(|_| deployment.spec.users.is_empty());
-        return Door::Locked(password.map_or(user.name.span, |password| password.span));
+        return Authentication::Required(password.map_or(user.name.span, |password| password.span));
     }
-    if users_by_hand(deployment, node) {
-        return Door::Unknown;
+    if has_unmanaged_users(deployment, node) {
+        return Authentication::Unknown;
     }
-    match deployment.setting(node, "requirepass").filter(|setting| is_given(setting)) {
-        Some(setting) => Door::Locked(setting.origin.span().unwrap_or(node.span)),
-        None => Door::Open,
+    match deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting)) {
+        Some(setting) => Authentication::Required(setting.origin.span().unwrap_or(node.span)),
+        None => Authentication::NotRequired,
     }
 }
 
 /// Whether users are set in `user` lines or an ACL file that is not rendered.
-pub(super) fn users_by_hand(deployment: &Deployment, node: &Node) -> bool {
-    let by_hand = |name| {
+pub(super) fn has_unmanaged_users(deployment: &Deployment, node: &Node) -> bool {
+    let is_explicit = |name| {
         deployment.setting(node, name).is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
     };
-    by_hand("aclfile") || by_hand("user")
+    is_explicit("aclfile") || is_explicit("user")
 }
 
 /// How to give an ACL user a password, in the syntax of the input.
@@ -84,9 +83,9 @@ pub(super) fn password_syntax(model: &Model) -> &'static str {
 }
 
 /// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.
-pub(super) fn is_open(deployment: &Deployment, user: &User) -> bool {
-    let rights = deployment.rights(user);
-    rights.enabled && rights.free && user.passwords.is_empty()
+pub(super) fn is_passwordless(deployment: &Deployment, user: &User) -> bool {
+    let permissions = deployment.rights(user);
+    permissions.enabled && permissions.free && user.passwords.is_empty()
 }
 
 /// Whether protected mode refuses other hosts if no password is needed.
@@ -95,29 +94,29 @@ pub(super) fn is_protected(deployment: &Deployment, node: &Node) -> bool {
     let off = value("protected-mode") == Some(&Assigned::Value(Value::Bool(false)));
     let bound = !matches!(value("bind"), None | Some(Assigned::Value(Value::Addresses(_))))
         || matches!(value("bind"), Some(Assigned::Value(Value::Addresses(list))) if !list.is_empty());
-    !off && (deployment.target.versions.first >= BIND_IS_NO_EXCUSE || !bound)
+    !off && (deployment.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !bound)
 }
 
 /// Whether a node only accepts clients on its own host.
 pub(super) fn refuses_other_hosts(deployment: &Deployment, node: &Node) -> bool {
-    is_protected(deployment, node) && door(deployment, node) == Door::Open
+    is_protected(deployment, node) && authentication(deployment, node) == Authentication::NotRequired
 }
 
 /// Whether a password is set. An empty one does not count.
-pub(super) fn is_given(setting: &Setting) -> bool {
+pub(super) fn is_non_empty(setting: &Setting) -> bool {
     !matches!(&setting.value, Assigned::Value(Value::Text(text)) if text.is_empty())
 }
 
 /// Whether a user can only use harmless commands, such as `+ping` or `+client|setname`.
-pub(super) fn is_harmless(rights: &Rights) -> bool {
+pub(super) fn is_harmless(permissions: &Rights) -> bool {
     const CATEGORIES: [&str; 6] = ["read", "write", "admin", "dangerous", "pubsub", "scripting"];
     // Monitoring uses these without a login. They change nothing and show no data.
-    const SHOWN: [&str; 4] = ["info", "role", "cluster|info", "lastsave"];
-    rights.all().flat_map(Access::commands).all(|command| {
+    const MONITORING_COMMANDS: [&str; 4] = ["info", "role", "cluster|info", "lastsave"];
+    permissions.all().flat_map(Access::commands).all(|command| {
         let newest = command.revisions.last();
-        let matters =
+        let is_sensitive =
             newest.is_some_and(|facts| facts.categories.iter().any(|category| CATEGORIES.contains(category)));
-        !matters || SHOWN.contains(&command.name)
+        !is_sensitive || MONITORING_COMMANDS.contains(&command.name)
     })
 }
 
@@ -137,21 +136,21 @@ pub(super) fn reach(model: &Model, shared: &Settings, node: &Node) -> Option<Rea
     let host = model.host(node.host).address.value.as_str();
     // A server without `bind` listens on all addresses.
     let Some(bind) = node.own.get("bind").or_else(|| shared.get("bind")) else {
-        return Some(reach_of(host).max(Reach::Network));
+        return Some(address_reach(host).max(Reach::Network));
     };
     let Assigned::Value(Value::Addresses(addresses)) = &bind.value else { return None };
-    let of = |address: &Vec<u8>| {
+    let reach_of_address = |address: &Vec<u8>| {
         let text = String::from_utf8_lossy(address);
         let text = text.strip_prefix('-').unwrap_or(&text);
         // Listening on all addresses includes the declared one, and possibly others.
-        let everywhere = matches!(text, "*" | "0.0.0.0" | "::" | "::*");
-        if everywhere { reach_of(host).max(Reach::Network) } else { reach_of(text) }
+        let is_wildcard = matches!(text, "*" | "0.0.0.0" | "::" | "::*");
+        if is_wildcard { address_reach(host).max(Reach::Network) } else { address_reach(text) }
     };
-    addresses.iter().map(of).max()
+    addresses.iter().map(reach_of_address).max()
 }
 
 /// From where an address can be reached. For a host name, all we know is that other hosts reach it.
-pub(super) fn reach_of(address: &str) -> Reach {
+pub(super) fn address_reach(address: &str) -> Reach {
     match address.parse::<IpAddr>() {
         Ok(ip) if ip.is_loopback() => Reach::Host,
         Ok(ip) if is_public(ip) => Reach::Internet,
@@ -190,19 +189,19 @@ fn is_public(ip: IpAddr) -> bool {
 }
 
 /// Whether clients need a certificate on every open port.
-pub(super) fn asks_for_certificates(deployment: &Deployment, node: &Node) -> bool {
+pub(super) fn requires_client_certificate(deployment: &Deployment, node: &Node) -> bool {
     let number = |name| match deployment.setting(node, name).map(|setting| &setting.value) {
         Some(Assigned::Value(Value::Integer(number))) => Some(*number),
         _ => None,
     };
     let plain = number("port") != Some(0);
     let auth = deployment.setting(node, "tls-auth-clients").map(|setting| &setting.value);
-    let must = matches!(auth, None | Some(Assigned::Value(Value::Word("yes"))));
-    !plain && number("tls-port").is_some_and(|port| port != 0) && must
+    let is_required = matches!(auth, None | Some(Assigned::Value(Value::Word("yes"))));
+    !plain && number("tls-port").is_some_and(|port| port != 0) && is_required
 }
 
 /// A rule in the servers' syntax, without secrets.
-pub(super) fn shown(rule: &AclRule) -> String {
+pub(super) fn format_acl_rule(rule: &AclRule) -> String {
     match rule {
         AclRule::AddPassword(_) | AclRule::RemovePassword(_) => "a password".to_owned(),
         AclRule::AddHash(_) | AclRule::RemoveHash(_) => "a password's hash".to_owned(),
@@ -215,14 +214,14 @@ pub(super) fn shown(rule: &AclRule) -> String {
 }
 
 /// Names in backticks: all of them, or the first three and the number of others.
-pub(super) fn some(names: &[String]) -> String {
+pub(super) fn short_list(names: &[String]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match quoted.as_slice() {
         [] => String::new(),
         [one] => one.clone(),
         [a, b] => format!("{a} and {b}"),
         [a, b, c] => format!("{a}, {b} and {c}"),
-        [a, b, c, more @ ..] => format!("{a}, {b}, {c} and {} more", more.len()),
+        [a, b, c, rest @ ..] => format!("{a}, {b}, {c} and {} more", rest.len()),
     }
 }
 
@@ -252,21 +251,21 @@ mod tests {
             "::ffff:8.8.8.8",
             "cache-a.internal",
         ] {
-            assert_eq!(reach_of(private), Reach::Network, "{private}");
+            assert_eq!(address_reach(private), Reach::Network, "{private}");
         }
         for public in ["8.8.8.8", "100.63.0.1", "100.128.0.1", "172.32.0.1", "2a00:1450::1", "2606:4700::1"] {
-            assert_eq!(reach_of(public), Reach::Internet, "{public}");
+            assert_eq!(address_reach(public), Reach::Internet, "{public}");
         }
-        for own in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
-            assert_eq!(reach_of(own), Reach::Host, "{own}");
+        for loopback in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
+            assert_eq!(address_reach(loopback), Reach::Host, "{loopback}");
         }
     }
 
     #[test]
     fn lists_stay_short() {
-        let names = |count: usize| (0..count).map(|at| format!("c{at}")).collect::<Vec<_>>();
-        assert_eq!(some(&names(1)), "`c0`");
-        assert_eq!(some(&names(3)), "`c0`, `c1` and `c2`");
-        assert_eq!(some(&names(5)), "`c0`, `c1`, `c2` and 2 more");
+        let names = |count: usize| (0..count).map(|index| format!("c{index}")).collect::<Vec<_>>();
+        assert_eq!(short_list(&names(1)), "`c0`");
+        assert_eq!(short_list(&names(3)), "`c0`, `c1` and `c2`");
+        assert_eq!(short_list(&names(5)), "`c0`, `c1`, `c2` and 2 more");
     }
 }

@@ -1,5 +1,5 @@
 //! How a server treats a whole redis.conf or sentinel.conf: every line by itself, and all lines together. This module
-//! knows the order in which servers read lines, and leaves judging values, rules and combinations to others.
+//! knows the order in which servers read lines, and delegates the validation of values, ACL rules and combinations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -26,20 +26,20 @@ pub enum ConfReader {
     Sentinel,
 }
 
-/// Why a line is refused.
+/// Why a line is rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LineProblem {
     /// It cannot be split into arguments.
     Syntax(Problem),
     /// No version has such a directive.
     UnknownDirective(Unknown),
-    /// The arguments are refused.
+    /// The arguments are rejected.
     Refused(Reason),
     /// A user cannot be read.
     User(Problem),
-    /// A rule of a user is refused.
+    /// A rule of a user is rejected.
     Rule(AclProblem),
-    /// A `rename-command` is refused.
+    /// A `rename-command` is rejected.
     Rename(RenameProblem),
     /// Sentinel has no such directive.
     UnknownSentinelDirective,
@@ -83,13 +83,13 @@ impl fmt::Display for LineProblem {
 pub struct LineVerdict {
     /// The line, counted from 1, as servers count.
     pub line: usize,
-    /// The span of the line, or of the refused part.
+    /// The span of the line, or of the rejected part.
     pub span: Span,
     /// The directive, if the engine has it.
     pub directive: Option<&'static Directive>,
-    /// How the versions treat its arguments, if they were judged.
+    /// How the versions treat its arguments, if they were validated.
     pub judgement: Option<Judgement>,
-    /// Why it is refused.
+    /// Why it is rejected.
     pub problem: Option<LineProblem>,
 }
 
@@ -102,7 +102,7 @@ pub struct ConfVerdict {
     pub settings: FileSettings,
     /// Combinations with which the server does not start.
     pub combinations: Vec<FileProblem>,
-    /// The refused line that the server reports: the first in reading order.
+    /// The rejected line that the server reports: the first in reading order.
     first: Option<usize>,
 }
 
@@ -114,39 +114,39 @@ impl ConfVerdict {
 
     /// The line at which the server stops.
     pub fn first_refusal(&self) -> Option<&LineVerdict> {
-        self.first.and_then(|at| self.lines.get(at))
+        self.first.and_then(|index| self.lines.get(index))
     }
 }
 
-/// Judges a whole file, for every version of the target. Included files are not followed, and nothing that depends on
+/// Validates a whole file, for every version of the target. Included files are not followed, and nothing that depends on
 /// the machine (paths, addresses, modules) is checked.
 ///
 /// Sources: loadServerConfigFromString (config.c) and, for the order of Sentinel's lines,
 /// loadSentinelConfigFromQueue (sentinel.c), Redis 6.0.16 to 7.4.1.
 pub fn judge_conf(doc: &ConfDoc, target: &Target, reader: ConfReader) -> ConfVerdict {
-    let mut judge =
-        Judge { target, reader, renames: Renames::default(), queue: Vec::new(), lines: Vec::new() };
+    let mut validator =
+        Validator { target, reader, renames: Renames::default(), queue: Vec::new(), lines: Vec::new() };
     for (index, line) in doc.lines().iter().enumerate() {
         match &line.kind {
             ConfLineKind::Blank | ConfLineKind::Comment => {}
             ConfLineKind::Bad(error) => {
                 let problem = Some(LineProblem::Syntax(error.problem));
-                judge.push(index, error.span, None, None, problem);
+                validator.push(index, error.span, None, None, problem);
             }
-            ConfLineKind::Directive(line) => judge.line(index, line),
+            ConfLineKind::Directive(line) => validator.line(index, line),
         }
     }
     let stops = |line: &LineVerdict| line.problem.as_ref().is_some_and(LineProblem::stops_the_parser);
-    let mut first = judge.lines.iter().position(stops);
+    let mut first = validator.lines.iter().position(stops);
     // Sentinel's own lines are read after all others.
-    let own = judge.sentinel_lines();
-    first = first.or(own).or_else(|| judge.lines.iter().position(|line| line.problem.is_some()));
+    let own = validator.sentinel_lines();
+    first = first.or(own).or_else(|| validator.lines.iter().position(|line| line.problem.is_some()));
     let settings = settings(doc, target);
     let combinations = file_rules(&settings, target);
-    ConfVerdict { lines: judge.lines, settings, combinations, first }
+    ConfVerdict { lines: validator.lines, settings, combinations, first }
 }
 
-struct Judge<'d> {
+struct Validator<'d> {
     target: &'d Target,
     reader: ConfReader,
     /// The effects of `rename-command` so far.
@@ -156,7 +156,7 @@ struct Judge<'d> {
     lines: Vec<LineVerdict>,
 }
 
-impl<'d> Judge<'d> {
+impl<'d> Validator<'d> {
     fn push(
         &mut self,
         index: usize,
@@ -202,7 +202,7 @@ impl<'d> Judge<'d> {
         self.push(index, span, Some(directive), Some(judgement), problem);
     }
 
-    /// A `user` line. Its rules are judged for the newest version.
+    /// A `user` line. Its rules are validated for the newest version.
     fn user(&self, line: &Line) -> (Option<LineProblem>, Span) {
         let user = match read_conf_user(line) {
             Ok(user) => user,
@@ -214,7 +214,7 @@ impl<'d> Judge<'d> {
         let newest = self.target.versions.last;
         let open = acl::behaviour(self.target, newest).is_some_and(|behaviour| behaviour.channels_open);
         match users::judge(&user.rules.rules, self.target, newest, open).into_iter().next() {
-            Some(judged) => (Some(LineProblem::Rule(judged.problem)), judged.span),
+            Some(invalid) => (Some(LineProblem::Rule(invalid.problem)), invalid.span),
             None => (None, line.span()),
         }
     }
@@ -229,35 +229,35 @@ impl<'d> Judge<'d> {
         self.renames.rename(&from.lossy(), &to.lossy(), self.target).err().map(LineProblem::Rename)
     }
 
-    /// Judges Sentinel's own lines in its reading order: first some about the sentinel itself, then `monitor`, then
+    /// Validates Sentinel's own lines in its reading order: first some about the sentinel itself, then `monitor`, then
     /// all others. Versions before 6.2 use the order of the file, so `monitor` must come first there. Returns the
-    /// first refused line.
+    /// first rejected line.
     fn sentinel_lines(&mut self) -> Option<usize> {
         let queue = std::mem::take(&mut self.queue);
         let resolved = queue.iter().any(|(_, line)| {
-            matches!(line.args.as_slice(), [name, yes] if lower(name) == "resolve-hostnames" && lower(yes) == "yes")
+            matches!(line.args.as_slice(), [name, yes] if lowercase(name) == "resolve-hostnames" && lowercase(yes) == "yes")
         });
         let names = if resolved { HostNames::Resolved } else { HostNames::AddressesOnly };
         let target = self.target;
         let rank = |line: &Line| {
-            let name = line.args.first().map(lower).unwrap_or_default();
+            let name = line.args.first().map(lowercase).unwrap_or_default();
             match sentinel_directive(target, &name) {
                 _ if name == "monitor" => 1,
-                Some(directive) if FIRST.contains(&directive.name) => 0,
+                Some(directive) if PRE_MONITOR_DIRECTIVES.contains(&directive.name) => 0,
                 _ => 2,
             }
         };
         let mut ordered: Vec<&(usize, &Line)> = queue.iter().collect();
-        ordered.sort_by_key(|(at, line)| (rank(line), *at));
+        ordered.sort_by_key(|(index, line)| (rank(line), *index));
         let mut primaries = BTreeSet::new();
         let mut first = None;
-        for (at, line) in ordered {
+        for (index, line) in ordered {
             let (judgement, problem) = sentinel_line(line, names, self.target, &mut primaries);
-            let verdict = &mut self.lines[*at];
+            let verdict = &mut self.lines[*index];
             verdict.judgement = judgement;
             if problem.is_some() {
                 verdict.problem = problem;
-                first = first.or(Some(*at));
+                first = first.or(Some(*index));
             }
         }
         first
@@ -265,7 +265,7 @@ impl<'d> Judge<'d> {
 }
 
 /// The directives that Sentinel reads before its primaries (preMonitorCfgName in sentinel.c of 7.0.15).
-const FIRST: [&str; 9] = [
+const PRE_MONITOR_DIRECTIVES: [&str; 9] = [
     "announce-ip",
     "announce-port",
     "deny-scripts-reconfig",
@@ -284,7 +284,7 @@ fn sentinel_line(
     primaries: &mut BTreeSet<Vec<u8>>,
 ) -> (Option<Judgement>, Option<LineProblem>) {
     let Some((name, args)) = line.args.split_first() else { return (None, None) };
-    let Some(directive) = sentinel_directive(target, &lower(name)) else {
+    let Some(directive) = sentinel_directive(target, &lowercase(name)) else {
         return (None, Some(LineProblem::UnknownSentinelDirective));
     };
     let (primary, rest) = match (directive.scope, args.split_first()) {
@@ -294,11 +294,11 @@ fn sentinel_line(
     let rest: Vec<&[u8]> = rest.iter().map(|arg| arg.value.as_slice()).collect();
     let judgement = judge_sentinel(directive, &rest, names, target);
     let refusal = judgement.refusal().map(|(_, reason)| LineProblem::Refused(reason.clone()));
-    let problem = refusal.or_else(|| of_primary(directive, primary?, target, primaries));
+    let problem = refusal.or_else(|| validate_primary_name(directive, primary?, target, primaries));
     (Some(judgement), problem)
 }
 
-fn of_primary(
+fn validate_primary_name(
     directive: &SentinelDirective,
     primary: &[u8],
     target: &Target,
@@ -311,16 +311,16 @@ fn of_primary(
     (!primaries.contains(primary)).then_some(LineProblem::NoSuchPrimary)
 }
 
-fn lower(arg: &Arg) -> String {
+fn lowercase(arg: &Arg) -> String {
     arg.lossy().to_ascii_lowercase()
 }
 
 /// A directive and the arguments of each of its lines.
-type LinesOf<'a> = (&'static Directive, Vec<Vec<&'a [u8]>>);
+type DirectiveLines<'a> = (&'static Directive, Vec<Vec<&'a [u8]>>);
 
 /// The effective values after the last line.
 fn settings(doc: &ConfDoc, target: &Target) -> FileSettings {
-    let mut lines: BTreeMap<&'static str, LinesOf<'_>> = BTreeMap::new();
+    let mut lines: BTreeMap<&'static str, DirectiveLines<'_>> = BTreeMap::new();
     let mut settings = FileSettings::default();
     for (_, line) in doc.directives() {
         let Some(directive) = catalog::directive(target, &line.key()) else { continue };
@@ -344,7 +344,7 @@ mod tests {
     use super::*;
     use crate::servers::catalog::{Build, Engine, Modules};
 
-    fn judged(text: &str, reader: ConfReader) -> Option<(usize, LineProblem)> {
+    fn first_problem(text: &str, reader: ConfReader) -> Option<(usize, LineProblem)> {
         let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build);
         let verdict = judge_conf(&ConfDoc::parse(text), &target, reader);
@@ -357,15 +357,15 @@ mod tests {
     }
 
     fn server(text: &str) -> Option<(usize, LineProblem)> {
-        judged(text, ConfReader::Server)
+        first_problem(text, ConfReader::Server)
     }
 
     fn sentinel(text: &str) -> Option<(usize, LineProblem)> {
-        judged(text, ConfReader::Sentinel)
+        first_problem(text, ConfReader::Sentinel)
     }
 
     #[test]
-    fn the_first_refused_line_is_named() {
+    fn the_first_rejected_line_is_named() {
         assert_eq!(server("# c\n\nPort 1\nsave 900 1 300 10\n"), None);
         assert_eq!(
             server("port 1\nprot 2\nport x\n"),
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn users_and_renamed_commands_are_judged() {
+    fn users_and_renamed_commands_are_validated() {
         assert_eq!(server("user app on >p ~* +get\n"), None);
         assert_eq!(server("user app on nope\n"), Some((1, LineProblem::User(Problem::AclUnknownRule))));
         assert!(matches!(server("user app +nope\n"), Some((1, LineProblem::Rule(_)))));
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn combinations_of_lines_are_judged() {
+    fn combinations_of_lines_are_validated() {
         let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build);
         let doc = ConfDoc::parse("user a on\naclfile /etc/users.acl\nport 0\nport 7000\n");

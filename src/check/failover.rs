@@ -3,52 +3,56 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::running::{those, watching};
+use super::nodes::{matching_nodes, sentinel_set};
 use crate::diagnostic::{Span, Suggestion};
 use crate::model::{Deployment, HostId, Model, Node, Running, SentinelSet, Servers, Topology, Watch};
 use crate::spec::Survives;
 use crate::spec::raw::Raw;
 
 /// Hosts that fail together.
-pub(super) struct Domain<'m> {
+pub(super) struct FailureDomain<'m> {
     is_zone: bool,
     name: &'m str,
     pub(super) hosts: BTreeSet<HostId>,
 }
 
 /// With an article: the host `cache-a`.
-impl fmt::Display for Domain<'_> {
+impl fmt::Display for FailureDomain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the {} `{}`", if self.is_zone { "zone" } else { "host" }, self.name)
     }
 }
 
-impl Domain<'_> {
-    pub(super) fn holds(&self, node: &Node) -> bool {
+impl FailureDomain<'_> {
+    pub(super) fn contains(&self, node: &Node) -> bool {
         self.hosts.contains(&node.host)
     }
 
-    /// The failure of the host `cache-a`.
+    /// For messages: "the failure of the host `cache-a`".
     pub(super) fn failure(&self) -> String {
         format!("the failure of {self}")
     }
 }
 
 /// The hosts that can fail together, by name: each machine, or each zone. A host without a zone has its own.
-pub(super) fn domains<'m>(model: &'m Model, deployment: &Deployment, survives: Survives) -> Vec<Domain<'m>> {
+pub(super) fn failure_domains<'m>(
+    model: &'m Model,
+    deployment: &Deployment,
+    survives: Survives,
+) -> Vec<FailureDomain<'m>> {
     let set = match &deployment.topology {
-        Topology::Sentinel { watch, .. } => watching(model, &watch.set.value),
+        Topology::Sentinel { watch, .. } => sentinel_set(model, &watch.set.value),
         _ => None,
     };
     let nodes = deployment.nodes.iter().chain(set.map_or(&[][..], |set| &set.nodes));
     let hosts: BTreeSet<HostId> = nodes.map(|node| node.host).collect();
-    let mut domains: BTreeMap<(bool, &str), Domain<'_>> = BTreeMap::new();
+    let mut domains: BTreeMap<(bool, &str), FailureDomain<'_>> = BTreeMap::new();
     for id in hosts {
         let host = model.host(id);
         let zone = host.zone().filter(|_| survives == Survives::Zone);
         let key = zone.map_or((true, model.machine(id)), |zone| (false, zone));
         let name = zone.unwrap_or(&host.name.value);
-        let new = || Domain { is_zone: zone.is_some(), name, hosts: BTreeSet::new() };
+        let new = || FailureDomain { is_zone: zone.is_some(), name, hosts: BTreeSet::new() };
         let domain = domains.entry(key).or_insert_with(new);
         domain.hosts.insert(id);
     }
@@ -61,7 +65,7 @@ pub(super) fn majority(all: usize) -> usize {
 }
 
 /// A primary and its replicas, as indexes in [`Deployment::nodes`].
-pub(super) fn groups(deployment: &Deployment) -> Vec<(usize, Vec<usize>)> {
+pub(super) fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usize>)> {
     match &deployment.topology {
         Topology::Standalone => Vec::new(),
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
@@ -82,13 +86,13 @@ pub(super) struct GroupsByHost<'m> {
 }
 
 impl<'m> GroupsByHost<'m> {
-    pub(super) fn of(deployment: &'m Deployment) -> Self {
-        let groups = groups(deployment);
+    pub(super) fn new(deployment: &'m Deployment) -> Self {
+        let groups = replication_groups(deployment);
         let mut on: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
-        for (at, (primary, replicas)) in groups.iter().enumerate() {
+        for (index, (primary, replicas)) in groups.iter().enumerate() {
             for node in std::iter::once(primary).chain(replicas) {
                 if let Some(node) = deployment.nodes.get(*node) {
-                    on.entry(node.host).or_default().push(at);
+                    on.entry(node.host).or_default().push(index);
                 }
             }
         }
@@ -96,23 +100,26 @@ impl<'m> GroupsByHost<'m> {
     }
 
     /// The groups with a node in a domain, each with its index.
-    pub(super) fn touched(&self, domain: &Domain<'_>) -> impl Iterator<Item = (usize, &(usize, Vec<usize>))> {
+    pub(super) fn affected_by(
+        &self,
+        domain: &FailureDomain<'_>,
+    ) -> impl Iterator<Item = (usize, &(usize, Vec<usize>))> {
         let on = domain.hosts.iter().filter_map(|host| self.on.get(host));
-        let touched: BTreeSet<usize> = on.flatten().copied().collect();
-        touched.into_iter().filter_map(|at| Some((at, self.groups.get(at)?)))
+        let affected: BTreeSet<usize> = on.flatten().copied().collect();
+        affected.into_iter().filter_map(|index| Some((index, self.groups.get(index)?)))
     }
 
     /// How many initial primaries are in a domain.
-    pub(super) fn primaries(&self, domain: &Domain<'_>) -> usize {
+    pub(super) fn primaries_in(&self, domain: &FailureDomain<'_>) -> usize {
         let inside = |(primary, _): &(usize, Vec<usize>)| {
-            self.deployment.nodes.get(*primary).is_some_and(|node| domain.holds(node))
+            self.deployment.nodes.get(*primary).is_some_and(|node| domain.contains(node))
         };
-        self.touched(domain).filter(|(_, group)| inside(group)).count()
+        self.affected_by(domain).filter(|(_, group)| inside(group)).count()
     }
 }
 
 /// Whether a replica can be promoted automatically.
-pub(super) fn may_be_promoted(deployment: &Deployment, node: &Node) -> bool {
+pub(super) fn can_be_promoted(deployment: &Deployment, node: &Node) -> bool {
     let servers = Servers::of_deployment(deployment);
     match &deployment.topology {
         Topology::Cluster { .. } => !servers.on(node).is("cluster-replica-no-failover", true),
@@ -121,100 +128,104 @@ pub(super) fn may_be_promoted(deployment: &Deployment, node: &Node) -> bool {
 }
 
 /// Whether a node can be a primary. Initial primaries always can.
-pub(super) fn may_lead(deployment: &Deployment, node: &Node) -> bool {
-    let is = |primary: usize| deployment.nodes.get(primary).is_some_and(|first| first.id == node.id);
-    may_be_promoted(deployment, node)
+pub(super) fn can_be_primary(deployment: &Deployment, node: &Node) -> bool {
+    let is_node = |primary: usize| deployment.nodes.get(primary).is_some_and(|first| first.id == node.id);
+    can_be_promoted(deployment, node)
         || match &deployment.topology {
             Topology::Standalone => false,
-            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => is(*primary),
-            Topology::Cluster { shards } => shards.iter().any(|shard| is(shard.primary)),
+            Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => is_node(*primary),
+            Topology::Cluster { shards } => shards.iter().any(|shard| is_node(shard.primary)),
         }
 }
 
 /// Every node that is or can become a primary, with the number of replicas that it then has.
-pub(super) fn leaders(deployment: &Deployment) -> Vec<(&Node, usize)> {
+pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)> {
     if matches!(deployment.topology, Topology::Standalone) {
         return deployment.nodes.iter().map(|node| (node, 0)).collect();
     }
-    let of_group = |(primary, replicas): (usize, Vec<usize>)| {
-        let followers = replicas.len();
+    let candidates_in = |(primary, replicas): (usize, Vec<usize>)| {
+        let replica_count = replicas.len();
         let promoted = replicas.into_iter().filter(|replica| {
-            deployment.nodes.get(*replica).is_some_and(|node| may_be_promoted(deployment, node))
+            deployment.nodes.get(*replica).is_some_and(|node| can_be_promoted(deployment, node))
         });
-        let leaders: Vec<usize> = std::iter::once(primary).chain(promoted).collect();
-        leaders.into_iter().filter_map(move |leader| Some((deployment.nodes.get(leader)?, followers)))
+        let candidates: Vec<usize> = std::iter::once(primary).chain(promoted).collect();
+        candidates
+            .into_iter()
+            .filter_map(move |candidate| Some((deployment.nodes.get(candidate)?, replica_count)))
     };
-    groups(deployment).into_iter().flat_map(of_group).collect()
+    replication_groups(deployment).into_iter().flat_map(candidates_in).collect()
 }
 
 /// How many replicas a node needs to accept writes; `None` if it needs none.
 pub(super) fn replicas_to_write(running: &Running<'_>) -> Option<i128> {
-    let wanted = running.integer("min-replicas-to-write").filter(|number| *number > 0)?;
+    let required = running.integer("min-replicas-to-write").filter(|number| *number > 0)?;
     // A lag of 0 also turns the rule off (refreshGoodSlavesCount in replication.c).
-    (running.integer("min-replicas-max-lag") != Some(0)).then_some(wanted)
+    (running.integer("min-replicas-max-lag") != Some(0)).then_some(required)
 }
 
 /// Whether any node of a deployment needs replicas to accept writes.
-pub(super) fn wants_replicas(deployment: &Deployment) -> bool {
-    let wants = |running: &Running<'_>| replicas_to_write(running).is_some();
-    !those(Servers::of_deployment(deployment), wants).is_empty()
+pub(super) fn requires_replicas_to_write(deployment: &Deployment) -> bool {
+    let requires_replicas = |running: &Running<'_>| replicas_to_write(running).is_some();
+    !matching_nodes(Servers::of_deployment(deployment), requires_replicas).is_empty()
 }
 
 /// What a deployment promises to survive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Promise {
+pub(super) enum FaultTolerance {
     /// `survives` is not set.
     Undeclared,
     /// It does not have to survive anything, or `survives` could not be read.
     Nothing,
     /// The failure of any one host or zone, which `does-not-survive` proves.
-    Failure,
+    HostOrZone,
 }
 
-pub(super) fn promise(deployment: &Deployment) -> Promise {
+pub(super) fn fault_tolerance(deployment: &Deployment) -> FaultTolerance {
     match deployment.spec.survives.map(|survives| survives.value) {
-        None if deployment.invalid.contains("survives") => Promise::Nothing,
-        None => Promise::Undeclared,
-        Some(Survives::Nothing) => Promise::Nothing,
-        Some(Survives::Host | Survives::Zone) => Promise::Failure,
+        None if deployment.invalid.contains("survives") => FaultTolerance::Nothing,
+        None => FaultTolerance::Undeclared,
+        Some(Survives::Nothing) => FaultTolerance::Nothing,
+        Some(Survives::Host | Survives::Zone) => FaultTolerance::HostOrZone,
     }
 }
 
 /// The minimum number of sentinels that keeps a majority when one fails.
-pub(super) const FEWEST_SENTINELS: usize = 3;
+pub(super) const MIN_SENTINELS: usize = 3;
 
 /// The number of sentinels in the spec.
-pub(super) fn declared(set: &SentinelSet) -> usize {
+pub(super) fn sentinel_count(set: &SentinelSet) -> usize {
     set.spec.hosts.as_ref().map_or(0, |hosts| hosts.value.len()).max(set.nodes.len())
 }
 
 /// A deployment, how it is watched, and its sentinels, if all nodes and sentinels could be resolved.
-pub(super) fn watched(model: &Model) -> impl Iterator<Item = (&Deployment, &Watch, &SentinelSet)> {
+pub(super) fn monitored_deployments(
+    model: &Model,
+) -> impl Iterator<Item = (&Deployment, &Watch, &SentinelSet)> {
     model.deployments.iter().filter_map(|deployment| {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { return None };
-        let set = watching(model, &watch.set.value)?;
+        let set = sentinel_set(model, &watch.set.value)?;
         Some((deployment, watch, set))
     })
 }
 
 /// Where the sentinels of a set are listed.
-pub(super) fn listed_at(set: &SentinelSet) -> Span {
+pub(super) fn sentinel_hosts_span(set: &SentinelSet) -> Span {
     set.spec.hosts.as_ref().map_or(set.name.span, |hosts| hosts.span)
 }
 
-/// A numeric Sentinel setting for a deployment, with its place. `None` if it is not set or not a number; values such
+/// A numeric Sentinel setting for a deployment, with its span. `None` if it is not set or not a number; values such
 /// as `30s` are already reported.
-pub(super) fn watch_number(deployment: &Deployment, watch: &Watch, name: &str) -> Option<(i64, Span)> {
+pub(super) fn sentinel_number(deployment: &Deployment, watch: &Watch, name: &str) -> Option<(i64, Span)> {
     let setting = watch.settings.get(name)?;
     let number = setting.text()?.parse().ok()?;
-    let place = setting.origin.span()?;
+    let span = setting.origin.span()?;
     let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
-    let as_written = match &written.iter().find(|entry| entry.name.span == place)?.value.value {
+    let is_exact = match &written.iter().find(|entry| entry.name.span == span)?.value.value {
         Raw::Integer(written) => *written == number,
         Raw::Text(written) => written.parse() == Ok(number),
         _ => false,
     };
-    as_written.then_some((number, place))
+    is_exact.then_some((number, span))
 }
 
 /// Suggests a Sentinel setting for a monitored primary.

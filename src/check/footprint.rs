@@ -1,4 +1,4 @@
-//! Estimates how much memory the servers of a machine may use, term by term.
+//! Estimates how much memory the servers of a machine may use, itemized by use.
 //!
 //! `maxmemory` limits everything that the server allocates (`zmalloc_used_memory`), including the replication backlog
 //! and client buffers. It does not limit what `freeMemoryGetNotCountedMemory` (evict.c) subtracts, or the additional
@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::failover::{groups, may_lead};
+use super::failover::{can_be_primary, replication_groups};
 use crate::diagnostic::{At, Span};
 use crate::model::{Deployment, HostId, Memcached, Model, Node, SentinelSet, Servers};
 use crate::servers::catalog::Version;
@@ -15,47 +15,47 @@ use crate::servers::value::{Value, rounded};
 
 /// Resident memory of an empty server in addition to its used memory: 9 to 14 MB, measured on Redis 6.0.16 to 8.0.6
 /// and Valkey 8.0.1 to 9.1.2 with jemalloc.
-pub(super) const PROCESS: u64 = 14 << 20;
+pub(super) const PROCESS_BYTES: u64 = 14 << 20;
 
 /// Resident memory of a sentinel: 10 to 14 MB, measured on the same versions.
-const SENTINEL: u64 = 14 << 20;
+const SENTINEL_BYTES: u64 = 14 << 20;
 
 /// Resident memory of an empty memcached, including its first hash table: 5 to 6.2 MB, measured on 1.6.18, 1.6.38 and
 /// 1.6.45. 500 connections add 0.4 MB.
-const MEMCACHED: u64 = 6 << 20;
+const MEMCACHED_BYTES: u64 = 6 << 20;
 
-/// The overhead of the allocator, as a fraction of the allocated bytes. Resident memory is 1.02 to 1.15 times as
+/// The overhead of the allocator, one twentieth of the allocated bytes. Resident memory is 1.02 to 1.15 times as
 /// large on a server that was just filled, and more later.
-const ALLOCATOR_PART: u64 = 20;
+const ALLOCATOR_OVERHEAD_DIVISOR: u64 = 20;
 
-/// The fraction of a data set that is assumed to be copied while a child saves it, if the write rate is unknown.
-const COPIED_PART: u64 = 4;
+/// A quarter of the data set is assumed to be copied while a child saves it, if the write rate is unknown.
+const COPY_ON_WRITE_DIVISOR: u64 = 4;
 
 /// How many bytes are copied for each written byte, as long as few pages are written twice: random values of 1 KB
 /// dirty 1.5 pages each (Redis 7.0.15, 508 MB: 75 MB copied for 12 MB, 328 MB for 116 MB).
-const COPIED_PER_WRITTEN: u64 = 6;
+const COPY_ON_WRITE_AMPLIFICATION: u64 = 6;
 
 /// How many bytes of a data set are saved, or sent and loaded, per second.
-pub(super) const SPEED: u64 = 100 << 20;
+pub(super) const SAVE_BYTES_PER_SECOND: u64 = 100 << 20;
 
 /// The first version where replicas and the backlog share one buffer, and rewriting the append-only file needs none.
-pub(super) const SHARED_BUFFERS: Version = Version::new(7, 0, 0);
+pub(super) const SHARED_BUFFERS_SINCE: Version = Version::new(7, 0, 0);
 
 /// What memory is used for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Term {
+pub(super) enum MemoryUse {
     /// `maxmemory`; for a replica, that of its primary.
     Maxmemory,
     /// memcached's `memory-limit`.
     MemoryLimit,
-    /// The memory of an empty server: program, libraries, stacks.
+    /// The memory of an empty server: binary, libraries, stacks.
     Process,
     /// The overhead of the allocator.
     Allocator,
     /// Pages that are copied while a child saves or sends the data, with a declared write rate.
-    Copied,
+    CopyOnWrite,
     /// The same without a declared write rate.
-    CopiedPart,
+    AssumedCopyOnWrite,
     /// Data that replicas have not read yet, beyond the backlog.
     ReplicaBuffers,
     /// Writes while the append-only file is rewritten (up to 6.2).
@@ -68,47 +68,46 @@ pub(super) enum Term {
     Sentinel,
 }
 
-impl Term {
+impl MemoryUse {
     /// Whether the number is set in the spec, so that a full server certainly uses that much.
     pub(super) const fn is_declared(self) -> bool {
-        matches!(self, Term::Maxmemory | Term::MemoryLimit)
+        matches!(self, MemoryUse::Maxmemory | MemoryUse::MemoryLimit)
     }
 
     /// Its name for tables.
     pub(super) const fn title(self) -> &'static str {
         match self {
-            Term::Maxmemory => "maxmemory",
-            Term::MemoryLimit => "memory-limit",
-            Term::Process => "the processes",
-            Term::Allocator => "allocator, 5%",
-            Term::Copied => "copied in a save",
-            Term::CopiedPart => "copied in a save, 25%",
-            Term::ReplicaBuffers => "buffers of replicas",
-            Term::RewriteBuffer => "AOF rewrite buffer",
-            Term::OldData => "old data in a sync",
-            Term::SyncBuffer => "writes during a sync",
-            Term::Sentinel => "sentinels",
+            MemoryUse::Maxmemory => "maxmemory",
+            MemoryUse::MemoryLimit => "memory-limit",
+            MemoryUse::Process => "the processes",
+            MemoryUse::Allocator => "allocator, 5%",
+            MemoryUse::CopyOnWrite => "copied in a save",
+            MemoryUse::AssumedCopyOnWrite => "copied in a save, 25%",
+            MemoryUse::ReplicaBuffers => "buffers of replicas",
+            MemoryUse::RewriteBuffer => "AOF rewrite buffer",
+            MemoryUse::OldData => "old data in a sync",
+            MemoryUse::SyncBuffer => "writes during a sync",
+            MemoryUse::Sentinel => "sentinels",
         }
     }
 }
 
-/// A term for one or several servers of a deployment that use the same amount.
+/// One use of memory, for one or several servers of a deployment that use the same amount.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Item<'m> {
+pub(super) struct FootprintItem<'m> {
     /// The deployment or set of sentinels.
     pub(super) owner: &'m str,
-    pub(super) term: Term,
-    /// Bytes for each server.
-    pub(super) each: u64,
+    pub(super) kind: MemoryUse,
+    pub(super) bytes_per_server: u64,
     /// The number of servers.
     pub(super) count: u64,
-    /// The place where the number is set.
-    pub(super) place: Option<Span>,
+    /// Where the number is set.
+    pub(super) span: Option<Span>,
 }
 
-impl Item<'_> {
+impl FootprintItem<'_> {
     fn bytes(&self) -> u64 {
-        self.each.saturating_mul(self.count)
+        self.bytes_per_server.saturating_mul(self.count)
     }
 }
 
@@ -119,31 +118,36 @@ pub(super) struct Footprint<'m> {
     pub(super) memory: At<u64>,
     /// The host that declares it.
     pub(super) host: HostId,
-    pub(super) items: Vec<Item<'m>>,
+    pub(super) items: Vec<FootprintItem<'m>>,
     /// Deployments whose servers have no limit on this machine.
     pub(super) unlimited: BTreeSet<&'m str>,
 }
 
 impl<'m> Footprint<'m> {
-    /// The total bytes of some terms.
-    pub(super) fn sum(&self, counts: impl Fn(Term) -> bool) -> u64 {
-        let items = self.items.iter().filter(|item| counts(item.term));
+    /// The total bytes of the selected uses.
+    pub(super) fn sum(&self, includes: impl Fn(MemoryUse) -> bool) -> u64 {
+        let items = self.items.iter().filter(|item| includes(item.kind));
         items.fold(0, |sum, item| sum.saturating_add(item.bytes()))
     }
 
-    /// Some terms as a table, with the total below.
-    pub(super) fn table(&self, counts: impl Fn(Term) -> bool + Copy) -> String {
+    /// The selected uses as a table, with the total below.
+    pub(super) fn table(&self, includes: impl Fn(MemoryUse) -> bool + Copy) -> String {
         let mut rows: Vec<[String; 4]> = Vec::new();
-        for item in self.items.iter().filter(|item| counts(item.term)) {
+        for item in self.items.iter().filter(|item| includes(item.kind)) {
             let times = if item.count == 1 { String::new() } else { format!("{} x", item.count) };
-            rows.push([item.owner.to_owned(), item.term.title().to_owned(), times, rounded(item.each)]);
+            rows.push([
+                item.owner.to_owned(),
+                item.kind.title().to_owned(),
+                times,
+                rounded(item.bytes_per_server),
+            ]);
         }
-        rows.push(["together".to_owned(), String::new(), String::new(), rounded(self.sum(counts))]);
-        let width = |at: usize| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0);
+        rows.push(["together".to_owned(), String::new(), String::new(), rounded(self.sum(includes))]);
+        let width = |index: usize| rows.iter().map(|row| row[index].chars().count()).max().unwrap_or(0);
         let widths = [width(0), width(1), width(2), width(3)];
-        let line = |[owner, term, times, each]: &[String; 4]| {
+        let line = |[owner, kind, times, bytes_per_server]: &[String; 4]| {
             let [a, b, c, d] = widths;
-            format!("{owner:a$}  {term:b$}  {times:>c$} {each:>d$}")
+            format!("{owner:a$}  {kind:b$}  {times:>c$} {bytes_per_server:>d$}")
         };
         rows.iter().map(line).collect::<Vec<_>>().join("\n")
     }
@@ -154,12 +158,14 @@ impl<'m> Footprint<'m> {
         self.items.iter().all(|item| item.owner == first).then_some(first)
     }
 
-    fn add(&mut self, owner: &'m str, term: Term, each: u64, place: Option<Span>) {
-        let same = |item: &&mut Item<'_>| (item.owner, item.term, item.each) == (owner, term, each);
+    fn add(&mut self, owner: &'m str, kind: MemoryUse, bytes_per_server: u64, span: Option<Span>) {
+        let same = |item: &&mut FootprintItem<'_>| {
+            (item.owner, item.kind, item.bytes_per_server) == (owner, kind, bytes_per_server)
+        };
         match self.items.iter_mut().find(same) {
-            _ if each == 0 => {}
+            _ if bytes_per_server == 0 => {}
             Some(item) => item.count += 1,
-            None => self.items.push(Item { owner, term, each, count: 1, place }),
+            None => self.items.push(FootprintItem { owner, kind, bytes_per_server, count: 1, span }),
         }
     }
 }
@@ -167,7 +173,7 @@ impl<'m> Footprint<'m> {
 /// Every machine with declared memory, in the order of its hosts. Deployments that could not be read completely are
 /// left out; the result is still a valid lower bound.
 pub(super) fn footprints(model: &Model) -> Vec<Footprint<'_>> {
-    let mut machines = declared(model);
+    let mut machines = empty_footprints(model);
     if machines.is_empty() {
         return Vec::new();
     }
@@ -185,15 +191,14 @@ pub(super) fn footprints(model: &Model) -> Vec<Footprint<'_>> {
     all
 }
 
-/// Footprints by address.
-type Machines<'m> = BTreeMap<&'m str, Footprint<'m>>;
+type FootprintsByAddress<'m> = BTreeMap<&'m str, Footprint<'m>>;
 
 /// The machines with declared memory. If hosts with the same address differ, the larger number counts.
-fn declared(model: &Model) -> Machines<'_> {
-    let mut machines: Machines<'_> = BTreeMap::new();
-    for (at, host) in model.hosts.iter().enumerate() {
+fn empty_footprints(model: &Model) -> FootprintsByAddress<'_> {
+    let mut machines: FootprintsByAddress<'_> = BTreeMap::new();
+    for (index, host) in model.hosts.iter().enumerate() {
         let Some(memory) = host.spec.memory else { continue };
-        let (id, memory) = (HostId(at), memory.map(|size| size.0));
+        let (id, memory) = (HostId(index), memory.map(|size| size.0));
         let new = Footprint { memory, host: id, items: Vec::new(), unlimited: BTreeSet::new() };
         let known = machines.get(model.machine(id)).is_some_and(|known| known.memory.value >= memory.value);
         if !known && memory.value > 0 {
@@ -203,28 +208,28 @@ fn declared(model: &Model) -> Machines<'_> {
     machines
 }
 
-fn add_sentinels<'m>(model: &'m Model, set: &'m SentinelSet, machines: &mut Machines<'m>) {
+fn add_sentinels<'m>(model: &'m Model, set: &'m SentinelSet, machines: &mut FootprintsByAddress<'m>) {
     for node in &set.nodes {
         if let Some(footprint) = machines.get_mut(model.machine(node.host)) {
-            footprint.add(&set.name.value, Term::Sentinel, SENTINEL, None);
+            footprint.add(&set.name.value, MemoryUse::Sentinel, SENTINEL_BYTES, None);
         }
     }
 }
 
-fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut Machines<'m>) {
+fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut FootprintsByAddress<'m>) {
     if ["memory-limit", "config", "profiles"].iter().any(|name| deployment.invalid.contains(*name)) {
         return;
     }
     let owner = deployment.name.value.as_str();
     for node in &deployment.nodes {
         let Some(footprint) = machines.get_mut(model.machine(node.host)) else { continue };
-        let Some((megabytes, place)) = memory_limit(deployment, node) else { continue };
+        let Some((megabytes, span)) = memory_limit(deployment, node) else { continue };
         if megabytes == 0 {
             footprint.unlimited.insert(owner);
             continue;
         }
-        footprint.add(owner, Term::MemoryLimit, megabytes.saturating_mul(1 << 20), place);
-        footprint.add(owner, Term::Process, MEMCACHED, None);
+        footprint.add(owner, MemoryUse::MemoryLimit, megabytes.saturating_mul(1 << 20), span);
+        footprint.add(owner, MemoryUse::Process, MEMCACHED_BYTES, None);
     }
 }
 
@@ -237,85 +242,88 @@ fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span
     Some((default.parse().ok()?, None))
 }
 
-/// A deployment's servers with the settings that matter for all of them.
-struct Sized<'m> {
+/// Adds the servers of one deployment to the footprints.
+struct Estimator<'m> {
     model: &'m Model,
     deployment: &'m Deployment,
     servers: Servers<'m>,
     /// How many bytes clients write to each primary per second.
-    rate: Option<u64>,
+    write_rate: Option<u64>,
 }
 
-fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mut Machines<'m>) {
-    let here = |node: &Node| machines.contains_key(model.machine(node.host));
-    if !deployment.nodes.iter().any(here) {
+fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mut FootprintsByAddress<'m>) {
+    let has_declared_memory = |node: &Node| machines.contains_key(model.machine(node.host));
+    if !deployment.nodes.iter().any(has_declared_memory) {
         return;
     }
-    let sized = Sized {
+    let estimator = Estimator {
         model,
         deployment,
         servers: Servers::of_deployment(deployment),
-        rate: deployment.write_rate().map(|rate| rate.value),
+        write_rate: deployment.write_rate().map(|rate| rate.value),
     };
     for shard in &shards(deployment) {
-        sized.add_shard(shard, machines);
+        estimator.add_shard(shard, machines);
     }
 }
 
 /// The nodes of each data set: a primary and its replicas, or a single server.
 pub(super) fn shards(deployment: &Deployment) -> Vec<Vec<&Node>> {
-    let groups = groups(deployment);
+    let groups = replication_groups(deployment);
     if groups.is_empty() {
         return deployment.nodes.iter().map(|node| vec![node]).collect();
     }
     let nodes = |(primary, replicas): (usize, Vec<usize>)| {
         let all = std::iter::once(primary).chain(replicas);
-        all.filter_map(|at| deployment.nodes.get(at)).collect()
+        all.filter_map(|index| deployment.nodes.get(index)).collect()
     };
     groups.into_iter().map(nodes).collect()
 }
 
-impl<'m> Sized<'m> {
+impl<'m> Estimator<'m> {
     fn owner(&self) -> &'m str {
         &self.deployment.name.value
     }
 
     fn shares_buffers(&self) -> bool {
-        self.deployment.target.versions.first >= SHARED_BUFFERS
+        self.deployment.target.versions.first >= SHARED_BUFFERS_SINCE
     }
 
     /// Adds the nodes of a data set to their machines.
-    fn add_shard(&self, shard: &[&'m Node], machines: &mut Machines<'m>) {
-        let mut led: BTreeSet<&str> = BTreeSet::new();
+    fn add_shard(&self, shard: &[&'m Node], machines: &mut FootprintsByAddress<'m>) {
+        let mut machines_with_primary: BTreeSet<&str> = BTreeSet::new();
         for node in shard {
             let address = self.model.machine(node.host);
             let Some(footprint) = machines.get_mut(address) else { continue };
-            let Some((data, place)) = self.data(shard, node) else { continue };
+            let Some((data, span)) = self.dataset_limit(shard, node) else { continue };
             if data == 0 {
                 footprint.unlimited.insert(self.owner());
                 continue;
             }
-            self.add_server(footprint, node, data, place, shard.len() > 1);
+            self.add_server(footprint, node, data, span, shard.len() > 1);
             // Any of them can be the primary, but only one at a time.
-            if shard.len() > 1 && may_lead(self.deployment, node) && led.insert(address) {
-                self.add_leader(footprint, node, data, shard.len() - 1);
+            if shard.len() > 1
+                && can_be_primary(self.deployment, node)
+                && machines_with_primary.insert(address)
+            {
+                self.add_primary(footprint, node, data, shard.len() - 1);
             }
         }
     }
 
     /// The limit for a node's data in bytes, 0 for none, and where it is set. A replica ignores its own `maxmemory`
     /// and stores whatever its primary sends.
-    fn data(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
+    fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
         let limit = |node: &'m Node| {
-            let place = self.servers.on(node).setting("maxmemory").and_then(|set| set.origin.span());
-            Some((self.servers.on(node).bytes("maxmemory")?, place))
+            let span = self.servers.on(node).setting("maxmemory").and_then(|set| set.origin.span());
+            Some((self.servers.on(node).bytes("maxmemory")?, span))
         };
         let own = limit(node)?;
         if shard.len() == 1 || self.servers.on(node).switch("replica-ignore-maxmemory") != Some(true) {
             return Some(own);
         }
-        let leaders = shard.iter().filter(|other| may_lead(self.deployment, other));
-        let limits: Vec<_> = leaders.filter_map(|leader| limit(leader)).chain([own]).collect();
+        let primaries = shard.iter().filter(|other| can_be_primary(self.deployment, other));
+        let limits: Vec<_> = primaries.filter_map(|primary| limit(primary)).chain([own]).collect();
         limits.into_iter().max_by_key(|(bytes, _)| if *bytes == 0 { u64::MAX } else { *bytes })
     }
 
@@ -325,34 +333,39 @@ impl<'m> Sized<'m> {
         footprint: &mut Footprint<'m>,
         node: &'m Node,
         data: u64,
-        place: Option<Span>,
-        follows: bool,
+        span: Option<Span>,
+        is_replicated: bool,
     ) {
         let owner = self.owner();
-        footprint.add(owner, Term::Maxmemory, data, place);
-        footprint.add(owner, Term::Process, PROCESS, None);
-        footprint.add(owner, Term::Allocator, data / ALLOCATOR_PART, None);
-        let swaps = follows && self.servers.on(node).word("repl-diskless-load") == Some("swapdb");
+        footprint.add(owner, MemoryUse::Maxmemory, data, span);
+        footprint.add(owner, MemoryUse::Process, PROCESS_BYTES, None);
+        footprint.add(owner, MemoryUse::Allocator, data / ALLOCATOR_OVERHEAD_DIVISOR, None);
+        let swaps = is_replicated && self.servers.on(node).word("repl-diskless-load") == Some("swapdb");
         if swaps {
-            footprint.add(owner, Term::OldData, data, None);
+            footprint.add(owner, MemoryUse::OldData, data, None);
         } else if self.saves(node) {
-            self.add_copied(footprint, data);
+            self.add_copy_on_write(footprint, data);
         }
-        if follows && self.has_second_channel(node) {
+        if is_replicated && self.has_second_channel(node) {
             let own = self.servers.on(node).bytes("replica-full-sync-buffer-limit").filter(|own| *own > 0);
-            footprint.add(owner, Term::SyncBuffer, own.or_else(|| self.hard_limit(node)).unwrap_or(0), None);
+            footprint.add(
+                owner,
+                MemoryUse::SyncBuffer,
+                own.or_else(|| self.hard_limit(node)).unwrap_or(0),
+                None,
+            );
         }
         let appends = self.servers.on(node).switch("appendonly") == Some(true);
-        if let Some(rate) = self.rate.filter(|_| appends && !self.shares_buffers()) {
-            footprint.add(owner, Term::RewriteBuffer, in_a_save(rate, data), None);
+        if let Some(rate) = self.write_rate.filter(|_| appends && !self.shares_buffers()) {
+            footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, data), None);
         }
     }
 
     /// Adds the memory of a primary with replicas.
-    fn add_leader(&self, footprint: &mut Footprint<'m>, node: &'m Node, data: u64, replicas: usize) {
+    fn add_primary(&self, footprint: &mut Footprint<'m>, node: &'m Node, data: u64, replicas: usize) {
         let swaps = self.servers.on(node).word("repl-diskless-load") == Some("swapdb");
         if !self.saves(node) && !swaps {
-            self.add_copied(footprint, data);
+            self.add_copy_on_write(footprint, data);
         }
         let (Some(hard), Some(backlog)) =
             (self.hard_limit(node), self.servers.on(node).bytes("repl-backlog-size"))
@@ -365,15 +378,17 @@ impl<'m> Sized<'m> {
             (hard, true) => hard.saturating_sub(backlog),
             (hard, false) => hard.saturating_mul(u64::try_from(replicas).unwrap_or(u64::MAX)),
         };
-        footprint.add(self.owner(), Term::ReplicaBuffers, buffers, None);
+        footprint.add(self.owner(), MemoryUse::ReplicaBuffers, buffers, None);
     }
 
-    fn add_copied(&self, footprint: &mut Footprint<'m>, data: u64) {
-        let (term, bytes) = match self.rate {
-            Some(rate) => (Term::Copied, copied(in_a_save(rate, data), data)),
-            None => (Term::CopiedPart, data / COPIED_PART),
+    fn add_copy_on_write(&self, footprint: &mut Footprint<'m>, data: u64) {
+        let (kind, bytes) = match self.write_rate {
+            Some(rate) => {
+                (MemoryUse::CopyOnWrite, copy_on_write_bytes(written_during_save(rate, data), data))
+            }
+            None => (MemoryUse::AssumedCopyOnWrite, data / COPY_ON_WRITE_DIVISOR),
         };
-        footprint.add(self.owner(), term, bytes, None);
+        footprint.add(self.owner(), kind, bytes, None);
     }
 
     /// Whether the server forks on its own, to save or to rewrite its append-only file.
@@ -400,15 +415,15 @@ pub(super) fn has_second_channel<'m>(servers: &Servers<'m>, node: &'m Node) -> b
 }
 
 /// How many bytes are written while a data set is saved.
-pub(super) fn in_a_save(rate: u64, data: u64) -> u64 {
-    let bytes = u128::from(rate) * u128::from(data) / u128::from(SPEED);
+pub(super) fn written_during_save(rate: u64, data: u64) -> u64 {
+    let bytes = u128::from(rate) * u128::from(data) / u128::from(SAVE_BYTES_PER_SECOND);
     u64::try_from(bytes).unwrap_or(u64::MAX)
 }
 
 /// How many bytes are copied if `written` bytes are written during a save. Pages that are written again are only
 /// copied once.
-fn copied(written: u64, data: u64) -> u64 {
-    let dirtied = u128::from(written) * u128::from(COPIED_PER_WRITTEN);
+fn copy_on_write_bytes(written: u64, data: u64) -> u64 {
+    let dirtied = u128::from(written) * u128::from(COPY_ON_WRITE_AMPLIFICATION);
     let bytes = (dirtied * u128::from(data)).checked_div(dirtied + u128::from(data)).unwrap_or(0);
     u64::try_from(bytes).unwrap_or(u64::MAX)
 }
@@ -418,82 +433,94 @@ mod tests {
     use super::*;
     use crate::pipeline::example::compile_example;
 
-    /// The terms on each machine: owner, term, bytes of each, count.
-    fn terms(spec: &str) -> Vec<Vec<(String, Term, u64, u64)>> {
+    /// The items of each machine: owner, use, megabytes per server, count.
+    fn items(spec: &str) -> Vec<Vec<(String, MemoryUse, u64, u64)>> {
         let model = compile_example(spec, &[]).model.unwrap();
-        let item = |item: &Item<'_>| (item.owner.to_owned(), item.term, item.each >> 20, item.count);
+        let item = |item: &FootprintItem<'_>| {
+            (item.owner.to_owned(), item.kind, item.bytes_per_server >> 20, item.count)
+        };
         footprints(&model).iter().map(|footprint| footprint.items.iter().map(item).collect()).collect()
     }
 
-    fn replicated(version: &str, more: &str) -> String {
+    fn replicated(version: &str, rest: &str) -> String {
         format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", memory = \"8gb\" }}\n\
              b = {{ address = \"10.0.0.2\" }}\nc = {{ address = \"10.0.0.3\" }}\n[redis.s]\n\
              version = \"{version}\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\n\
-             replicas = [\"b\", \"c\"]\nreplication = {{ password = {{ env = \"P\" }} }}\n{more}"
+             replicas = [\"b\", \"c\"]\nreplication = {{ password = {{ env = \"P\" }} }}\n{rest}"
         )
     }
 
     /// The memory of a node, without the owner.
-    fn node(version: &str, more: &str) -> Vec<(Term, u64)> {
-        let all = terms(&replicated(version, more));
+    fn node(version: &str, rest: &str) -> Vec<(MemoryUse, u64)> {
+        let all = items(&replicated(version, rest));
         assert_eq!(all.len(), 1, "only one machine declares its memory");
-        all[0].iter().map(|(_, term, each, _)| (*term, *each)).collect()
+        all[0].iter().map(|(_, kind, bytes_per_server, _)| (*kind, *bytes_per_server)).collect()
     }
 
-    const PURE: &str = "config = { maxmemory = \"1000mb\", save = [] }\n";
+    const NO_PERSISTENCE: &str = "config = { maxmemory = \"1000mb\", save = [] }\n";
 
     #[test]
     fn buffers_of_replicas_are_shared_from_7_0_on() {
-        let base =
-            [(Term::Maxmemory, 1000), (Term::Process, 14), (Term::Allocator, 50), (Term::CopiedPart, 250)];
-        let with = |buffers: u64| [&base[..], &[(Term::ReplicaBuffers, buffers)]].concat();
-        assert_eq!(node("6.2", PURE), with(512));
-        assert_eq!(node("7.0", PURE), with(255));
+        let base = [
+            (MemoryUse::Maxmemory, 1000),
+            (MemoryUse::Process, 14),
+            (MemoryUse::Allocator, 50),
+            (MemoryUse::AssumedCopyOnWrite, 250),
+        ];
+        let with = |buffers: u64| [&base[..], &[(MemoryUse::ReplicaBuffers, buffers)]].concat();
+        assert_eq!(node("6.2", NO_PERSISTENCE), with(512));
+        assert_eq!(node("7.0", NO_PERSISTENCE), with(255));
         let large = "config = { maxmemory = \"1000mb\", save = [], repl-backlog-size = \"512mb\" }\n";
         assert_eq!(node("7.0", large), base);
-        let endless = "config = { maxmemory = \"1000mb\", save = [], client-output-buffer-limit = \"replica 0 0 0\" }\n";
-        assert_eq!(node("7.0", endless), base);
+        let unlimited = "config = { maxmemory = \"1000mb\", save = [], client-output-buffer-limit = \"replica 0 0 0\" }\n";
+        assert_eq!(node("7.0", unlimited), base);
     }
 
     #[test]
     fn copied_memory_depends_on_the_write_rate() {
         let copied = |rate: &str| {
-            let terms = node("7.2", &format!("write-rate = \"{rate}\"\n{PURE}"));
-            terms.into_iter().find(|(term, _)| *term == Term::Copied).map(|(_, each)| each)
+            let items = node("7.2", &format!("write-rate = \"{rate}\"\n{NO_PERSISTENCE}"));
+            items
+                .into_iter()
+                .find(|(kind, _)| *kind == MemoryUse::CopyOnWrite)
+                .map(|(_, bytes_per_server)| bytes_per_server)
         };
         // In 10 seconds, 10 MB of writes dirty 60 MB, and 1 GB dirties everything.
         assert_eq!((copied("1mb"), copied("10mb"), copied("1000mb")), (Some(56), Some(375), Some(983)));
-        assert_eq!(super::copied(0, 0), 0);
+        assert_eq!(super::copy_on_write_bytes(0, 0), 0);
     }
 
     #[test]
     fn old_servers_buffer_writes_during_a_rewrite() {
         let appends =
             "write-rate = \"5mb\"\nconfig = { maxmemory = \"1000mb\", save = [], appendonly = true }\n";
-        assert!(node("6.2", appends).contains(&(Term::RewriteBuffer, 50)));
-        assert!(node("7.0", appends).iter().all(|(term, _)| *term != Term::RewriteBuffer));
+        assert!(node("6.2", appends).contains(&(MemoryUse::RewriteBuffer, 50)));
+        assert!(node("7.0", appends).iter().all(|(kind, _)| *kind != MemoryUse::RewriteBuffer));
     }
 
     #[test]
     fn replicas_may_keep_old_data_or_buffer_new_writes() {
         let swaps = "config = { maxmemory = \"1000mb\", repl-diskless-load = \"swapdb\" }\n";
-        let terms = node("7.2", swaps);
-        assert!(terms.contains(&(Term::OldData, 1000)));
-        assert!(terms.iter().all(|(term, _)| *term != Term::CopiedPart), "it does not save while it loads");
-        assert!(node("8.0", PURE).contains(&(Term::SyncBuffer, 256)));
+        let items = node("7.2", swaps);
+        assert!(items.contains(&(MemoryUse::OldData, 1000)));
+        assert!(
+            items.iter().all(|(kind, _)| *kind != MemoryUse::AssumedCopyOnWrite),
+            "it does not save while it loads"
+        );
+        assert!(node("8.0", NO_PERSISTENCE).contains(&(MemoryUse::SyncBuffer, 256)));
         let own = "config = { maxmemory = \"1000mb\", replica-full-sync-buffer-limit = \"64mb\" }\n";
-        assert!(node("8.0", own).contains(&(Term::SyncBuffer, 64)));
+        assert!(node("8.0", own).contains(&(MemoryUse::SyncBuffer, 64)));
     }
 
     #[test]
     fn replicas_need_as_much_as_their_primary() {
         let nodes = "[redis.s.nodes.a.config]\nmaxmemory = \"500mb\"\n";
-        assert!(node("7.2", &format!("{PURE}{nodes}")).contains(&(Term::Maxmemory, 1000)));
+        assert!(node("7.2", &format!("{NO_PERSISTENCE}{nodes}")).contains(&(MemoryUse::Maxmemory, 1000)));
         let respected = format!(
-            "{PURE}[redis.s.nodes.a.config]\nmaxmemory = \"500mb\"\nreplica-ignore-maxmemory = false\n"
+            "{NO_PERSISTENCE}[redis.s.nodes.a.config]\nmaxmemory = \"500mb\"\nreplica-ignore-maxmemory = false\n"
         );
-        assert!(node("7.2", &respected).contains(&(Term::Maxmemory, 500)));
+        assert!(node("7.2", &respected).contains(&(MemoryUse::Maxmemory, 500)));
     }
 
     #[test]
@@ -501,8 +528,8 @@ mod tests {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\", memory = \"8gb\" }\n\
                     b = { address = \"10.0.0.1\", memory = \"9gb\" }\n[memcached.m]\nversion = \"1.6\"\n\
                     hosts = [\"a\", \"b\"]\nport = 11211\n[memcached.m.nodes.b]\nport = 11212\n";
-        let limit = ("m".to_owned(), Term::MemoryLimit, 64, 2);
-        assert_eq!(terms(spec), [[limit, ("m".to_owned(), Term::Process, 6, 2)]]);
+        let limit = ("m".to_owned(), MemoryUse::MemoryLimit, 64, 2);
+        assert_eq!(items(spec), [[limit, ("m".to_owned(), MemoryUse::Process, 6, 2)]]);
     }
 
     #[test]

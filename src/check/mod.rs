@@ -1,20 +1,19 @@
-//! Rules for the model: one file per rule in `rules`, registered in one sorted list. Their documentation is in
-//! `docs/rules/`. A model without errors becomes [`Checked`], and only that can be rendered, planned or compared with
-//! servers.
+//! The rules that check a model, one file each in `rules/`. Nothing here changes the model. One without errors becomes
+//! [`Checked`], and only that can be rendered or compared with servers.
 
 mod access;
 pub mod conf;
+mod example;
 mod failover;
 mod footprint;
-mod level;
-mod memcacheds;
-mod page;
+mod lints;
+mod memcached;
+mod nodes;
 pub(crate) mod rules;
-mod running;
 mod threshold;
 
-pub use level::{apply_lints, lint_level};
-pub use page::Example;
+pub use example::Example;
+pub use lints::{apply_lints, lint_level};
 
 use crate::diagnostic::{Diagnostics, Rule};
 use crate::model::Model;

@@ -1,6 +1,6 @@
 //! The common form of rules that compare one setting with a fixed value.
 
-use super::running::{faults, whose};
+use super::nodes::{describe_nodes, group_by_span};
 use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
 use crate::model::{Model, Running, Servers};
 
@@ -42,13 +42,14 @@ impl Threshold {
                 (self.fails(running) && applies(running))
                     .then(|| running.place(self.setting).unwrap_or(servers.name.span))
             };
-            for (span, nodes) in faults(servers, violation) {
+            for (span, nodes) in group_by_span(servers, violation) {
                 let first = nodes[0];
                 let value = first.value(self.setting).map(ToString::to_string).unwrap_or_default();
                 // Some settings have a different name in older versions.
                 let name = servers.known(self.setting).map_or(self.setting, |(_, name)| name);
-                let mut finding = Diagnostic::new(self.rule, span, (self.title)(&whose(&nodes), &value))
-                    .suggest_at(first.value_place(name), self.help, name, self.suggested.clone());
+                let mut finding =
+                    Diagnostic::new(self.rule, span, (self.title)(&describe_nodes(&nodes), &value))
+                        .suggest_at(first.value_place(name), self.help, name, self.suggested.clone());
                 finding.notes.extend(self.note.map(str::to_owned));
                 findings.push(finding.of(servers.owner()));
             }

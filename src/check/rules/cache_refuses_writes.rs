@@ -1,4 +1,4 @@
-//! The rule `cache-refuses-writes`.
+//! Detects a cache with `noeviction`, which rejects writes when it is full.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
@@ -13,12 +13,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             continue;
         };
         let servers = Servers::of_deployment(deployment);
-        let refusing: Vec<&Node> = deployment.nodes.iter().filter(|node| refuses(&servers, node)).collect();
+        let refusing: Vec<&Node> =
+            deployment.nodes.iter().filter(|node| never_evicts(&servers, node)).collect();
         let Some(first) = refusing.first() else { continue };
         let name = &deployment.name.value;
         let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
-        let written = servers.on(first).setting("maxmemory-policy").map(|setting| setting.origin);
-        let mut finding = match written.and_then(Origin::span) {
+        let origin = servers.on(first).setting("maxmemory-policy").map(|setting| setting.origin);
+        let mut finding = match origin.and_then(Origin::span) {
             Some(policy) => {
                 Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
             }
@@ -40,7 +41,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
-fn refuses<'m>(servers: &Servers<'m>, node: &'m Node) -> bool {
+fn never_evicts<'m>(servers: &Servers<'m>, node: &'m Node) -> bool {
     let limited = servers.on(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
     limited && servers.on(node).word("maxmemory-policy") == Some("noeviction")
 }

@@ -1,7 +1,7 @@
-//! The rule `client-limit-above-maxmemory`.
+//! Detects a `maxmemory-clients` that is never reached, because `maxmemory` is reached first.
 
+use crate::check::nodes::group_by_span;
 use crate::check::rule;
-use crate::check::running::faults;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::servers::value::{Value, rounded};
@@ -10,10 +10,10 @@ rule!("client-limit-above-maxmemory", group: Memory, level: Warning, enabled: By
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let place = |running: &Running<'_>| Some(above(running)?.2);
-        for (place, nodes) in faults(Servers::of_deployment(deployment), place) {
+        let span = |running: &Running<'_>| Some(excessive_client_limit(running)?.2);
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), span) {
             let Some((running, (clients, memory, _))) =
-                nodes.first().and_then(|running| Some((running, above(running)?)))
+                nodes.first().and_then(|running| Some((running, excessive_client_limit(running)?)))
             else {
                 continue;
             };
@@ -23,7 +23,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 rounded(memory)
             );
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .related(running.place_or_node("maxmemory"), "client buffers count towards this limit")
                     .help("write the share of it that clients may use, such as `\"5%\"`")
                     .note("when client buffers grow, the server evicts keys or refuses writes")
@@ -34,7 +34,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// `maxmemory-clients` if it is not lower than `maxmemory`, then `maxmemory`, and where the former is set.
-fn above(running: &Running<'_>) -> Option<(String, u64, Span)> {
+fn excessive_client_limit(running: &Running<'_>) -> Option<(String, u64, Span)> {
     let memory = running.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     let clients = match running.value("maxmemory-clients")? {
         Value::Bytes(clients) if *clients >= memory => rounded(*clients),

@@ -1,4 +1,4 @@
-//! The rule `client-name-clash`.
+//! Detects names that collide or are reserved in the generated Python client.
 
 use std::collections::BTreeMap;
 
@@ -30,42 +30,43 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             .map(|(name, _)| (name.to_owned(), "a parameter".to_owned(), keyspace.key.span));
         report(parameters, "", findings);
     }
-    report(objects, IN_MODULE, findings);
+    report(objects, RUNTIME_NAMES, findings);
     let users = model
         .applications()
         .into_iter()
         .map(|(name, all)| (identifier(name), format!("the user `{name}`"), all[0].user.name.span));
-    report(users, MODULES, findings);
+    report(users, IMPORTED_MODULES, findings);
 }
 
 const KEYWORDS: &str = "False None True and as assert async await break class continue def del elif else except finally \
     for from global if import in is lambda nonlocal not or pass raise return try while with yield";
 /// The names that `templates/clients/runtime.py` defines or relies on. A test compares them.
-const IN_MODULE: &str = "all any asyncio blocking blocking_with bool bytes contextlib dataclasses deployments dict float \
+const RUNTIME_NAMES: &str = "all any asyncio blocking blocking_with bool bytes contextlib dataclasses deployments dict float \
     functools inspect int isinstance len list logging min msgspec os overload quote random str \
     super threading time tuple typing type";
-/// Modules that a client would hide from itself or its libraries.
-const MODULES: &str = "asyncio collections contextlib email http inspect json logging msgspec os platform queue random \
+/// A client is a module named after its user. With one of these names, it would shadow an import.
+const IMPORTED_MODULES: &str = "asyncio collections contextlib email http inspect json logging msgspec os platform queue random \
     redis secrets select signal socket ssl string threading time token types typing urllib";
 
-/// Reports reserved names, and those that stand for different things.
+/// Reports reserved names, and names that two different things share.
 fn report(
     names: impl IntoIterator<Item = (String, String, Span)>,
     reserved: &str,
     findings: &mut Diagnostics,
 ) {
     let mut seen = BTreeMap::new();
-    for (name, what, span) in names {
-        let (first, place) = seen.entry(name.clone()).or_insert((what.clone(), span));
+    for (name, description, span) in names {
+        let (first, first_span) = seen.entry(name.clone()).or_insert((description.clone(), span));
         let finding = |title| Diagnostic::new(RULE, span, title);
-        if *first != what {
-            let title = format!("{what} and {first} are both called `{name}` in clients");
-            findings.push(finding(title).related(*place, "the other one").help("rename one of them"));
+        if *first != description {
+            let title = format!("{description} and {first} are both called `{name}` in clients");
+            findings.push(finding(title).related(*first_span, "the other one").help("rename one of them"));
         } else if !name.starts_with(char::is_alphabetic)
             || KEYWORDS.split(' ').chain(reserved.split(' ')).any(|word| word == name)
         {
             findings.push(
-                finding(format!("{what} cannot be called `{name}` in a Python client")).help("rename it"),
+                finding(format!("{description} cannot be called `{name}` in a Python client"))
+                    .help("rename it"),
             );
         }
     }

@@ -1,6 +1,6 @@
-//! The rule `clients-locked-out`.
+//! Detects servers that listen on the network while protected mode rejects every remote client.
 
-use crate::check::access::{Reach, has_invalid, reach, refuses_other_hosts};
+use crate::check::access::{Reach, has_invalid_auth_settings, reach, refuses_other_hosts};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Node, Origin, Topology};
@@ -10,15 +10,15 @@ use super::peers_locked_out;
 rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         // The servers are clients of each other: one cause, one finding.
         if peers_locked_out::refusing(model, deployment).is_none() {
-            findings.extend(refused(model, deployment));
+            findings.extend(check_deployment(model, deployment));
         }
     }
 }
 
-fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let refuses = |node: &&Node| {
         let listens = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
         // Without `bind`, the owner expects the server to be local.
@@ -30,7 +30,7 @@ fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         "`{}` refuses clients on other hosts: protected mode is on, and the default user has no password",
         name.value
     );
-    let closing = match deployment.topology {
+    let help = match deployment.topology {
         _ if !model.has_spec => "set `requirepass`, and give the password to the clients",
         Topology::Standalone => "declare `users`, or set `requirepass = { env = \"…\" }` under `config`",
         _ => {
@@ -38,15 +38,15 @@ fn refused(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         }
     };
     // A line written by hand is the best place to point at.
-    let written = ["protected-mode", "bind"].into_iter().find_map(|directive| {
+    let explicit_span = ["protected-mode", "bind"].into_iter().find_map(|directive| {
         let setting = deployment.setting(node, directive)?;
-        let by_hand = !matches!(setting.origin, Origin::Derived(..));
-        by_hand.then(|| setting.origin.span()).flatten()
+        let is_explicit = !matches!(setting.origin, Origin::Derived(..));
+        is_explicit.then(|| setting.origin.span()).flatten()
     });
-    let place = written.unwrap_or(name.span);
-    let mut finding = Diagnostic::new(RULE, place, title)
+    let span = explicit_span.unwrap_or(name.span);
+    let mut finding = Diagnostic::new(RULE, span, title)
         .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
-        .help(closing);
+        .help(help);
     // A file does not show who can reach the host, so this could open the server to anyone.
     if model.has_spec {
         finding = finding
@@ -67,7 +67,7 @@ mod tests {
     const NONE: [&str; 0] = [];
     const REFUSED: [&str; 1] = ["clients-locked-out"];
 
-    fn of(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+    fn check_server(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
              [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}"
@@ -77,16 +77,19 @@ mod tests {
     #[test]
     fn a_server_that_listens_but_refuses_clients_is_found() {
         for version in ["7.0", "7.2", "8.0"] {
-            assert_eq!(of(version, "10.0.0.1", ""), REFUSED);
-            assert_eq!(of(version, "cache.internal", ""), REFUSED);
-            assert_eq!(of(version, "10.0.0.1", "config.protected-mode = true\n"), REFUSED);
-            assert_eq!(of(version, "127.0.0.1", ""), NONE);
-            assert_eq!(of(version, "localhost", ""), NONE);
-            assert_eq!(of(version, "127.0.0.1", "config.bind = { override = \"*\" }\n"), REFUSED);
-            assert_eq!(of(version, "10.0.0.1", "config.bind = { override = \"127.0.0.1\" }\n"), NONE);
+            assert_eq!(check_server(version, "10.0.0.1", ""), REFUSED);
+            assert_eq!(check_server(version, "cache.internal", ""), REFUSED);
+            assert_eq!(check_server(version, "10.0.0.1", "config.protected-mode = true\n"), REFUSED);
+            assert_eq!(check_server(version, "127.0.0.1", ""), NONE);
+            assert_eq!(check_server(version, "localhost", ""), NONE);
+            assert_eq!(check_server(version, "127.0.0.1", "config.bind = { override = \"*\" }\n"), REFUSED);
+            assert_eq!(
+                check_server(version, "10.0.0.1", "config.bind = { override = \"127.0.0.1\" }\n"),
+                NONE
+            );
         }
         // Before 7.0, `bind` turns protected mode off: the server is open.
-        assert_eq!(of("6.2", "10.0.0.1", ""), ["open-server"]);
+        assert_eq!(check_server("6.2", "10.0.0.1", ""), ["open-server"]);
     }
 
     #[test]
@@ -97,9 +100,9 @@ mod tests {
             "config.aclfile = \"/etc/users.acl\"\n",
             "config.user = \"metrics off -@all +ping\"\n",
         ] {
-            assert_eq!(of("7.2", "10.0.0.1", rest), NONE, "{rest}");
+            assert_eq!(check_server("7.2", "10.0.0.1", rest), NONE, "{rest}");
         }
-        assert_eq!(of("7.2", "10.0.0.1", "config.protected-mode = false\n"), ["open-server"]);
+        assert_eq!(check_server("7.2", "10.0.0.1", "config.protected-mode = false\n"), ["open-server"]);
     }
 
     #[test]
@@ -119,7 +122,7 @@ mod tests {
     #[test]
     fn certificates_do_not_replace_a_password() {
         let tls = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
-        assert_eq!(of("7.2", "10.0.0.1", tls), REFUSED);
+        assert_eq!(check_server("7.2", "10.0.0.1", tls), REFUSED);
     }
 
     #[test]
@@ -127,7 +130,7 @@ mod tests {
         for broken in
             ["config = 3\n", "users = 3\n", "config.bind = { override = 3 }\n", "config.protected-mode = 3\n"]
         {
-            assert_eq!(of("7.2", "10.0.0.1", broken).len(), 1, "{broken}");
+            assert_eq!(check_server("7.2", "10.0.0.1", broken).len(), 1, "{broken}");
         }
     }
 }

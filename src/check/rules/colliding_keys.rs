@@ -1,4 +1,4 @@
-//! The rule `colliding-keys`.
+//! Detects two keyspaces of a deployment whose templates can produce the same key.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -7,9 +7,9 @@ use crate::model::Model;
 rule!("colliding-keys", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (at, later) in model.keyspaces.iter().enumerate() {
+    for (index, later) in model.keyspaces.iter().enumerate() {
         for first in
-            model.keyspaces[..at].iter().filter(|first| first.deployment.value == later.deployment.value)
+            model.keyspaces[..index].iter().filter(|first| first.deployment.value == later.deployment.value)
         {
             let Some(key) = first.key.common_key(&later.key) else { continue };
             let title =

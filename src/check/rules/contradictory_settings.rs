@@ -1,7 +1,7 @@
-//! The rule `contradictory-settings`.
+//! Detects combinations of settings with which a server does not start.
 
+use crate::check::nodes::file_problems;
 use crate::check::rule;
-use crate::check::running::file_problems;
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 use crate::model::{Model, Node, Servers};
 use crate::servers::value::FileProblem;
@@ -18,7 +18,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             if let Some(problem) = contradiction(problem)
                 && !servers.has_invalid(problem.names)
             {
-                findings.push(finding(&servers, node, &problem));
+                findings.push(diagnose(&servers, node, &problem));
             }
         }
     }
@@ -28,16 +28,21 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 struct Contradiction {
     /// The directives involved, the most likely culprit first.
     names: &'static [&'static str],
-    what: String,
+    description: String,
     help: String,
     /// The error of the server.
-    quote: &'static str,
+    server_error: &'static str,
 }
 
 /// `None` if another rule reports the problem.
 fn contradiction(problem: FileProblem) -> Option<Contradiction> {
     let simple = |names, what: &str, help: &str, quote| {
-        Some(Contradiction { names, what: what.to_owned(), help: help.to_owned(), quote })
+        Some(Contradiction {
+            names,
+            description: what.to_owned(),
+            help: help.to_owned(),
+            server_error: quote,
+        })
     };
     match problem {
         FileProblem::TlsWithoutCertificate
@@ -63,13 +68,13 @@ fn contradiction(problem: FileProblem) -> Option<Contradiction> {
         ),
         FileProblem::ClusterBusPort { port, max } => Some(Contradiction {
             names: &["port", "tls-port", "cluster-port"],
-            what: format!(
+            description: format!(
                 "is a cluster node on port {port}, but its bus port, 10000 higher, would exceed 65535"
             ),
             help: format!(
                 "use a port up to {max}, or set the port of the bus with `cluster-port` (7.0 and later)"
             ),
-            quote: "Redis port number too high.",
+            server_error: "Redis port number too high.",
         }),
         FileProblem::ListensNowhere => simple(
             &["port", "tls-port", "bind", "unixsocket"],
@@ -86,20 +91,20 @@ fn contradiction(problem: FileProblem) -> Option<Contradiction> {
     }
 }
 
-fn finding(servers: &Servers<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
-    let mut places = problem.names.iter().filter_map(|name| {
+fn diagnose(servers: &Servers<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
+    let mut spans = problem.names.iter().filter_map(|name| {
         let setting = node.own.get(name).or_else(|| servers.shared.get(name))?;
         Some((*name, setting.origin.span()?))
     });
-    let title = format!("{servers} {}", problem.what);
-    let (first, place) = places.next().unwrap_or(("", node.span));
-    let mut finding = Diagnostic::new(RULE, place, title).help(&problem.help);
-    for (name, span) in places.filter(|(_, span)| *span != place) {
+    let title = format!("{servers} {}", problem.description);
+    let (first, primary_span) = spans.next().unwrap_or(("", node.span));
+    let mut finding = Diagnostic::new(RULE, primary_span, title).help(&problem.help);
+    for (name, span) in spans.filter(|(_, span)| *span != primary_span) {
         finding = finding.related(span, format!("`{name}` is set here"));
     }
     if !first.is_empty() && !finding.related.is_empty() {
         finding = finding.label(format!("`{first}` is set here"));
     }
-    finding = finding.note(format!("the server does not start: \"{}\"", problem.quote));
+    finding = finding.note(format!("the server does not start: \"{}\"", problem.server_error));
     finding.of(servers.owner())
 }

@@ -1,6 +1,6 @@
-//! The rule `crashing-statistics`.
+//! Detects `napi-ids` on versions of memcached where `stats settings` then crashes the server.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -9,19 +9,21 @@ use crate::servers::catalog::Version;
 rule!("crashing-statistics", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
 
 /// The first version without the crash.
-const FIXED: Version = Version::new(1, 6, 40);
+const FIXED_IN: Version = Version::new(1, 6, 40);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let versions = server.deployment.target.versions;
-        let Some((_, place)) = server.given_number("napi-ids").filter(|(ids, _)| *ids > 0) else { continue };
-        if versions.first >= FIXED {
+        let Some((_, span)) = server.explicit_number("napi-ids").filter(|(ids, _)| *ids > 0) else {
+            continue;
+        };
+        if versions.first >= FIXED_IN {
             continue;
         }
         let title =
             format!("with `napi-ids`, `{}` crashes when a client sends `stats settings`", server.name());
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .help("upgrade to 1.6.40 or later, or remove the option")
                 .note("memcached_exporter sends it on every scrape; 1.6.18 and 1.6.38 died with signal 11")

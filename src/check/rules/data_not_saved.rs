@@ -1,27 +1,30 @@
-//! The rule `data-not-saved`.
+//! Detects stores and queues with neither snapshots nor an append-only file.
 
+use crate::check::nodes::{describe_nodes, durable_purpose, replica_sets};
 use crate::check::rule;
-use crate::check::running::{copies, kept_data, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running};
 
 rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    findings.extend(model.deployments.iter().filter(|deployment| deployment.complete).filter_map(finding));
+    findings.extend(
+        model.deployments.iter().filter(|deployment| deployment.complete).filter_map(check_deployment),
+    );
 }
 
-fn finding(deployment: &Deployment) -> Option<Diagnostic> {
-    let purpose = kept_data(deployment)?;
+fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
+    let purpose = durable_purpose(deployment)?;
     let unsaved = |running: &Running<'_>| running.persists() == Some(false);
-    let groups = copies(deployment).into_iter().filter(|group| group.iter().all(unsaved));
+    let groups = replica_sets(deployment).into_iter().filter(|group| group.iter().all(unsaved));
     let nodes: Vec<Running<'_>> = groups.flatten().collect();
     let first = nodes.first()?;
-    let place = first.place("save").or_else(|| first.place("appendonly"));
-    let title = format!("{} saves nothing, but is declared as a {}", whose(&nodes), purpose.value.name());
-    let mut finding = Diagnostic::new(RULE, place.unwrap_or(purpose.span), title)
+    let span = first.place("save").or_else(|| first.place("appendonly"));
+    let title =
+        format!("{} saves nothing, but is declared as a {}", describe_nodes(&nodes), purpose.value.name());
+    let mut finding = Diagnostic::new(RULE, span.unwrap_or(purpose.span), title)
         .help("write `appendonly = true` under `config`");
-    if place.is_some() {
+    if span.is_some() {
         finding = finding.related(purpose.span, "the purpose is set here");
     } else {
         finding = finding.note("Redis 6.0 has no default save points when it is started with a file");
@@ -43,14 +46,14 @@ mod tests {
 
     #[test]
     fn stores_and_queues_must_be_saved() {
-        let named = |rules: Vec<&str>| rules.contains(&"data-not-saved");
+        let is_reported = |rules: Vec<&str>| rules.contains(&"data-not-saved");
         for purpose in ["purpose = \"store\"", "purpose = \"queue\""] {
-            assert!(named(check_purpose("7.2", purpose, "save = []")));
-            assert!(!named(check_purpose("7.2", purpose, "save = []\nappendonly = true")));
-            assert!(!named(check_purpose("7.2", purpose, "")));
+            assert!(is_reported(check_purpose("7.2", purpose, "save = []")));
+            assert!(!is_reported(check_purpose("7.2", purpose, "save = []\nappendonly = true")));
+            assert!(!is_reported(check_purpose("7.2", purpose, "")));
         }
-        assert!(!named(check_purpose("7.2", "purpose = \"cache\"", "save = []")));
-        assert!(!named(check_purpose("7.2", "", "save = []")));
+        assert!(!is_reported(check_purpose("7.2", "purpose = \"cache\"", "save = []")));
+        assert!(!is_reported(check_purpose("7.2", "", "save = []")));
     }
 
     #[test]

@@ -1,13 +1,14 @@
-//! The rule `does-not-survive`.
+//! Detects deployments that do not survive the host or zone failure that `survives` declares, by simulating each one.
 
 use std::collections::BTreeSet;
 
 use super::too_few_masters::FEWEST;
 use crate::check::failover::{
-    Domain, GroupsByHost, domains, majority, may_be_promoted, may_lead, replicas_to_write,
+    FailureDomain, GroupsByHost, can_be_primary, can_be_promoted, failure_domains, majority,
+    replicas_to_write,
 };
+use crate::check::nodes::sentinel_set;
 use crate::check::rule;
-use crate::check::running::watching;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin, counted};
 use crate::model::{Deployment, Model, Node, SentinelSet, Servers, Shard, Topology, Watch};
 use crate::spec::Survives;
@@ -15,102 +16,103 @@ use crate::spec::Survives;
 rule!(builtin::DOES_NOT_SURVIVE);
 
 /// Why a failure is not survived, and what would help.
-struct Why {
-    because: String,
+struct Outage {
+    reason: String,
     help: String,
 }
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(broken_promise(model, deployment));
+        findings.extend(check_deployment(model, deployment));
     }
 }
 
 /// Whether a deployment is reported here. Rules that would find the cause then stay silent.
 pub(super) fn fails(model: &Model, deployment: &Deployment) -> bool {
-    broken_promise(model, deployment).is_some()
+    check_deployment(model, deployment).is_some()
 }
 
-fn broken_promise(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
-    if deployment.complete { judge(model, deployment, survives) } else { None }
+    if deployment.complete { simulate_failures(model, deployment, survives) } else { None }
 }
 
-fn judge(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Option<Diagnostic> {
+fn simulate_failures(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let kind = survives.value.name();
-    let by_hand = match &deployment.topology {
+    let no_failover = match &deployment.topology {
         Topology::Standalone => Some("standalone servers have no replicas"),
         Topology::Replicated { .. } => Some("without Sentinel, failover is manual"),
         Topology::Cluster { shards } if shards.len() < FEWEST => return None,
         Topology::Sentinel { .. } | Topology::Cluster { .. } => None,
     };
-    if let Some(because) = by_hand {
-        let title = format!("`{name}` does not survive the failure of a {kind}: {because}");
+    if let Some(reason) = no_failover {
+        let title = format!("`{name}` does not survive the failure of a {kind}: {reason}");
         let help = "use `topology = \"sentinel\"` or `\"cluster\"`, or write `survives = \"nothing\"`";
         return Some(Diagnostic::new(RULE, survives.span, title).help(help).of(name));
     }
-    let groups = GroupsByHost::of(deployment);
-    let broken: Vec<(Domain<'_>, Why)> = domains(model, deployment, survives.value)
+    let groups = GroupsByHost::new(deployment);
+    let outages: Vec<(FailureDomain<'_>, Outage)> = failure_domains(model, deployment, survives.value)
         .into_iter()
-        .filter_map(|domain| why(model, deployment, &groups, &domain).map(|why| (domain, why)))
+        .filter_map(|domain| find_outage(model, deployment, &groups, &domain).map(|outage| (domain, outage)))
         .collect();
-    let ((domain, why), more) = broken.split_first()?;
-    let title = format!("`{name}` does not survive {}: {}", domain.failure(), why.because);
-    let mut finding = Diagnostic::new(RULE, survives.span, title).help(&why.help);
-    for (because, domains) in by_reason(more) {
-        let same = if because == why.because { String::new() } else { format!(": {because}") };
-        finding =
-            finding.note(format!("it does not survive the failure of {} either{same}", domains.join(" or ")));
+    let ((domain, outage), rest) = outages.split_first()?;
+    let title = format!("`{name}` does not survive {}: {}", domain.failure(), outage.reason);
+    let mut finding = Diagnostic::new(RULE, survives.span, title).help(&outage.help);
+    for (reason, domains) in group_by_reason(rest) {
+        let suffix = if reason == outage.reason { String::new() } else { format!(": {reason}") };
+        finding = finding
+            .note(format!("it does not survive the failure of {} either{suffix}", domains.join(" or ")));
     }
     Some(finding.of(name))
 }
 
 /// Further failures by their reasons, in order.
-fn by_reason<'b>(broken: &'b [(Domain<'_>, Why)]) -> Vec<(&'b str, Vec<String>)> {
+fn group_by_reason<'b>(outages: &'b [(FailureDomain<'_>, Outage)]) -> Vec<(&'b str, Vec<String>)> {
     let mut reasons: Vec<(&str, Vec<String>)> = Vec::new();
-    for (domain, why) in broken {
-        match reasons.iter_mut().find(|(because, _)| *because == why.because) {
+    for (domain, outage) in outages {
+        match reasons.iter_mut().find(|(reason, _)| *reason == outage.reason) {
             Some((_, domains)) => domains.push(domain.to_string()),
-            None => reasons.push((&why.because, vec![domain.to_string()])),
+            None => reasons.push((&outage.reason, vec![domain.to_string()])),
         }
     }
     reasons
 }
 
-fn why(
+fn find_outage(
     model: &Model,
     deployment: &Deployment,
     groups: &GroupsByHost<'_>,
-    domain: &Domain<'_>,
-) -> Option<Why> {
-    let survivors =
-        groups.touched(domain).find_map(|(at, group)| why_no_survivor(model, deployment, domain, at, group));
+    domain: &FailureDomain<'_>,
+) -> Option<Outage> {
+    let survivors = groups
+        .affected_by(domain)
+        .find_map(|(index, group)| shard_outage(model, deployment, domain, index, group));
     match &deployment.topology {
         Topology::Sentinel { watch, .. } => {
-            let set = watching(model, &watch.set)?;
+            let set = sentinel_set(model, &watch.set)?;
             if !super::impossible_quorum::is_possible(watch, set) {
                 return None;
             }
-            survivors.or_else(|| why_no_election(deployment, watch, set, domain))
+            survivors.or_else(|| sentinel_quorum_lost(deployment, watch, set, domain))
         }
-        Topology::Cluster { shards } => survivors.or_else(|| why_no_majority(shards, groups, domain)),
+        Topology::Cluster { shards } => survivors.or_else(|| cluster_majority_lost(shards, groups, domain)),
         Topology::Standalone | Topology::Replicated { .. } => None,
     }
 }
 
 /// No node of a shard is left to take over, or too few are left to accept writes.
-fn why_no_survivor(
+fn shard_outage(
     model: &Model,
     deployment: &Deployment,
-    domain: &Domain<'_>,
-    at: usize,
+    domain: &FailureDomain<'_>,
+    index: usize,
     (primary, replicas): &(usize, Vec<usize>),
-) -> Option<Why> {
+) -> Option<Outage> {
     let nodes = || std::iter::once(primary).chain(replicas).filter_map(|node| deployment.nodes.get(*node));
-    let left: Vec<&Node> = nodes().filter(|node| !domain.holds(node)).collect();
+    let left: Vec<&Node> = nodes().filter(|node| !domain.contains(node)).collect();
     let shard = match deployment.topology {
-        Topology::Cluster { .. } => format!("shard {} of ", at + 1),
+        Topology::Cluster { .. } => format!("shard {} of ", index + 1),
         _ => String::new(),
     };
     let subject = format!("{shard}`{}`", deployment.name.value);
@@ -120,20 +122,20 @@ fn why_no_survivor(
         return None;
     }
     if left.is_empty() {
-        return Some(Why {
-            because: format!("all nodes of {subject} run there"),
+        return Some(Outage {
+            reason: format!("all nodes of {subject} run there"),
             help: "add a replica elsewhere".to_owned(),
         });
     }
     // The primary stays if it is left; otherwise a replica is promoted.
-    let first = deployment.nodes.get(*primary).filter(|node| !domain.holds(node));
-    let leaders: Vec<&Node> = match first {
+    let first = deployment.nodes.get(*primary).filter(|node| !domain.contains(node));
+    let primaries: Vec<&Node> = match first {
         Some(first) => vec![first],
-        None => left.iter().copied().filter(|node| may_be_promoted(deployment, node)).collect(),
+        None => left.iter().copied().filter(|node| can_be_promoted(deployment, node)).collect(),
     };
-    if leaders.is_empty() {
-        return Some(Why {
-            because: format!("no node is left that can take over {subject}"),
+    if primaries.is_empty() {
+        return Some(Outage {
+            reason: format!("no node is left that can take over {subject}"),
             help: match deployment.topology {
                 Topology::Cluster { .. } => "remove `cluster-replica-no-failover` from a node elsewhere",
                 _ => "give a node elsewhere a `replica-priority` above 0",
@@ -142,30 +144,30 @@ fn why_no_survivor(
         });
     }
     let servers = Servers::of_deployment(deployment);
-    let wants = |node: &&Node| replicas_to_write(&servers.on(node));
-    let wanted = leaders.iter().filter_map(wants).max()?;
-    let followers = left.len() - 1;
-    (wanted > i128::try_from(followers).unwrap_or(i128::MAX)).then(|| Why {
-        because: format!(
-            "`min-replicas-to-write` is {wanted}, but {subject} has {} left",
-            counted(followers, "replica")
+    let required_by = |node: &&Node| replicas_to_write(&servers.on(node));
+    let required = primaries.iter().filter_map(required_by).max()?;
+    let replica_count = left.len() - 1;
+    (required > i128::try_from(replica_count).unwrap_or(i128::MAX)).then(|| Outage {
+        reason: format!(
+            "`min-replicas-to-write` is {required}, but {subject} has {} left",
+            counted(replica_count, "replica")
         ),
         help: "add replicas elsewhere, or lower `min-replicas-to-write`".to_owned(),
     })
 }
 
 /// Too few sentinels are left to agree or to elect a leader.
-fn why_no_election(
+fn sentinel_quorum_lost(
     deployment: &Deployment,
     watch: &Watch,
     set: &SentinelSet,
-    domain: &Domain<'_>,
-) -> Option<Why> {
-    if !deployment.nodes.iter().any(|node| domain.holds(node) && may_lead(deployment, node)) {
+    domain: &FailureDomain<'_>,
+) -> Option<Outage> {
+    if !deployment.nodes.iter().any(|node| domain.contains(node) && can_be_primary(deployment, node)) {
         return None;
     }
     let all = set.nodes.len();
-    let left = set.nodes.iter().filter(|sentinel| !domain.holds(sentinel)).count();
+    let left = set.nodes.iter().filter(|sentinel| !domain.contains(sentinel)).count();
     let majority = majority(all);
     let quorum = usize::try_from(watch.quorum.value).unwrap_or(usize::MAX);
     let needed = if left < majority {
@@ -176,8 +178,8 @@ fn why_no_election(
         return None;
     };
     let are = if left == 1 { "is" } else { "are" };
-    Some(Why {
-        because: format!("{left} of {all} sentinels {are} left, but {needed}"),
+    Some(Outage {
+        reason: format!("{left} of {all} sentinels {are} left, but {needed}"),
         help: if left < majority {
             format!("spread the sentinels of `{}` so that no failure takes half of them", set.name.value)
         } else {
@@ -187,12 +189,16 @@ fn why_no_election(
 }
 
 /// Too few primaries of a cluster are left to elect a new one.
-fn why_no_majority(shards: &[Shard], groups: &GroupsByHost<'_>, domain: &Domain<'_>) -> Option<Why> {
-    let left = shards.len() - groups.primaries(domain);
+fn cluster_majority_lost(
+    shards: &[Shard],
+    groups: &GroupsByHost<'_>,
+    domain: &FailureDomain<'_>,
+) -> Option<Outage> {
+    let left = shards.len() - groups.primaries_in(domain);
     let majority = majority(shards.len());
     let are = if left == 1 { "is" } else { "are" };
-    (left < majority).then(|| Why {
-        because: format!(
+    (left < majority).then(|| Outage {
+        reason: format!(
             "{left} of {} primaries {are} left, but electing a new one takes {majority}",
             shards.len()
         ),
@@ -215,13 +221,13 @@ mod tests {
             .collect()
     }
 
-    fn sentinel(hosts: &str, sentinels: &str, more: &str) -> Vec<String> {
+    fn sentinel(hosts: &str, sentinels: &str, rest: &str) -> Vec<String> {
         titles(
             hosts,
             &format!(
                 "[sentinels.m]\nversion = \"7.2\"\nhosts = {sentinels}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
-                 sentinel = {{ set = \"m\", quorum = 2 }}\nsurvives = \"host\"\n{more}"
+                 sentinel = {{ set = \"m\", quorum = 2 }}\nsurvives = \"host\"\n{rest}"
             ),
         )
     }
@@ -301,14 +307,15 @@ mod tests {
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
              sentinel = {{ set = \"m\", quorum = 2 }}\nsurvives = \"host\"\nnodes.b.config.replica-priority = 0\n"
         );
-        let of = |text: &str| {
+        let first_violation = |text: &str| {
             let found = diagnose(text).into_iter().find(|found| found.rule == super::RULE);
             found.unwrap()
         };
-        let found = of(&text);
+        let found = first_violation(&text);
         assert!(found.title.ends_with("`a`: no node is left that can take over `s`"), "{found:?}");
         assert_eq!(found.notes, [""; 0], "losing a replica that is never promoted costs nothing: {found:?}");
-        let found = of(&text.replace("priority = 0", "priority = 0\nconfig.min-replicas-to-write = 1"));
+        let found =
+            first_violation(&text.replace("priority = 0", "priority = 0\nconfig.min-replicas-to-write = 1"));
         assert_eq!(
             found.notes,
             [

@@ -1,4 +1,4 @@
-//! The rule `duplicate-name`.
+//! Detects two primaries with the same name in one set of sentinels.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let place = name_span(deployment, watch);
-        let Some(other) = seen.insert((&watch.set.value, &watch.master_name), place) else { continue };
+        let span = name_span(deployment, watch);
+        let Some(other) = seen.insert((&watch.set.value, &watch.master_name), span) else { continue };
         let title =
             format!("the sentinels `{}` watch two primaries called `{}`", watch.set.value, watch.master_name);
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .related(other, "the other one")
                 .help("set a different `master-name` for one of them")
                 .note("Sentinel does not start with it (\"Duplicate master name\")")
@@ -29,8 +29,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 /// Where the name is set by which Sentinel knows a deployment.
 fn name_span(deployment: &Deployment, watch: &Watch) -> Span {
-    let written = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());
-    written.filter(|name| name.value == watch.master_name).map_or(deployment.name.span, |name| name.span)
+    let explicit = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());
+    explicit.filter(|name| name.value == watch.master_name).map_or(deployment.name.span, |name| name.span)
 }
 
 #[cfg(test)]

@@ -1,51 +1,51 @@
-//! The rule `eager-swap`.
+//! Detects hosts with swap whose `vm.swappiness` lets the kernel swap out cached data.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
+use crate::check::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::check::rule;
-use crate::check::running::{Machines, deployments_of, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{HostId, Model};
 
 rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
-const NAME: &str = "vm.swappiness";
+const SYSCTL: &str = "vm.swappiness";
 /// The kernel's default.
-const DEFAULT: i64 = 60;
+const DEFAULT_SWAPPINESS: i64 = 60;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let machines = Machines::of(model);
-    findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
+    let machines = ServersByMachine::new(model);
+    findings.extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
 }
 
-fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
+fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let swap = model.host(host).spec.swap.filter(|swap| swap.value)?;
-    let declared = kernel_setting(model, host, NAME);
+    let declared = kernel_setting(model, host, SYSCTL);
     let swappiness = match declared {
         Some(declared) => declared.value.trim().parse().ok()?,
-        None => DEFAULT,
+        None => DEFAULT_SWAPPINESS,
     };
     let servers = machines.on(host).iter().filter(|running| running.servers.deployment.is_some());
-    let mut names = deployments_of(servers);
+    let mut names = deployment_names(servers);
     let unlocked =
-        MemcachedServer::on_machine(model, host).filter(|server| server.given("lock-memory").is_none());
+        MemcachedServer::on_machine(model, host).filter(|server| server.option("lock-memory").is_none());
     names.extend(unlocked.map(|server| server.name()));
     names.sort_unstable();
     names.dedup();
-    if swappiness < DEFAULT || names.is_empty() {
+    if swappiness < DEFAULT_SWAPPINESS || names.is_empty() {
         return None;
     }
     let (name, names) = (&model.host(host).name.value, listed(&names));
     let title = match declared {
         Some(_) => {
-            format!("`{name}` swaps out memory of {names} to make room for files: `{NAME}` is {swappiness}")
+            format!("`{name}` swaps out memory of {names} to make room for files: `{SYSCTL}` is {swappiness}")
         }
         None => format!("`{name}` may swap out memory of {names} to make room for files"),
     };
     let finding = Diagnostic::new(RULE, declared.map_or(swap.span, |declared| declared.span), title)
-        .help(format!("set `{NAME}` to 1 on the host, and write `sysctl = {{ \"{NAME}\" = 1 }}` here"));
+        .help(format!("set `{SYSCTL}` to 1 on the host, and write `sysctl = {{ \"{SYSCTL}\" = 1 }}` here"));
     Some(match declared {
         Some(declared) => finding.related(swap.span, "swap is declared here").guess(declared.span, "1"),
-        None => finding.note(format!("`{NAME}` is {DEFAULT} by default")),
+        None => finding.note(format!("`{SYSCTL}` is {DEFAULT_SWAPPINESS} by default")),
     })
 }
 
@@ -53,27 +53,27 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagn
 mod tests {
     use crate::testing::rule_names;
 
-    fn with(host: &str) -> Vec<&'static str> {
+    fn check_host_with(host: &str) -> Vec<&'static str> {
         rule_names(&super::RULE.failing().spec.replace("swap = true", host))
     }
 
     #[test]
     fn values_below_the_default_are_deliberate() {
-        assert_eq!(with("swap = true, sysctl = { \"vm.swappiness\" = 60 }"), ["eager-swap"]);
-        assert_eq!(with("swap = true, sysctl = { vm.swappiness = 59 }"), [""; 0]);
-        assert_eq!(with("swap = false, sysctl = { \"vm.swappiness\" = 100 }"), [""; 0]);
-        assert_eq!(with("sysctl = { \"vm.swappiness\" = 100 }"), [""; 0]);
+        assert_eq!(check_host_with("swap = true, sysctl = { \"vm.swappiness\" = 60 }"), ["eager-swap"]);
+        assert_eq!(check_host_with("swap = true, sysctl = { vm.swappiness = 59 }"), [""; 0]);
+        assert_eq!(check_host_with("swap = false, sysctl = { \"vm.swappiness\" = 100 }"), [""; 0]);
+        assert_eq!(check_host_with("sysctl = { \"vm.swappiness\" = 100 }"), [""; 0]);
     }
 
     #[test]
     fn memcached_may_lock_its_memory() {
-        let of = |config: &str| {
+        let check_config = |config: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", swap = true }}\n\
                  [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
             ))
         };
-        assert_eq!(of(""), ["eager-swap"]);
-        assert_eq!(of("lock-memory = true"), [""; 0]);
+        assert_eq!(check_config(""), ["eager-swap"]);
+        assert_eq!(check_config("lock-memory = true"), [""; 0]);
     }
 }

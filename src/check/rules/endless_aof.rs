@@ -1,31 +1,33 @@
-//! The rule `endless-aof`.
+//! Detects an append-only file that is never rewritten, and so fills the disk.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 
 rule!("endless-aof", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
 
-const NAME: &str = "auto-aof-rewrite-percentage";
-/// In seconds.
-const DAY: f64 = 86_400.0;
+const SETTING: &str = "auto-aof-rewrite-percentage";
+const SECONDS_PER_DAY: f64 = 86_400.0;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), never) {
-            let title =
-                format!("the append-only file of {} grows forever: nothing rewrites it", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title).suggest_at(
-                nodes[0].value_place(NAME),
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), disabled_rewrite_span) {
+            let title = format!(
+                "the append-only file of {} grows forever: nothing rewrites it",
+                describe_nodes(&nodes)
+            );
+            let mut finding = Diagnostic::new(RULE, span, title).suggest_at(
+                nodes[0].value_place(SETTING),
                 "unless something else sends BGREWRITEAOF regularly, use the default",
-                NAME,
+                SETTING,
                 100,
             );
             if let Some(rate) = deployment.write_rate() {
                 #[expect(clippy::cast_precision_loss, reason = "it is rounded anyway")]
-                let day = rate.value as f64 * DAY / 1e9;
-                let note = format!("at the declared write rate, it grows by at least {day:.0} GB a day");
+                let gb_per_day = rate.value as f64 * SECONDS_PER_DAY / 1e9;
+                let note =
+                    format!("at the declared write rate, it grows by at least {gb_per_day:.0} GB a day");
                 finding = finding.related(rate.span, "the write rate is set here").note(note);
             }
             findings.push(finding.of(&deployment.name));
@@ -34,8 +36,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Where a server with an append-only file turns off its rewrites.
-fn never(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.is("appendonly", true) && running.number(NAME) == Some(0))
+fn disabled_rewrite_span(running: &Running<'_>) -> Option<Span> {
+    running.place(SETTING).filter(|_| running.is("appendonly", true) && running.number(SETTING) == Some(0))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! The rule `endless-failover`.
+//! Detects Sentinel settings with which a failover always runs into its timeout.
 
-use crate::check::failover::{sentinel_suggestion, watch_number, watched};
+use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help};
 use crate::model::{Deployment, Model, Watch};
@@ -8,50 +8,50 @@ use crate::model::{Deployment, Model, Watch};
 rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Sentinel asks for `INFO` once a second during a failover (sentinelSendPeriodicCommands).
-const LEAST: i64 = 1000;
+const MIN_TIMEOUT_MS: i64 = 1000;
 
-/// Of `failover-timeout`, in milliseconds.
-const DEFAULT: i64 = 180_000;
+const DEFAULT_TIMEOUT_MS: i64 = 180_000;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, watch, _) in watched(model) {
+    for (deployment, watch, _) in monitored_deployments(model) {
         let replicas = deployment.nodes.len().saturating_sub(1);
-        findings.extend(timeout(deployment, watch));
+        findings.extend(check_timeout(deployment, watch));
         // A single replica is promoted, so none is left to follow it.
         if deployment.complete && replicas > 1 {
-            findings.extend(syncs(deployment, watch));
+            findings.extend(check_parallel_syncs(deployment, watch));
         }
     }
 }
 
-fn timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
+fn check_timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let (number, place) =
-        watch_number(deployment, watch, "failover-timeout").filter(|(number, _)| *number < LEAST)?;
+    let (number, span) = sentinel_number(deployment, watch, "failover-timeout")
+        .filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
     // A number up to ten minutes was probably meant as seconds.
     let seconds = if (1..600).contains(&number) { number } else { 60 };
     let suggestion = sentinel_suggestion(watch, "failover-timeout", i128::from(seconds) * 1000);
     Some(
-        Diagnostic::new(RULE, place, title)
+        Diagnostic::new(RULE, span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("Sentinel only sees a promotion in the reply to `INFO`, which it sends once a second")
             .of(name),
     )
 }
 
-fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
+fn check_parallel_syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let (number, place) =
-        watch_number(deployment, watch, "parallel-syncs").filter(|(number, _)| *number < 1)?;
-    let timeout = watch_number(deployment, watch, "failover-timeout").map_or(DEFAULT, |(number, _)| number);
+    let (number, span) =
+        sentinel_number(deployment, watch, "parallel-syncs").filter(|(number, _)| *number < 1)?;
+    let timeout = sentinel_number(deployment, watch, "failover-timeout")
+        .map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
     let title = format!(
         "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",
         timeout / 1000
     );
     Some(
-        Diagnostic::new(RULE, place, title)
+        Diagnostic::new(RULE, span, title)
             .help(Help::new(
                 "sync one replica at a time, the default",
                 sentinel_suggestion(watch, "parallel-syncs", 1),
@@ -65,16 +65,16 @@ fn syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(settings: &str) -> Vec<&'static str> {
+    fn check_settings(settings: &str) -> Vec<&'static str> {
         rule_names(&super::RULE.passing().spec.replace("parallel-syncs = 1", settings))
     }
 
     #[test]
     fn bounds_are_a_second_and_one_replica() {
-        assert_eq!(of("parallel-syncs = -1"), ["endless-failover"]);
-        assert_eq!(of("failover-timeout = 999"), ["endless-failover"]);
-        assert_eq!(of("failover-timeout = 1000"), [""; 0]);
-        assert_eq!(of("failover-timeout = 5000, down-after-milliseconds = 10000"), [""; 0]);
+        assert_eq!(check_settings("parallel-syncs = -1"), ["endless-failover"]);
+        assert_eq!(check_settings("failover-timeout = 999"), ["endless-failover"]);
+        assert_eq!(check_settings("failover-timeout = 1000"), [""; 0]);
+        assert_eq!(check_settings("failover-timeout = 5000, down-after-milliseconds = 10000"), [""; 0]);
     }
 
     #[test]

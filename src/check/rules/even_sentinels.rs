@@ -1,6 +1,8 @@
-//! The rule `even-sentinels`.
+//! Detects an even number of sentinels, which tolerates no more failures than one fewer.
 
-use crate::check::failover::{FEWEST_SENTINELS, declared, listed_at, majority, watched};
+use crate::check::failover::{
+    MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
+};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, counted};
 use crate::model::Model;
@@ -8,9 +10,9 @@ use crate::model::Model;
 rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, _, set) in watched(model) {
-        let sentinels = declared(set);
-        if sentinels < FEWEST_SENTINELS || sentinels % 2 == 1 {
+    for (deployment, _, set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(set);
+        if sentinels < MIN_SENTINELS || sentinels % 2 == 1 {
             continue;
         }
         let may_fail = sentinels - majority(sentinels);
@@ -20,7 +22,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             sentinels - 1
         );
         findings.push(
-            Diagnostic::new(RULE, listed_at(set), title)
+            Diagnostic::new(RULE, sentinel_hosts_span(set), title)
                 .help(format!(
                     "remove one, or add one so that {} may fail",
                     counted(may_fail + 1, "sentinel")

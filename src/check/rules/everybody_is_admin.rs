@@ -1,6 +1,6 @@
-//! The rule `everybody-is-admin`.
+//! Detects deployments where every enabled user has all commands and all keys.
 
-use crate::check::access::has_invalid;
+use crate::check::access::has_invalid_auth_settings;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
@@ -8,9 +8,9 @@ use crate::model::{Deployment, Model, User};
 rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
-        let on = |user: &&User| user.derived.is_none() && deployment.rights(user).enabled;
-        let users: Vec<&User> = deployment.users.iter().filter(on).collect();
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        let is_enabled = |user: &&User| user.derived.is_none() && deployment.rights(user).enabled;
+        let users: Vec<&User> = deployment.users.iter().filter(is_enabled).collect();
         let Some(first) = users.first() else { continue };
         if !users.iter().all(|user| user.complete && is_admin(deployment, user)) {
             continue;
@@ -29,8 +29,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 fn is_admin(deployment: &Deployment, user: &User) -> bool {
-    let rights = deployment.rights(user);
-    rights.root.all_keys && rights.root.has_all_commands()
+    let permissions = deployment.rights(user);
+    permissions.root.all_keys && permissions.root.has_all_commands()
 }
 
 #[cfg(test)]
@@ -41,16 +41,16 @@ mod tests {
     fn one_limited_user_is_enough() {
         let admin = "users.admin = { passwords = { env = \"A\" }, rules = \"~* +@all\" }\n";
         let app = "users.app = { passwords = { env = \"B\" }, rules = \"~a:* +@read\" }\n";
-        let of = |users: &str| {
+        let check_users = |users: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\nlints.everybody-is-admin = \"warn\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{users}"
             ))
         };
-        assert_eq!(of(admin), ["everybody-is-admin"]);
-        assert_eq!(of(&format!("{admin}{app}")), [""; 0]);
+        assert_eq!(check_users(admin), ["everybody-is-admin"]);
+        assert_eq!(check_users(&format!("{admin}{app}")), [""; 0]);
         assert_eq!(
-            of(&format!("{admin}{}", app.replace("~a:* +@read", "off ~a +@read"))),
+            check_users(&format!("{admin}{}", app.replace("~a:* +@read", "off ~a +@read"))),
             ["everybody-is-admin"]
         );
     }

@@ -1,4 +1,4 @@
-//! The rule `evictable-keyspace`.
+//! Detects keyspaces that hold the only copy of their data under an `allkeys-*` eviction policy.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};

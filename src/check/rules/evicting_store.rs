@@ -1,4 +1,4 @@
-//! The rule `evicting-store`.
+//! Detects stores and queues with an `allkeys-*` eviction policy, which silently deletes their data.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -15,18 +15,18 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let servers = Servers::of_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in &deployment.nodes {
-            let Some(policy) = drops(&servers, node) else { continue };
-            let place = servers.on(node).place_or_node("maxmemory-policy");
-            if reported.contains(&place) {
+            let Some(policy) = allkeys_policy(&servers, node) else { continue };
+            let span = servers.on(node).place_or_node("maxmemory-policy");
+            if reported.contains(&span) {
                 continue;
             }
-            reported.push(place);
-            let (name, what) = (&deployment.name.value, purpose.value.name());
+            reported.push(span);
+            let (name, kind) = (&deployment.name.value, purpose.value.name());
             let title =
-                format!("the {what} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
+                format!("the {kind} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
             findings.push(
-                Diagnostic::new(RULE, place, title)
-                    .related(purpose.span, format!("declared as a {what} here"))
+                Diagnostic::new(RULE, span, title)
+                    .related(purpose.span, format!("declared as a {kind} here"))
                     .suggest(
                         "refuse writes when the server is full, so that clients notice",
                         "maxmemory-policy",
@@ -40,7 +40,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// The policy of a node that deletes any key when memory is full. `unlimited-memory` reports nodes without a limit.
-fn drops<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<&'static str> {
+fn allkeys_policy<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<&'static str> {
     let limited = servers.on(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
     servers.on(node).word("maxmemory-policy").filter(|policy| limited && policy.starts_with("allkeys-"))
 }

@@ -1,6 +1,6 @@
-//! The rule `evictions-disabled`.
+//! Detects a memcached cache with `disable-evictions`, which rejects new items when it is full.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -11,10 +11,10 @@ rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let purpose = server.deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache);
-        let (Some(purpose), Some(option)) = (purpose, server.given("disable-evictions")) else { continue };
+        let (Some(purpose), Some(option)) = (purpose, server.option("disable-evictions")) else { continue };
         let title = format!("the cache `{}` refuses new items when it is full", server.name());
         findings.push(
-            Diagnostic::new(RULE, server.place(option), title)
+            Diagnostic::new(RULE, server.span(option), title)
                 .related(purpose.span, "declared as a cache here")
                 .help("remove `disable-evictions`")
                 .note("clients get \"SERVER_ERROR out of memory storing object\" until items expire")

@@ -1,6 +1,6 @@
-//! The rule `expired-lint`.
+//! Detects entries of `[lints]` whose `until` date has passed. `apply_lints` calls it, because it needs the date.
 
-use super::invalid_lint::tables;
+use super::invalid_lint::lint_tables;
 use crate::diagnostic::{Diagnostic, Diagnostics, declare_rule};
 use crate::model::Model;
 use crate::spec::Date;
@@ -8,7 +8,7 @@ use crate::spec::Date;
 declare_rule!(RULE, "expired-lint", group: Lints, level: Warning, enabled: ByDefault, needs: Spec);
 
 pub(in crate::check) fn check(model: &Model, today: Date, findings: &mut Diagnostics) {
-    for (deployment, lints) in tables(model) {
+    for (deployment, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
             let Some(until) = lint.until.filter(|_| lint.is_over(today)) else { continue };
             let title = format!("the level set for `{}` ended on {}", name.value, until.value);

@@ -1,4 +1,4 @@
-//! The rule `exposed-keyspace`.
+//! Detects derived key patterns that also match keyspaces that the user was not granted.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -8,9 +8,9 @@ use crate::servers::catalog::Version;
 rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let all = model.applications().into_values().flatten();
+    let applications = model.applications().into_values().flatten();
     for Application { deployment, user, grants, .. } in
-        all.filter(|one| one.spec.rules.is_none() && one.user.complete)
+        applications.filter(|application| application.spec.rules.is_none() && application.user.complete)
     {
         let (access, writes) = (&deployment.rights(user).root, grants.iter().any(|grant| grant.writes));
         for other in model.keyspaces_in(&deployment.name) {

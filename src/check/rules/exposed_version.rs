@@ -1,4 +1,4 @@
-//! The rule `exposed-version`.
+//! Detects a pinned patch release with known serious vulnerabilities.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -10,27 +10,28 @@ rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, ne
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        let sets = |name: &str| servers.nodes.iter().any(|node| servers.on(node).setting(name).is_some());
+        let is_set = |name: &str| servers.nodes.iter().any(|node| servers.on(node).setting(name).is_some());
         findings.extend(
-            exposed(servers.target, servers.version_span, sets).map(|finding| finding.of(servers.owner())),
+            check_version(servers.target, servers.version_span, is_set)
+                .map(|finding| finding.of(servers.owner())),
         );
     }
     for deployment in &model.memcached {
-        let sets = |name: &str| deployment.nodes.iter().any(|node| node.own.get(name).is_some());
-        let finding = exposed(&deployment.target, deployment.version_span, sets);
+        let is_set = |name: &str| deployment.nodes.iter().any(|node| node.own.get(name).is_some());
+        let finding = check_version(&deployment.target, deployment.version_span, is_set);
         findings.extend(finding.map(|finding| finding.of(&deployment.name)));
     }
 }
 
-fn exposed(target: &Target, version: Span, sets: impl Fn(&str) -> bool) -> Option<Diagnostic> {
+fn check_version(target: &Target, version: Span, is_set: impl Fn(&str) -> bool) -> Option<Diagnostic> {
     // Any patch release of a minor may have the fixes.
     if target.versions.first != target.versions.last {
         return None;
     }
     let (engine, running) = (target.engine, target.versions.first);
-    let exposure = exposure(engine, running, sets)?;
+    let exposure = exposure(engine, running, is_set)?;
     let title = format!("{} {running} has serious known security holes", engine.title());
     let mut finding = Diagnostic::new(RULE, version, title).help(exposure.advice(engine, running));
-    finding.notes.extend(exposure.holes.iter().map(|hole| format!("{}: {}", hole.id, hole.impact)));
+    finding.notes.extend(exposure.holes.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));
     Some(finding.note(exposure.caveat()))
 }

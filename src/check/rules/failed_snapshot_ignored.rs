@@ -1,25 +1,25 @@
-//! The rule `failed-snapshot-ignored`.
+//! Detects stores and queues that rely on snapshots, but keep accepting writes when a snapshot fails.
 
+use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, kept_data, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 
 rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
-const NAME: &str = "stop-writes-on-bgsave-error";
+const SETTING: &str = "stop-writes-on-bgsave-error";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let Some(purpose) = kept_data(deployment) else { continue };
-        for (place, nodes) in faults(Servers::of_deployment(deployment), ignores) {
-            let title = format!("{} accepts writes even if it cannot save them", whose(&nodes));
-            let finding = Diagnostic::new(RULE, place, title)
+        let Some(purpose) = durable_purpose(deployment) else { continue };
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), violation_span) {
+            let title = format!("{} accepts writes even if it cannot save them", describe_nodes(&nodes));
+            let finding = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
                 .suggest_at(
-                    nodes[0].value_place(NAME),
+                    nodes[0].value_place(SETTING),
                     "use an append-only file, or stop writes when a snapshot fails",
-                    NAME,
+                    SETTING,
                     true,
                 )
                 .note("a crash then loses everything since the last successful snapshot");
@@ -29,8 +29,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Where a server that only saves snapshots ignores failed ones.
-fn ignores(running: &Running<'_>) -> Option<Span> {
-    running.place(NAME).filter(|_| running.only_snapshots() && running.is(NAME, false))
+fn violation_span(running: &Running<'_>) -> Option<Span> {
+    running.place(SETTING).filter(|_| running.only_snapshots() && running.is(SETTING, false))
 }
 
 #[cfg(test)]
@@ -39,9 +39,9 @@ mod tests {
 
     #[test]
     fn an_append_only_file_is_enough() {
-        let with =
+        let check_config =
             |config: &str| rule_names(&super::RULE.failing().spec.replace("save = [\"60 1\"]", config));
-        assert_eq!(with("appendonly = true"), [""; 0]);
-        assert_eq!(with("save = []\nappendonly = true"), [""; 0]);
+        assert_eq!(check_config("appendonly = true"), [""; 0]);
+        assert_eq!(check_config("save = []\nappendonly = true"), [""; 0]);
     }
 }

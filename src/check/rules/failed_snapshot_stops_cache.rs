@@ -1,29 +1,32 @@
-//! The rule `failed-snapshot-stops-cache`.
+//! Detects caches that, by default, reject all writes after a failed snapshot.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::spec::Purpose;
 
 rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
-const NAME: &str = "stop-writes-on-bgsave-error";
+const SETTING: &str = "stop-writes-on-bgsave-error";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
         };
-        for (place, nodes) in
-            faults(Servers::of_deployment(deployment), |running| stops(running, purpose.span))
+        for (span, nodes) in
+            group_by_span(Servers::of_deployment(deployment), |running| violation_span(running, purpose.span))
         {
             let by_default = nodes.iter().all(|running| running.place("save").is_none());
-            let title = format!("a failed snapshot stops writes to {}, which is only a cache", whose(&nodes));
-            let mut finding = Diagnostic::new(RULE, place, title)
-                .help(format!("write `{NAME} = false`, or `save = []` if it may start empty"))
+            let title = format!(
+                "a failed snapshot stops writes to {}, which is only a cache",
+                describe_nodes(&nodes)
+            );
+            let mut finding = Diagnostic::new(RULE, span, title)
+                .help(format!("write `{SETTING} = false`, or `save = []` if it may start empty"))
                 .note("after a full disk or a refused fork, every write fails with \"MISCONF …\"");
-            if place != purpose.span {
+            if span != purpose.span {
                 finding = finding.related(purpose.span, "declared as a cache here");
             }
             if by_default {
@@ -35,9 +38,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Where the save points are set, if the server stops writes by default. Setting that in the spec is deliberate.
-fn stops(running: &Running<'_>, purpose: Span) -> Option<Span> {
+fn violation_span(running: &Running<'_>, purpose: Span) -> Option<Span> {
     let saves = running.save_points().is_some_and(|points| !points.is_empty());
-    let stops = running.setting(NAME).is_none() && running.is(NAME, true);
+    let stops = running.setting(SETTING).is_none() && running.is(SETTING, true);
     (saves && stops).then(|| running.place("save").unwrap_or(purpose))
 }
 
@@ -47,13 +50,13 @@ mod tests {
 
     #[test]
     fn only_the_default_is_reported() {
-        let with = |config: &str| {
+        let check_config = |config: &str| {
             let config = format!("[redis.pages.config]\n{config}");
             rule_names(&super::RULE.failing().spec.replace("[redis.pages.config]", &config))
         };
-        assert_eq!(with("save = [\"60 1\"]"), ["failed-snapshot-stops-cache"]);
-        assert_eq!(with("stop-writes-on-bgsave-error = true"), [""; 0]);
-        assert_eq!(with("save = []"), [""; 0]);
+        assert_eq!(check_config("save = [\"60 1\"]"), ["failed-snapshot-stops-cache"]);
+        assert_eq!(check_config("stop-writes-on-bgsave-error = true"), [""; 0]);
+        assert_eq!(check_config("save = []"), [""; 0]);
     }
 
     #[test]

@@ -1,6 +1,9 @@
-//! The rule `few-sentinels`.
+//! Detects fewer than three sentinels, which cannot fail over while one of them is down.
 
-use crate::check::failover::{FEWEST_SENTINELS, Promise, declared, listed_at, promise, watched};
+use crate::check::failover::{
+    FaultTolerance, MIN_SENTINELS, fault_tolerance, monitored_deployments, sentinel_count,
+    sentinel_hosts_span,
+};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -8,10 +11,10 @@ use crate::model::Model;
 rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, watch, set) in watched(model) {
-        let sentinels = declared(set);
-        let meant = promise(deployment) == Promise::Nothing;
-        if !(1..FEWEST_SENTINELS).contains(&sentinels) || meant {
+    for (deployment, watch, set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(set);
+        let is_intended = fault_tolerance(deployment) == FaultTolerance::Nothing;
+        if !(1..MIN_SENTINELS).contains(&sentinels) || is_intended {
             continue;
         }
         let already_reported = !super::impossible_quorum::is_possible(watch, set)
@@ -32,7 +35,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             )
         };
         findings.push(
-            Diagnostic::new(RULE, listed_at(set), title)
+            Diagnostic::new(RULE, sentinel_hosts_span(set), title)
                 .help("add hosts here: with three sentinels on three hosts, any one may fail")
                 .help("or write `survives = \"nothing\"` in the deployment if this is intended")
                 .note(note)
@@ -45,10 +48,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(hosts: &str, quorum: i64, more: &str) -> Vec<&'static str> {
+    fn check_sentinels(hosts: &str, quorum: i64, rest: &str) -> Vec<&'static str> {
         let spec = &super::RULE.passing().spec;
         let spec = spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", hosts);
-        rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{more}")))
+        rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{rest}")))
     }
 
     const ONE: &str = "hosts = [\"cache-b\"]";
@@ -56,21 +59,23 @@ mod tests {
 
     #[test]
     fn one_and_two_are_too_few() {
-        assert_eq!(of(ONE, 1, ""), ["few-sentinels"]);
-        assert_eq!(of(TWO, 1, ""), ["few-sentinels"]);
-        assert_eq!(of(TWO, 2, ""), ["few-sentinels"]);
-        assert_eq!(of(TWO, 3, ""), ["impossible-quorum"]);
-        assert_eq!(of(ONE, 1, "\nsurvives = \"nothing\""), [""; 0]);
-        assert_eq!(of(ONE, 1, "\nsurvives = 3"), ["wrong-type"]);
+        assert_eq!(check_sentinels(ONE, 1, ""), ["few-sentinels"]);
+        assert_eq!(check_sentinels(TWO, 1, ""), ["few-sentinels"]);
+        assert_eq!(check_sentinels(TWO, 2, ""), ["few-sentinels"]);
+        assert_eq!(check_sentinels(TWO, 3, ""), ["impossible-quorum"]);
+        assert_eq!(check_sentinels(ONE, 1, "\nsurvives = \"nothing\""), [""; 0]);
+        assert_eq!(check_sentinels(ONE, 1, "\nsurvives = 3"), ["wrong-type"]);
     }
 
     #[test]
     fn does_not_survive_takes_precedence() {
-        assert_eq!(of(TWO, 2, "\nsurvives = \"host\""), ["does-not-survive"]);
+        assert_eq!(check_sentinels(TWO, 2, "\nsurvives = \"host\""), ["does-not-survive"]);
         // This one survives the failure of any host, but still has only one sentinel.
-        let apart = "hosts = [\"cache-d\"]";
-        let spec =
-            super::RULE.passing().spec.replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", apart);
+        let separate_host = "hosts = [\"cache-d\"]";
+        let spec = super::RULE
+            .passing()
+            .spec
+            .replace("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", separate_host);
         let spec = spec.replace("[hosts]", "[hosts]\ncache-d = { address = \"10.0.4.11\", zone = \"d\" }");
         let spec = spec.replace("quorum = 2 }", "quorum = 1 }\nsurvives = \"host\"");
         assert_eq!(rule_names(&spec), ["few-sentinels"]);

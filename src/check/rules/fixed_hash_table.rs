@@ -1,6 +1,6 @@
-//! The rule `fixed-hash-table`.
+//! Detects `no_hashexpand` with a hash table that is too small for the memory limit.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -8,29 +8,30 @@ use crate::model::Model;
 rule!("fixed-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The default `hashpower` (`HASHPOWER_DEFAULT` in assoc.h).
-const POWER: i64 = 16;
+const DEFAULT_HASHPOWER: i64 = 16;
 /// Above this many bytes per entry, chains are long: 16 items of 1 kB.
-const LONG: i64 = 16 << 10;
+const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some(option) = server.given("no_hashexpand") else { continue };
-        let power = server.number("hashpower").filter(|power| *power > 0).unwrap_or(POWER);
+        let Some(option) = server.option("no_hashexpand") else { continue };
+        let power = server.number("hashpower").filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
         let Some(limit) = server.number("memory-limit").and_then(|limit| limit.checked_mul(1 << 20)) else {
             continue;
         };
-        let each = u32::try_from(power).ok().and_then(|power| limit.checked_shr(power)).unwrap_or(0);
-        if each <= LONG {
+        let bytes_per_bucket =
+            u32::try_from(power).ok().and_then(|power| limit.checked_shr(power)).unwrap_or(0);
+        if bytes_per_bucket <= MAX_BYTES_PER_BUCKET {
             continue;
         }
         let title = format!(
             "the hash table of `{}` cannot grow beyond {} entries: when memory is full, each holds {} items of 1 kB",
             server.name(),
             1_i64.checked_shl(u32::try_from(power).unwrap_or(0)).unwrap_or(0),
-            each >> 10
+            bytes_per_bucket >> 10
         );
         findings.push(
-            Diagnostic::new(RULE, server.place(option), title)
+            Diagnostic::new(RULE, server.span(option), title)
                 .help("remove `no_hashexpand`, or write a larger `hashpower`")
                 .note("measured: chains of 23 items take 36 percent more CPU time")
                 .of(server.name()),

@@ -1,6 +1,6 @@
-//! The rule `flapping-replication`.
+//! Detects a replication timeout that is not longer than the ping period, so idle links keep breaking.
 
-use crate::check::failover::groups;
+use crate::check::failover::replication_groups;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Model, Node, Servers};
@@ -12,23 +12,23 @@ const TIMEOUT: &str = "repl-timeout";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let replicates = groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
+        let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
         let servers = Servers::of_deployment(deployment);
         if replicates && deployment.complete && !servers.has_invalid(&[PING, TIMEOUT, "config", "profiles"]) {
-            findings.extend(flapping(&servers));
+            findings.extend(check_servers(&servers));
         }
     }
 }
 
 /// Any node may become the primary of any other, so this compares the longest ping period with the shortest timeout.
-fn flapping(servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_servers(servers: &Servers<'_>) -> Option<Diagnostic> {
     let numbers = |name| {
         let nodes = servers.nodes.iter();
         nodes.filter_map(move |node| Some((servers.on(node).number(name)?, node)))
     };
     // With equal numbers, `max_by_key` returns the last node, and `min_by_key` the first.
-    let (ping, pinging) = numbers(PING).max_by_key(|(number, _)| *number)?;
-    let (timeout, waiting) = numbers(TIMEOUT).min_by_key(|(number, _)| *number)?;
+    let (ping, primary) = numbers(PING).max_by_key(|(number, _)| *number)?;
+    let (timeout, replica) = numbers(TIMEOUT).min_by_key(|(number, _)| *number)?;
     if ping < timeout {
         return None;
     }
@@ -42,10 +42,10 @@ fn flapping(servers: &Servers<'_>) -> Option<Diagnostic> {
         )
     };
     let is_set = |node: &Node, name| node.own.get(name).or_else(|| servers.shared.get(name)).is_some();
-    let (node, name, other, other_name) = if is_set(pinging, PING) {
-        (pinging, PING, waiting, TIMEOUT)
+    let (node, name, other, other_name) = if is_set(primary, PING) {
+        (primary, PING, replica, TIMEOUT)
     } else {
-        (waiting, TIMEOUT, pinging, PING)
+        (replica, TIMEOUT, primary, PING)
     };
     let mut finding = Diagnostic::new(RULE, servers.on(node).place_or_node(name), title);
     if is_set(other, other_name) {
@@ -92,8 +92,8 @@ mod tests {
 
     #[test]
     fn servers_without_replicas_are_not_affected() {
-        let alone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+        let standalone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"standalone\"\nhosts = [\"a\"]\nconfig.repl-timeout = 5\n";
-        assert!(diagnose(alone).is_empty());
+        assert!(diagnose(standalone).is_empty());
     }
 }

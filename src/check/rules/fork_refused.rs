@@ -1,31 +1,31 @@
-//! The rule `fork-refused`.
+//! Detects a `vm.overcommit_memory` with which the kernel may reject the fork for a snapshot or a full sync.
 
+use crate::check::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::check::rule;
-use crate::check::running::{Machines, deployments_of, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, HostId, Model};
 
 rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
-const NAME: &str = "vm.overcommit_memory";
+const SYSCTL: &str = "vm.overcommit_memory";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let machines = Machines::of(model);
-    findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
+    let machines = ServersByMachine::new(model);
+    findings.extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
 }
 
-fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, NAME)?;
+fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let declared = kernel_setting(model, host, SYSCTL)?;
     let note = match declared.value.as_str() {
         "0" => "with 0, the kernel refuses what looks like too much; the server warns about it at startup",
         "2" => "with 2, the kernel reserves as much memory again as the server has, or refuses the fork",
         _ => return None,
     };
     let forks = machines.on(host).iter().filter(|running| {
-        let copies = running.servers.deployment.is_some_and(Deployment::has_replicas);
-        running.servers.deployment.is_some() && (copies || running.persists() == Some(true))
+        let replicates = running.servers.deployment.is_some_and(Deployment::has_replicas);
+        running.servers.deployment.is_some() && (replicates || running.persists() == Some(true))
     });
-    let names = deployments_of(forks);
+    let names = deployment_names(forks);
     if names.is_empty() {
         return None;
     }
@@ -36,7 +36,7 @@ fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagn
     );
     Some(
         Diagnostic::new(RULE, declared.span, title)
-            .help(format!("set `{NAME}` to 1 on the host, and write `1` here"))
+            .help(format!("set `{SYSCTL}` to 1 on the host, and write `1` here"))
             .note(note)
             .guess(declared.span, "1"),
     )

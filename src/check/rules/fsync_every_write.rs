@@ -1,8 +1,8 @@
-//! The rule `fsync-every-write`.
+//! Detects `appendfsync always`, which makes every write wait for the disk.
 
 use super::slow_fsync::syncs_each_write;
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Servers};
 use crate::spec::Disk;
@@ -15,10 +15,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         if deployment.spec.disk.is_some_and(|disk| disk.value == Disk::Slow) {
             continue;
         }
-        for (place, nodes) in faults(Servers::of_deployment(deployment), syncs_each_write) {
-            let title = format!("every write to {} waits for the disk", whose(&nodes));
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), syncs_each_write) {
+            let title = format!("every write to {} waits for the disk", describe_nodes(&nodes));
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .suggest_at(
                         nodes[0].value_place("appendfsync"),
                         "sync once a second, which loses that much if the machine crashes",

@@ -1,7 +1,7 @@
-//! The rule `fsync-left-to-kernel`.
+//! Detects stores and queues whose append-only file is not synced, either at all or during rewrites.
 
+use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, kept_data, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Span};
 use crate::model::{Model, Running, Servers};
 
@@ -9,17 +9,19 @@ rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefa
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let Some(purpose) = kept_data(deployment) else { continue };
-        for (place, nodes) in faults(Servers::of_deployment(deployment), left_to_kernel) {
-            let always = nodes.iter().all(|running| running.says("appendfsync", "no"));
-            let (name, when, default) = if always {
+        let Some(purpose) = durable_purpose(deployment) else { continue };
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), disabled_fsync_span) {
+            let never_syncs = nodes.iter().all(|running| running.says("appendfsync", "no"));
+            let (name, when, default) = if never_syncs {
                 ("appendfsync", "", Literal::from("everysec"))
             } else {
                 ("no-appendfsync-on-rewrite", " during a snapshot or rewrite", Literal::from(false))
             };
-            let title =
-                format!("a crash of the machine{when} loses about 30 seconds of writes to {}", whose(&nodes));
-            let finding = Diagnostic::new(RULE, place, title)
+            let title = format!(
+                "a crash of the machine{when} loses about 30 seconds of writes to {}",
+                describe_nodes(&nodes)
+            );
+            let finding = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
                 .suggest_at(nodes[0].value_place(name), "use the default", name, default)
                 .note("the kernel decides when to write: it looks for pages older than 30 seconds (`vm.dirty_expire_centisecs`)");
@@ -29,7 +31,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Where a server with an append-only file turns off its syncs.
-fn left_to_kernel(running: &Running<'_>) -> Option<Span> {
+fn disabled_fsync_span(running: &Running<'_>) -> Option<Span> {
     if !running.is("appendonly", true) {
         None
     } else if running.says("appendfsync", "no") {
@@ -47,11 +49,14 @@ mod tests {
 
     #[test]
     fn settings_for_rewrites_count_too() {
-        let with =
+        let check_config =
             |config: &str| rule_names(&super::RULE.failing().spec.replace("appendfsync = \"no\"", config));
-        assert_eq!(with("no-appendfsync-on-rewrite = true"), ["fsync-left-to-kernel"]);
-        assert_eq!(with("appendfsync = \"no\"\nno-appendfsync-on-rewrite = true"), ["fsync-left-to-kernel"]);
-        assert_eq!(with(""), [""; 0]);
+        assert_eq!(check_config("no-appendfsync-on-rewrite = true"), ["fsync-left-to-kernel"]);
+        assert_eq!(
+            check_config("appendfsync = \"no\"\nno-appendfsync-on-rewrite = true"),
+            ["fsync-left-to-kernel"]
+        );
+        assert_eq!(check_config(""), [""; 0]);
     }
 
     #[test]

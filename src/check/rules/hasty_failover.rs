@@ -1,6 +1,6 @@
-//! The rule `hasty-failover`.
+//! Detects failure timeouts so short that a busy but healthy server triggers a failover.
 
-use crate::check::failover::{sentinel_suggestion, watch_number, watched};
+use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
 use crate::model::{Model, Servers, Watch};
@@ -8,37 +8,43 @@ use crate::model::{Model, Servers, Watch};
 rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Sentinel pings servers once a second (`SENTINEL_PING_PERIOD`).
-const SENTINEL: i128 = 1000;
+const MIN_DOWN_AFTER_MS: i128 = 1000;
 
 /// Cluster nodes check each other ten times a second. This leaves room for a lost ping, its retry and a busy server.
-const CLUSTER: i128 = 500;
+const MIN_NODE_TIMEOUT_MS: i128 = 500;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     const DOWN_AFTER: &str = "down-after-milliseconds";
     const NODE_TIMEOUT: &str = "cluster-node-timeout";
-    for (deployment, watch, _) in watched(model) {
-        if let Some((number, place)) = watch_number(deployment, watch, DOWN_AFTER) {
+    for (deployment, watch, _) in monitored_deployments(model) {
+        if let Some((number, span)) = sentinel_number(deployment, watch, DOWN_AFTER) {
             let name = &deployment.name.value;
-            findings.extend(hasty(DOWN_AFTER, name, i128::from(number), Some(watch), place));
+            findings.extend(check_timeout(DOWN_AFTER, name, i128::from(number), Some(watch), span));
         }
     }
     for servers in Servers::all(model).filter(Servers::in_cluster) {
-        let of = |node| {
+        let timeout = |node| {
             Some((servers.on(node).integer(NODE_TIMEOUT)?, servers.on(node).place_or_node(NODE_TIMEOUT)))
         };
         let mut found: Vec<Diagnostic> = servers
             .nodes
             .iter()
-            .filter_map(of)
-            .filter_map(|(number, place)| hasty(NODE_TIMEOUT, &servers.name.value, number, None, place))
+            .filter_map(timeout)
+            .filter_map(|(number, span)| check_timeout(NODE_TIMEOUT, &servers.name.value, number, None, span))
             .collect();
         found.dedup();
         findings.extend(found);
     }
 }
 
-fn hasty(option: &str, name: &str, number: i128, watch: Option<&Watch>, place: Span) -> Option<Diagnostic> {
-    let min_ms = if watch.is_some() { SENTINEL } else { CLUSTER };
+fn check_timeout(
+    option: &str,
+    name: &str,
+    number: i128,
+    watch: Option<&Watch>,
+    span: Span,
+) -> Option<Diagnostic> {
+    let min_ms = if watch.is_some() { MIN_DOWN_AFTER_MS } else { MIN_NODE_TIMEOUT_MS };
     if number >= min_ms {
         return None;
     }
@@ -52,7 +58,7 @@ fn hasty(option: &str, name: &str, number: i128, watch: Option<&Watch>, place: S
         None => Suggestion::set(option, seconds * 1000),
     };
     Some(
-        Diagnostic::new(RULE, place, title)
+        Diagnostic::new(RULE, span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("a slow command or the fork for a snapshot can block a healthy server for that long")
             .of(name),
@@ -65,23 +71,23 @@ mod tests {
 
     #[test]
     fn one_second_is_enough() {
-        let of =
+        let timeout =
             |number: u32| rule_names(&super::RULE.passing().spec.replace("= 5000", &format!("= {number}")));
-        assert_eq!(of(1), ["hasty-failover"]);
-        assert_eq!(of(999), ["hasty-failover"]);
-        assert_eq!(of(1000), [""; 0]);
+        assert_eq!(timeout(1), ["hasty-failover"]);
+        assert_eq!(timeout(999), ["hasty-failover"]);
+        assert_eq!(timeout(1000), [""; 0]);
     }
 
     #[test]
     fn clusters_have_a_timeout_too() {
-        let of = |number: u32| {
+        let timeout = |number: u32| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"\nhosts = [\"a\"]\nconfig.cluster-node-timeout = {number}\n"
             ))
         };
-        assert_eq!(of(15), ["hasty-failover"]);
-        assert_eq!(of(499), ["hasty-failover"]);
-        assert_eq!(of(500), [""; 0]);
+        assert_eq!(timeout(15), ["hasty-failover"]);
+        assert_eq!(timeout(499), ["hasty-failover"]);
+        assert_eq!(timeout(500), [""; 0]);
     }
 }

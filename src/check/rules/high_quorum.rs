@@ -1,6 +1,8 @@
-//! The rule `high-quorum`.
+//! Detects a quorum above the majority of sentinels, which tolerates fewer failures and is no safer.
 
-use crate::check::failover::{FEWEST_SENTINELS, declared, listed_at, majority, watched};
+use crate::check::failover::{
+    MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
+};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, counted};
 use crate::model::Model;
@@ -8,11 +10,11 @@ use crate::model::Model;
 rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, watch, set) in watched(model) {
-        let sentinels = declared(set);
-        let most = majority(sentinels);
+    for (deployment, watch, set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(set);
+        let suggested = majority(sentinels);
         let Ok(quorum) = usize::try_from(watch.quorum.value) else { continue };
-        if sentinels < FEWEST_SENTINELS || quorum <= most || quorum > sentinels {
+        if sentinels < MIN_SENTINELS || quorum <= suggested || quorum > sentinels {
             continue;
         }
         // `does-not-survive` already reports the failure that leaves too few sentinels.
@@ -27,16 +29,16 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "`{name}` fails over only while {quorum} of {sentinels} sentinels are up: the quorum is {quorum}"
             )
         };
-        let may_fail = sentinels - most;
+        let may_fail = sentinels - suggested;
         findings.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(listed_at(set), "the sentinels")
+                .related(sentinel_hosts_span(set), "the sentinels")
                 .help(format!(
-                    "write `{most}`, a majority: then {} may be down",
+                    "write `{suggested}`, a majority: then {} may be down",
                     counted(may_fail, "sentinel")
                 ))
                 .note("there can only be one majority, so more votes do not make a failover safer")
-                .guess(watch.quorum.span, most.to_string())
+                .guess(watch.quorum.span, suggested.to_string())
                 .of(name),
         );
     }
@@ -46,21 +48,21 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(quorum: i64, more: &str) -> Vec<&'static str> {
+    fn check_quorum(quorum: i64, rest: &str) -> Vec<&'static str> {
         let spec = &super::RULE.passing().spec;
-        rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{more}")))
+        rule_names(&spec.replace("quorum = 2 }", &format!("quorum = {quorum} }}{rest}")))
     }
 
     #[test]
     fn only_reachable_quorums_above_a_majority_are_reported() {
-        assert_eq!(of(2, ""), [""; 0]);
-        assert_eq!(of(3, ""), ["high-quorum"]);
-        assert_eq!(of(4, ""), ["impossible-quorum"]);
+        assert_eq!(check_quorum(2, ""), [""; 0]);
+        assert_eq!(check_quorum(3, ""), ["high-quorum"]);
+        assert_eq!(check_quorum(4, ""), ["impossible-quorum"]);
     }
 
     #[test]
     fn does_not_survive_takes_precedence() {
-        assert_eq!(of(3, "\nsurvives = \"host\""), ["does-not-survive"]);
-        assert_eq!(of(3, "\nsurvives = \"nothing\""), ["high-quorum"]);
+        assert_eq!(check_quorum(3, "\nsurvives = \"host\""), ["does-not-survive"]);
+        assert_eq!(check_quorum(3, "\nsurvives = \"nothing\""), ["high-quorum"]);
     }
 }

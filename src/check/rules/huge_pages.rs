@@ -1,7 +1,7 @@
-//! The rule `huge-pages`.
+//! Detects servers that run with transparent huge pages, which make copy-on-write after a fork expensive.
 
+use crate::check::nodes::{ServersByMachine, deployment_names};
 use crate::check::rule;
-use crate::check::running::{Machines, deployments_of};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
 use crate::model::{HostId, Model};
 use crate::spec::HugePages;
@@ -9,23 +9,28 @@ use crate::spec::HugePages;
 rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// Servers from 6.2 on turn huge pages off for themselves with this.
-const NAME: &str = "disable-thp";
+const SETTING: &str = "disable-thp";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let machines = Machines::of(model);
-    for at in 0..model.hosts.len() {
-        let declared = model.hosts[at].spec.transparent_hugepage;
+    let machines = ServersByMachine::new(model);
+    for index in 0..model.hosts.len() {
+        let declared = model.hosts[index].spec.transparent_hugepage;
         if let Some(declared) = declared.filter(|declared| declared.value == HugePages::Always) {
-            findings.extend(cannot(model, &machines, HostId(at), declared.span));
-            findings.extend(need_not(model, &machines, HostId(at), declared.span));
+            findings.extend(check_old_versions(model, &machines, HostId(index), declared.span));
+            findings.extend(check_disable_thp(model, &machines, HostId(index), declared.span));
         }
     }
 }
 
-/// Servers that do not have the setting.
-fn cannot(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) -> Option<Diagnostic> {
+/// Reports servers that are too old for `disable-thp`.
+fn check_old_versions(
+    model: &Model,
+    machines: &ServersByMachine<'_>,
+    host: HostId,
+    declared: Span,
+) -> Option<Diagnostic> {
     let servers = machines.on(host).iter().filter(|running| running.servers.deployment.is_some());
-    let names = deployments_of(servers.filter(|running| !running.knows(NAME)));
+    let names = deployment_names(servers.filter(|running| !running.knows(SETTING)));
     let host = &model.host(host).name.value;
     (!names.is_empty()).then(|| {
         let title = format!("transparent huge pages are on for {} on `{host}`", listed(&names));
@@ -36,20 +41,25 @@ fn cannot(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) 
     })
 }
 
-/// Servers that have it, but turned off.
-fn need_not(model: &Model, machines: &Machines<'_>, host: HostId, declared: Span) -> Vec<Diagnostic> {
+/// Reports servers with `disable-thp no`.
+fn check_disable_thp(
+    model: &Model,
+    machines: &ServersByMachine<'_>,
+    host: HostId,
+    declared: Span,
+) -> Vec<Diagnostic> {
     let findings = machines.on(host).iter().filter_map(|running| {
-        let place = running
-            .place(NAME)
-            .filter(|_| running.is(NAME, false) && running.servers.deployment.is_some())?;
+        let span = running
+            .place(SETTING)
+            .filter(|_| running.is(SETTING, false) && running.servers.deployment.is_some())?;
         let title = format!(
-            "`{NAME}` is off, so transparent huge pages stay on for {} on `{}`",
+            "`{SETTING}` is off, so transparent huge pages stay on for {} on `{}`",
             running.servers,
             model.host(host).name.value
         );
-        let finding = Diagnostic::new(RULE, place, title)
+        let finding = Diagnostic::new(RULE, span, title)
             .related(declared, "always on")
-            .suggest_at(running.value_place(NAME), "use the default", NAME, true)
+            .suggest_at(running.value_place(SETTING), "use the default", SETTING, true)
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB");
         Some(finding.of(running.servers.owner()))
     });

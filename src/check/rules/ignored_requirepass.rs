@@ -1,6 +1,6 @@
-//! The rule `ignored-requirepass`.
+//! Detects a `requirepass` that has no effect because ACL rules define the default user.
 
-use crate::check::access::{default_user, has_invalid, is_given};
+use crate::check::access::{default_user, has_invalid_auth_settings, is_non_empty};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Node, Origin, Setting};
@@ -8,19 +8,20 @@ use crate::model::{Deployment, Model, Node, Origin, Setting};
 rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
-        findings.extend(deployment.nodes.iter().find_map(|node| ignored(model, deployment, node)));
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+        findings.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
     }
 }
 
-fn ignored(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
-    let password = deployment.setting(node, "requirepass").filter(|setting| is_given(setting))?;
-    let place = password.origin.span().unwrap_or(node.span);
+fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
+    let password = deployment.setting(node, "requirepass").filter(|setting| is_non_empty(setting))?;
+    let span = password.origin.span().unwrap_or(node.span);
     let name = &deployment.name.value;
-    let by_hand = |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_given(setting);
-    if let Some(file) = deployment.setting(node, "aclfile").filter(by_hand) {
+    let is_explicit =
+        |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_non_empty(setting);
+    if let Some(file) = deployment.setting(node, "aclfile").filter(is_explicit) {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
-        let mut finding = Diagnostic::new(RULE, place, title)
+        let mut finding = Diagnostic::new(RULE, span, title)
                 .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
                 .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`");
         if model.has_spec {
@@ -34,14 +35,14 @@ fn ignored(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagno
     }
     let user = default_user(deployment)?;
     // If only servers log in, cachewright adds a default user with the password of the whole deployment.
-    let has_it = user.derived.is_some()
+    let inherits_password = user.derived.is_some()
         && deployment.spec.users.is_empty()
         && deployment.shared.get("requirepass").is_some_and(|shared| shared.value == password.value);
-    if has_it || matches!(password.origin, Origin::Derived(..)) {
+    if inherits_password || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }
     let title = format!("`requirepass` of `{name}` has no effect: the default user comes from the ACL file");
-    let (because, help) = if !model.has_spec {
+    let (label, help) = if !model.has_spec {
         (
             "the default user is declared here",
             "give the user `default` this password in its ACL rules, then remove this line",
@@ -60,8 +61,8 @@ fn ignored(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagno
         )
     };
     Some(
-        Diagnostic::new(RULE, place, title)
-            .related(user.name.span, because)
+        Diagnostic::new(RULE, span, title)
+            .related(user.name.span, label)
             .help(help)
             .note("a server with an ACL file takes the default user's password from that file")
             .of(name),
@@ -72,7 +73,7 @@ fn ignored(model: &Model, deployment: &Deployment, node: &Node) -> Option<Diagno
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(rest: &str) -> Vec<&'static str> {
+    fn check_with(rest: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
@@ -85,11 +86,15 @@ mod tests {
         let password = "config.requirepass = { env = \"P\" }\n";
         let login = "replication = { user = \"r\", password = { env = \"R\" } }\n";
         let users = "users.app = { passwords = { env = \"A\" }, rules = \"~* +get\" }\n";
-        assert_eq!(of(&format!("{password}{login}")), none, "the default user is written out with it");
-        assert_eq!(of("replication = { password = { env = \"R\" } }\n"), none);
-        assert_eq!(of(&format!("{password}{login}{users}")), ["ignored-requirepass"]);
-        assert_eq!(of(&format!("nodes.b.{password}{login}")), ["ignored-requirepass"]);
+        assert_eq!(
+            check_with(&format!("{password}{login}")),
+            none,
+            "the default user is written out with it"
+        );
+        assert_eq!(check_with("replication = { password = { env = \"R\" } }\n"), none);
+        assert_eq!(check_with(&format!("{password}{login}{users}")), ["ignored-requirepass"]);
+        assert_eq!(check_with(&format!("nodes.b.{password}{login}")), ["ignored-requirepass"]);
         let default = "users.default = { passwords = { env = \"D\" }, rules = \"~* +@all\" }\n";
-        assert_eq!(of(&format!("{password}{login}{default}")), ["ignored-requirepass"]);
+        assert_eq!(check_with(&format!("{password}{login}{default}")), ["ignored-requirepass"]);
     }
 }

@@ -1,6 +1,6 @@
-//! The rule `impossible-quorum`.
+//! Detects a quorum below 1 or above the number of sentinels.
 
-use crate::check::failover::{declared, majority};
+use crate::check::failover::{majority, sentinel_count};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, SentinelSet, Topology, Watch};
@@ -13,7 +13,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value) else {
             continue;
         };
-        let sentinels = declared(set);
+        let sentinels = sentinel_count(set);
         if is_possible(watch, set) {
             continue;
         }
@@ -39,7 +39,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 /// Whether the sentinels of a set can ever reach the quorum.
 pub(super) fn is_possible(watch: &Watch, set: &SentinelSet) -> bool {
-    usize::try_from(watch.quorum.value).is_ok_and(|quorum| (1..=declared(set)).contains(&quorum))
+    usize::try_from(watch.quorum.value).is_ok_and(|quorum| (1..=sentinel_count(set)).contains(&quorum))
 }
 
 #[cfg(test)]
@@ -55,9 +55,9 @@ mod tests {
             (3, "high-quorum"),
             (4, "impossible-quorum"),
         ] {
-            let codes =
+            let rules =
                 rule_names(&super::RULE.passing().spec.replace("quorum = 2", &format!("quorum = {quorum}")));
-            assert_eq!(codes, [expected], "{quorum}");
+            assert_eq!(rules, [expected], "{quorum}");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! The rule `impossible-writes`.
+//! Detects a `min-replicas-to-write` above the number of replicas, with which every write fails.
 
-use crate::check::failover::{leaders, replicas_to_write, wants_replicas};
+use crate::check::failover::{possible_primaries, replicas_to_write, requires_replicas_to_write};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, counted};
 use crate::model::{Deployment, Model, Servers, Topology};
@@ -8,38 +8,43 @@ use crate::model::{Deployment, Model, Servers, Topology};
 rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|one| one.complete && wants_replicas(one)) {
-        findings.append(impossible(deployment));
+    for deployment in model.deployments.iter().filter(|one| one.complete && requires_replicas_to_write(one)) {
+        findings.append(check_deployment(deployment));
     }
 }
 
 /// One finding for each place where the number is set.
-fn impossible(deployment: &Deployment) -> Diagnostics {
+fn check_deployment(deployment: &Deployment) -> Diagnostics {
     let servers = Servers::of_deployment(deployment);
     let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
-    for (node, followers) in leaders(deployment) {
-        let place = servers.on(node).place_or_node(NAME);
-        let wanted = replicas_to_write(&servers.on(node)).and_then(|wanted| usize::try_from(wanted).ok());
-        let Some(wanted) = wanted.filter(|wanted| *wanted > followers && !reported.contains(&place)) else {
+    for (node, replica_count) in possible_primaries(deployment) {
+        let span = servers.on(node).place_or_node(SETTING);
+        let required =
+            replicas_to_write(&servers.on(node)).and_then(|required| usize::try_from(required).ok());
+        let Some(required) =
+            required.filter(|required| *required > replica_count && !reported.contains(&span))
+        else {
             continue;
         };
-        reported.push(place);
+        reported.push(span);
         let name = &deployment.name.value;
-        let who = if node.own.get(NAME).is_some() {
+        let subject = if node.own.get(SETTING).is_some() {
             format!("`{}` of `{name}`", node.id)
         } else {
             format!("`{name}`")
         };
-        let title =
-            format!("{who} refuses all writes: `{NAME}` is {wanted}, but {}", has(deployment, followers));
-        let help = match followers {
+        let title = format!(
+            "{subject} refuses all writes: `{SETTING}` is {required}, but {}",
+            describe_replicas(deployment, replica_count)
+        );
+        let help = match replica_count {
             0 => "remove it".to_owned(),
             1 => "add replicas, or remove it".to_owned(),
-            _ => format!("write `{NAME} = {}`, or add replicas", followers - 1),
+            _ => format!("write `{SETTING} = {}`, or add replicas", replica_count - 1),
         };
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help(help)
                 .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
                 .of(name),
@@ -48,11 +53,12 @@ fn impossible(deployment: &Deployment) -> Diagnostics {
     findings
 }
 
-const NAME: &str = "min-replicas-to-write";
+const SETTING: &str = "min-replicas-to-write";
 
 /// How many replicas a primary has, in words.
-pub(super) fn has(deployment: &Deployment, followers: usize) -> String {
-    let replicas = if followers == 0 { "no replicas".to_owned() } else { counted(followers, "replica") };
+pub(super) fn describe_replicas(deployment: &Deployment, replica_count: usize) -> String {
+    let replicas =
+        if replica_count == 0 { "no replicas".to_owned() } else { counted(replica_count, "replica") };
     match deployment.topology {
         Topology::Standalone => "standalone servers have no replicas".to_owned(),
         Topology::Cluster { .. } => format!("each primary has {replicas}"),
@@ -64,9 +70,9 @@ pub(super) fn has(deployment: &Deployment, followers: usize) -> String {
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(number: u8, more: &str) -> Vec<&'static str> {
+    fn check_min_replicas(number: u8, rest: &str) -> Vec<&'static str> {
         rule_names(&format!(
-            "{}{more}",
+            "{}{rest}",
             super::RULE.failing().spec.replace("write = 3", &format!("write = {number}"))
         ))
     }
@@ -75,29 +81,29 @@ mod tests {
 
     #[test]
     fn needing_every_replica_is_another_rule() {
-        assert_eq!(of(0, ""), NONE);
-        assert_eq!(of(1, ""), NONE);
-        assert_eq!(of(2, ""), ["writes-need-every-replica"]);
-        assert_eq!(of(3, ""), ["impossible-writes"]);
-        assert_eq!(of(3, "min-replicas-max-lag = 0\n"), ["min-replicas-off"]);
+        assert_eq!(check_min_replicas(0, ""), NONE);
+        assert_eq!(check_min_replicas(1, ""), NONE);
+        assert_eq!(check_min_replicas(2, ""), ["writes-need-every-replica"]);
+        assert_eq!(check_min_replicas(3, ""), ["impossible-writes"]);
+        assert_eq!(check_min_replicas(3, "min-replicas-max-lag = 0\n"), ["min-replicas-off"]);
     }
 
     #[test]
     fn standalone_servers_refuse_all_writes() {
-        let alone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+        let standalone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"standalone\"\nhosts = [\"a\"]\nconfig.min-replicas-to-write = 1\n";
-        assert_eq!(rule_names(alone), ["impossible-writes"]);
+        assert_eq!(rule_names(standalone), ["impossible-writes"]);
     }
 
     #[test]
     fn only_nodes_that_can_be_promoted_count() {
         let spec = &super::RULE.passing().spec;
-        let own = |priority: u8| {
+        let with_priority = |priority: u8| {
             format!(
                 "{spec}\n[redis.sessions.nodes.cache-c.config]\nmin-replicas-to-write = 3\nreplica-priority = {priority}\n"
             )
         };
-        assert_eq!(rule_names(&own(100)), ["impossible-writes"]);
-        assert_eq!(rule_names(&own(0)), NONE);
+        assert_eq!(rule_names(&with_priority(100)), ["impossible-writes"]);
+        assert_eq!(rule_names(&with_priority(0)), NONE);
     }
 }

@@ -1,7 +1,7 @@
-//! The rule `incomplete-tls`.
+//! Detects TLS setups that cannot work: missing certificates, a build without TLS, or peers that disagree.
 
+use crate::check::nodes::tls_problems;
 use crate::check::rule;
-use crate::check::running::tls_problems;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, SentinelSet, Servers, Tls, Topology, Watch};
 use crate::servers::value::FileProblem;
@@ -11,31 +11,31 @@ rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: S
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        if let Some(finding) = without_build(&servers) {
+        if let Some(finding) = check_build(&servers) {
             findings.push(finding);
             continue;
         }
-        findings.append(missing_parts(model, &servers));
+        findings.append(check_certificates(model, &servers));
         if let Some(deployment) = servers.deployment {
-            findings.append(closed_port(deployment));
-            findings.append(disagreeing_nodes(&servers));
+            findings.append(check_plaintext_links(deployment));
+            findings.append(check_nodes_agree(&servers));
         }
     }
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
         let set = model.sentinels.iter().find(|set| set.name.value == watch.set.value);
         findings
-            .append(set.and_then(|set| mismatched_sentinels(deployment, watch, set)).into_iter().collect());
+            .append(set.and_then(|set| check_sentinels_agree(deployment, watch, set)).into_iter().collect());
     }
 }
 
 /// A TLS table for servers that were built without TLS.
-fn without_build(servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_build(servers: &Servers<'_>) -> Option<Diagnostic> {
     let tls = servers.tls_spec.filter(|_| !servers.target.build.tls)?;
     let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
     let title = format!("{servers} has a TLS table, but is built without TLS");
     Some(
-        Diagnostic::new(RULE, place_of(tls.span, &tls.value), title)
+        Diagnostic::new(RULE, certificate_span(tls.span, &tls.value), title)
             .related(build, "the build is declared here")
             .help("remove the table, or run a build with TLS")
             .of(servers.owner()),
@@ -43,13 +43,13 @@ fn without_build(servers: &Servers<'_>) -> Option<Diagnostic> {
 }
 
 /// The certificate of a TLS table, because marking the whole table would take too much space.
-fn place_of(whole: Span, tls: &TlsSpec) -> Span {
-    tls.cert_file.as_ref().map_or(whole, |file| file.span)
+fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
+    tls.cert_file.as_ref().map_or(table, |file| file.span)
 }
 
 /// What the server itself needs to start.
-fn missing_parts(model: &Model, servers: &Servers<'_>) -> Diagnostics {
-    const NAMES: [&str; 8] = [
+fn check_certificates(model: &Model, servers: &Servers<'_>) -> Diagnostics {
+    const TLS_SETTINGS: [&str; 8] = [
         "tls-port",
         "tls-replication",
         "tls-cluster",
@@ -60,7 +60,7 @@ fn missing_parts(model: &Model, servers: &Servers<'_>) -> Diagnostics {
         "tls-ca-cert-dir",
     ];
     let mut findings = Diagnostics::default();
-    if servers.has_invalid(&NAMES) {
+    if servers.has_invalid(&TLS_SETTINGS) {
         return findings;
     }
     // A table without its certificate or key is reported as such.
@@ -68,9 +68,9 @@ fn missing_parts(model: &Model, servers: &Servers<'_>) -> Diagnostics {
         return findings;
     }
     for (problem, node) in tls_problems(*servers) {
-        let used_by = NAMES[..3].iter().find(|name| servers.on(node).setting(name).is_some());
+        let used_by = TLS_SETTINGS[..3].iter().find(|name| servers.on(node).setting(name).is_some());
         let cause = used_by.map_or(node.span, |name| servers.on(node).place_or_node(name));
-        let place = servers.tls_spec.map_or(cause, |tls| place_of(tls.span, &tls.value));
+        let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
         let finding = match problem {
             FileProblem::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
@@ -89,7 +89,7 @@ fn missing_parts(model: &Model, servers: &Servers<'_>) -> Diagnostics {
                 } else {
                     "set `tls-ca-cert-file` or `tls-ca-cert-dir`"
                 };
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .help(help)
                     .note("client certificates are checked unless `auth-clients = \"no\"`; those of primaries and other nodes always are")
             }
@@ -101,7 +101,7 @@ fn missing_parts(model: &Model, servers: &Servers<'_>) -> Diagnostics {
 }
 
 /// Replication or the cluster bus in plain text, though no plain port is open.
-fn closed_port(deployment: &Deployment) -> Diagnostics {
+fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
     let mut findings = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
     if tls.plain_too {
@@ -113,7 +113,7 @@ fn closed_port(deployment: &Deployment) -> Diagnostics {
         (spec.replication.filter(|flag| !flag.value && has_replicas), "replication", "replicas would"),
         (spec.cluster_bus.filter(|flag| !flag.value && in_cluster), "cluster-bus", "the nodes would"),
     ];
-    for (flag, key, who) in flags {
+    for (flag, key, senders) in flags {
         let Some(flag) = flag else { continue };
         let title =
             format!("`{key}` of `{}` does not use TLS, but no plain port is open", deployment.name.value);
@@ -122,7 +122,7 @@ fn closed_port(deployment: &Deployment) -> Diagnostics {
                 .help(format!(
                     "remove `{key} = false`, or add `port = …` to the table for a TLS port next to the plain one"
                 ))
-                .note(format!("{who} send plain text to a TLS port"))
+                .note(format!("{senders} send plain text to a TLS port"))
                 .of(&deployment.name),
         );
     }
@@ -130,7 +130,7 @@ fn closed_port(deployment: &Deployment) -> Diagnostics {
 }
 
 /// Nodes of one deployment that use TLS among each other, and nodes that do not.
-fn disagreeing_nodes(servers: &Servers<'_>) -> Diagnostics {
+fn check_nodes_agree(servers: &Servers<'_>) -> Diagnostics {
     let mut findings = Diagnostics::default();
     let switches = ["tls-replication", "tls-cluster"];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
@@ -149,7 +149,7 @@ fn disagreeing_nodes(servers: &Servers<'_>) -> Diagnostics {
 }
 
 /// Sentinels that use TLS while the servers do not, or the other way round.
-fn mismatched_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
+fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
     let uses_tls = |tls: &Option<Tls>| tls.is_some_and(|tls| tls.replication);
     let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&set.tls));
     let built = deployment.target.build.tls && set.target.build.tls;
@@ -168,12 +168,13 @@ fn mismatched_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSe
             format!("give `{name}` a TLS table, or watch it with sentinels without one"),
         )
     };
-    let there = if servers { deployment.tls } else { set.tls };
+    let tls_span = if servers { deployment.tls } else { set.tls };
     let cert = if servers { &deployment.spec.tls } else { &set.spec.tls };
-    let there = cert.as_ref().map(|tls| place_of(tls.span, &tls.value)).or(there.map(|tls| tls.span));
+    let tls_span =
+        cert.as_ref().map(|tls| certificate_span(tls.span, &tls.value)).or(tls_span.map(|tls| tls.span));
     let mut finding = Diagnostic::new(RULE, watch.set.span, title).help(help);
-    if let Some(there) = there {
-        finding = finding.related(there, "TLS is declared here");
+    if let Some(tls_span) = tls_span {
+        finding = finding.related(tls_span, "TLS is declared here");
     }
     Some(
         finding
@@ -188,7 +189,7 @@ mod tests {
 
     const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
 
-    fn watched(set: &str, deployment: &str) -> Vec<&'static str> {
+    fn check_with_sentinels(set: &str, deployment: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\"]\n{set}\n\
@@ -200,32 +201,32 @@ mod tests {
     #[test]
     fn sentinels_and_servers_have_to_agree() {
         let none: [&str; 0] = [];
-        assert_eq!(watched("", ""), none);
-        assert_eq!(watched(TABLE, TABLE), none);
-        assert_eq!(watched(TABLE, ""), ["incomplete-tls"]);
-        assert_eq!(watched("", TABLE), ["incomplete-tls"]);
+        assert_eq!(check_with_sentinels("", ""), none);
+        assert_eq!(check_with_sentinels(TABLE, TABLE), none);
+        assert_eq!(check_with_sentinels(TABLE, ""), ["incomplete-tls"]);
+        assert_eq!(check_with_sentinels("", TABLE), ["incomplete-tls"]);
     }
 
     #[test]
     fn plain_replication_needs_a_plain_port() {
         let plain = TABLE.replace(" }", ", replication = false }");
-        assert_eq!(watched("", &plain), ["incomplete-tls"]);
+        assert_eq!(check_with_sentinels("", &plain), ["incomplete-tls"]);
         let both = TABLE.replace(" }", ", replication = false, port = 6380 }");
-        assert!(watched("", &both).is_empty());
+        assert!(check_with_sentinels("", &both).is_empty());
     }
 
     #[test]
     fn a_build_without_tls_is_one_finding() {
         for version in ["6.2", "7.0", "7.2", "8.0"] {
             let text = super::RULE.passing().spec.replace("7.2", version);
-            let codes = rule_names(&format!("{text}build = {{ tls = false }}\n"));
-            assert_eq!(codes, ["incomplete-tls"], "{version}");
+            let rules = rule_names(&format!("{text}build = {{ tls = false }}\n"));
+            assert_eq!(rules, ["incomplete-tls"], "{version}");
         }
     }
 
     #[test]
     fn an_authority_is_needed_for_replication_too() {
         let table = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }\n";
-        assert_eq!(watched(TABLE, table), ["incomplete-tls"]);
+        assert_eq!(check_with_sentinels(TABLE, table), ["incomplete-tls"]);
     }
 }

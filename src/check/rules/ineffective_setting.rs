@@ -1,4 +1,4 @@
-//! The rule `ineffective-setting`.
+//! Detects cluster settings outside a cluster, and settings that a cluster ignores.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
@@ -14,20 +14,20 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         if servers.has_invalid(&["cluster-enabled"]) {
             continue;
         }
-        let own = deployment.nodes.iter().flat_map(|node| node.own.list());
-        for setting in deployment.shared.list().chain(own) {
-            let (Origin::Deployment(place) | Origin::Node(place)) = setting.origin else { continue };
+        let per_node = deployment.nodes.iter().flat_map(|node| node.own.list());
+        for setting in deployment.shared.list().chain(per_node) {
+            let (Origin::Deployment(span) | Origin::Node(span)) = setting.origin else { continue };
             // Specs based on a packaged redis.conf are full of lines that only repeat the default.
             if servers.says_the_default(setting) {
                 continue;
             }
-            let Some(why) = ineffective(&servers, setting) else { continue };
-            let title = format!("`{}` has no effect in {servers}: {}", setting.name, why.because);
-            let finding = Diagnostic::new(RULE, place, title);
-            let finding = why.note.into_iter().fold(finding, Diagnostic::note);
-            let finding = match why.help {
+            let Some(no_effect) = check_setting(&servers, setting) else { continue };
+            let title = format!("`{}` has no effect in {servers}: {}", setting.name, no_effect.reason);
+            let finding = Diagnostic::new(RULE, span, title);
+            let finding = no_effect.note.into_iter().fold(finding, Diagnostic::note);
+            let finding = match no_effect.help {
                 Some(help) => finding.help(help),
-                None => finding.help("remove it").fix_by_removing(place),
+                None => finding.help("remove it").fix_by_removing(span),
             };
             findings.push(
                 match deployment.spec.topology {
@@ -41,61 +41,63 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Why a setting has no effect, and what to do instead.
-struct Why {
-    because: &'static str,
+struct NoEffect {
+    reason: &'static str,
     /// `None` if the line can simply be removed.
     help: Option<Help>,
     note: Option<&'static str>,
 }
 
-fn ineffective(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
+fn check_setting(servers: &Servers<'_>, setting: &Setting) -> Option<NoEffect> {
     let directive = setting.directive?;
     if !servers.in_cluster() {
         let is_cluster = servers.nodes.iter().any(|node| servers.on(node).is("cluster-enabled", true));
-        let of_clusters = directive.group == Group::Cluster && directive.owner == Owner::Operator;
-        return (of_clusters && !is_cluster && directive.name != "cluster-enabled").then_some(Why {
-            because: "it is not a cluster",
-            help: match directive.name {
-                "cluster-replica-no-failover" => Some(Help::new(
-                    "use the setting that Sentinel reads",
-                    Suggestion::set("replica-priority", 0),
-                )),
-                "cluster-databases" => Some("write `databases` instead".into()),
-                _ => None,
+        let is_cluster_setting = directive.group == Group::Cluster && directive.owner == Owner::Operator;
+        return (is_cluster_setting && !is_cluster && directive.name != "cluster-enabled").then_some(
+            NoEffect {
+                reason: "it is not a cluster",
+                help: match directive.name {
+                    "cluster-replica-no-failover" => Some(Help::new(
+                        "use the setting that Sentinel reads",
+                        Suggestion::set("replica-priority", 0),
+                    )),
+                    "cluster-databases" => Some("write `databases` instead".into()),
+                    _ => None,
+                },
+                note: None,
             },
-            note: None,
-        });
+        );
     }
     match directive.name {
-        "replica-priority" => Some(Why {
-            because: "only Sentinel reads it",
+        "replica-priority" => Some(NoEffect {
+            reason: "only Sentinel reads it",
             help: Some(Help::new(
                 "remove it, or keep the node from being promoted",
                 Suggestion::set("cluster-replica-no-failover", true),
             )),
             note: Some("a cluster promotes the replica with the newest data, even one with priority 0"),
         }),
-        "databases" => databases(servers, setting),
+        "databases" => check_databases(servers, setting),
         _ => None,
     }
 }
 
-fn databases(servers: &Servers<'_>, setting: &Setting) -> Option<Why> {
+fn check_databases(servers: &Servers<'_>, setting: &Setting) -> Option<NoEffect> {
     let Assigned::Value(Value::Integer(number)) = setting.value else { return None };
     if number <= 1 || super::many_databases::is_reported(servers, "databases", number) {
         return None;
     }
-    let own = directive(servers.target, "cluster-databases")
+    let has_cluster_databases = directive(servers.target, "cluster-databases")
         .is_some_and(|own| own.at(servers.target.versions.first).is_some());
-    Some(if own {
-        Why {
-            because: "in a cluster, `cluster-databases` sets the number, by default 1",
+    Some(if has_cluster_databases {
+        NoEffect {
+            reason: "in a cluster, `cluster-databases` sets the number, by default 1",
             help: Some("write `cluster-databases`, or remove it".into()),
             note: Some("by default, SELECT 1 is refused: \"DB index is out of range\""),
         }
     } else {
-        Why {
-            because: "a cluster has one database",
+        NoEffect {
+            reason: "a cluster has one database",
             help: None,
             note: Some("SELECT 1 is refused: \"SELECT is not allowed in cluster mode\""),
         }

@@ -1,4 +1,4 @@
-//! The rule `invalid-keyspace`.
+//! Detects keyspaces whose type, strategy or tags do not fit each other or their deployment.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -10,14 +10,14 @@ rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for (keyspace, deployment) in model.stored() {
-        let mut report = |span, what: &str, help: &str| {
-            let title = format!("`{}` {what}", keyspace.name.value);
+        let mut report = |span, problem: &str, help: &str| {
+            let title = format!("`{}` {problem}", keyspace.name.value);
             findings.push(Diagnostic::new(RULE, span, title).help(help).of(&deployment.name));
         };
         let (kind, strategy) = (keyspace.kind, keyspace.strategy);
         if keyspace.is_cached() && !matches!(kind.value, DataType::String | DataType::Hash) {
-            let what = format!("is a {}, but {} needs a string or a hash", kind.name(), strategy.name());
-            report(strategy.span, &what, "write `strategy = \"none\"`, and send your own commands");
+            let problem = format!("is a {}, but {} needs a string or a hash", kind.name(), strategy.name());
+            report(strategy.span, &problem, "write `strategy = \"none\"`, and send your own commands");
         }
         if kind.value == DataType::Json && !deployment.target.build.has(Feature::Json) {
             report(
@@ -26,8 +26,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "if the servers load it, write `build.modules = [\"json\"]`",
             );
         }
-        let is_alone = deployment.complete && deployment.invalid.is_empty() && !deployment.has_replicas();
-        if let Some(waits) = keyspace.spec.wait_for_replica.filter(|waits| waits.value && is_alone) {
+        let has_no_replicas =
+            deployment.complete && deployment.invalid.is_empty() && !deployment.has_replicas();
+        if let Some(waits) = keyspace.spec.wait_for_replica.filter(|waits| waits.value && has_no_replicas) {
             report(waits.span, "waits for a replica, but there is none", "remove it, or add replicas");
         }
         if keyspace.is_cached()
@@ -40,7 +41,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         for tag in &keyspace.tags {
             if !keyspace.is_cached() {
                 report(tag.key.span, "has a tag, but no strategy that uses it", "remove the tag");
-            } else if tag.key.parameters().any(|own| keyspace.key.parameters().all(|other| other != own)) {
+            } else if tag
+                .key
+                .parameters()
+                .any(|parameter| keyspace.key.parameters().all(|other| other != parameter))
+            {
                 let help = format!("use the names and types of `{}`", keyspace.key.value);
                 report(tag.key.span, "has a tag with a parameter that its key lacks", &help);
             }

@@ -1,4 +1,4 @@
-//! The rule `invalid-lint`.
+//! Detects entries of `[lints]` that name an unknown rule, or one whose level cannot change.
 
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, nearest};
@@ -8,9 +8,9 @@ use crate::spec::{Lint, Named};
 rule!("invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, lints) in tables(model) {
+    for (deployment, lints) in lint_tables(model) {
         for entry in lints.entries() {
-            if let Some(finding) = judge(&entry.name) {
+            if let Some(finding) = validate_name(&entry.name) {
                 findings.push(match deployment {
                     Some(name) => finding.of(name),
                     None => finding,
@@ -21,19 +21,21 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Every table of lint levels, with the deployment or set of sentinels that it belongs to.
-pub(in crate::check) fn tables(model: &Model) -> impl Iterator<Item = (Option<Owner<&str>>, &Named<Lint>)> {
+pub(in crate::check) fn lint_tables(
+    model: &Model,
+) -> impl Iterator<Item = (Option<Owner<&str>>, &Named<Lint>)> {
     let deployments = model.deployments.iter().map(|d| (Some(Owner::from(&d.name)), &d.spec.lints));
     let memcached = model.memcached.iter().map(|d| (Some(Owner::from(&d.name)), &d.spec.lints));
     let sentinels = model.sentinels.iter().map(|s| (Some(Owner::Sentinels(s.name.as_str())), &s.spec.lints));
     std::iter::once((None, &model.lints)).chain(deployments).chain(memcached).chain(sentinels)
 }
 
-fn judge(name: &At<String>) -> Option<Diagnostic> {
+fn validate_name(name: &At<String>) -> Option<Diagnostic> {
     if RuleGroup::from_name(name).is_some() {
         return None;
     }
-    let known = Rule::all().find(|code| code.name == name.value);
-    match known.map(|code| code.is_lint()) {
+    let known = Rule::all().find(|rule| rule.name == name.value);
+    match known.map(|rule| rule.is_lint()) {
         Some(true) => None,
         Some(false) if known.is_some_and(|rule| rule.needs == Needs::Measurements) => {
             let title = format!("`[lints]` cannot change the level of `{}`", name.value);
@@ -50,11 +52,13 @@ fn judge(name: &At<String>) -> Option<Diagnostic> {
         }
         None => {
             let title = format!("there is no rule `{}`", name.value);
-            let lints = Rule::all().filter(|code| code.is_lint()).map(|code| code.name);
+            let lints = Rule::all().filter(|rule| rule.is_lint()).map(|rule| rule.name);
             let lints = lints.chain(RuleGroup::iter().map(|group| group.name()));
             let finding = Diagnostic::new(RULE, name.span, title);
             Some(match nearest(name, lints) {
-                Some(near) => finding.help(format!("did you mean `{near}`?")).guess(name.span, near),
+                Some(suggestion) => {
+                    finding.help(format!("did you mean `{suggestion}`?")).guess(name.span, suggestion)
+                }
                 None => finding.help("`cachewright check --list-rules` lists the rules"),
             })
         }

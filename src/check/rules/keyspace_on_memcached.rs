@@ -1,4 +1,4 @@
-//! The rule `keyspace-on-memcached`.
+//! Detects keyspaces on memcached that need features of Redis.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -10,14 +10,14 @@ rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for keyspace in model.memcached.iter().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
         let (kind, strategy, spec) = (keyspace.kind, keyspace.strategy, &keyspace.spec);
-        let lacks = [
+        let unsupported = [
             (kind.value != DataType::String).then_some((kind.span, "only stores strings")),
             (strategy.value == Strategy::WriteBehind).then_some((strategy.span, "would lose queued writes")),
             spec.atomic_with.as_ref().map(|names| (names.span, "has no transactions")),
             spec.wait_for_replica.filter(|waits| waits.value).map(|waits| (waits.span, "has no replicas")),
         ];
-        for (span, what) in lacks.into_iter().flatten() {
-            let title = format!("`{}` is on memcached, which {what}", keyspace.name.value);
+        for (span, limitation) in unsupported.into_iter().flatten() {
+            let title = format!("`{}` is on memcached, which {limitation}", keyspace.name.value);
             let help = "remove this line, or move the keyspace to Redis or Valkey";
             findings.push(Diagnostic::new(RULE, span, title).help(help).of(&keyspace.deployment));
         }

@@ -1,4 +1,4 @@
-//! The rule `keyspace-without-ttl`.
+//! Detects cached keyspaces whose entries never expire.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -8,7 +8,8 @@ rule!("keyspace-without-ttl", group: Keyspaces, level: Warning, enabled: ByDefau
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|keyspace| keyspace.spec.ttl.is_none()) {
-        let deployment = model.deployments.iter().find(|one| one.name.value == keyspace.deployment.value);
+        let deployment =
+            model.deployments.iter().find(|candidate| candidate.name.value == keyspace.deployment.value);
         if keyspace.is_cached() || deployment.is_none_or(Deployment::is_cache) {
             let title = format!("the entries of `{}` are cached forever", keyspace.name.value);
             let help = if keyspace.is_cached() {

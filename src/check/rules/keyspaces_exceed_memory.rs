@@ -1,4 +1,4 @@
-//! The rule `keyspaces-exceed-memory`.
+//! Detects deployments whose keyspaces are estimated to need more than the memory limit.
 
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics};
@@ -13,7 +13,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             Running::each(Servers::of_deployment(deployment)).filter_map(|node| node.number("maxmemory"));
         let lowest = limits.filter_map(|limit| u64::try_from(limit).ok()).filter(|limit| *limit > 0).min();
         findings.extend(
-            lowest.and_then(|limit| exceeded(model, &deployment.name, limit, deployment.primaries())),
+            lowest.and_then(|limit| check_deployment(model, &deployment.name, limit, deployment.primaries())),
         );
     }
     for deployment in model.memcached.iter().filter(|deployment| deployment.invalid.is_empty()) {
@@ -22,17 +22,23 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         });
         let lowest = megabytes.min().map(|megabytes| u64::from(megabytes) << 20);
         findings.extend(
-            lowest.and_then(|limit| exceeded(model, &deployment.name, limit, deployment.nodes.len())),
+            lowest.and_then(|limit| check_deployment(model, &deployment.name, limit, deployment.nodes.len())),
         );
     }
 }
 
-fn exceeded(model: &Model, deployment: &At<String>, limit: u64, servers: usize) -> Option<Diagnostic> {
-    let sized: Vec<_> = model.keyspaces_in(deployment).filter_map(|one| Some((one, one.memory()?))).collect();
-    let on_one = sized.iter().map(|(one, (bytes, _))| {
-        bytes / one.spec.entries.map_or(1, |entries| entries.unsigned_abs()).min(servers as u64).max(1)
+fn check_deployment(
+    model: &Model,
+    deployment: &At<String>,
+    limit: u64,
+    servers: usize,
+) -> Option<Diagnostic> {
+    let sized: Vec<_> =
+        model.keyspaces_in(deployment).filter_map(|keyspace| Some((keyspace, keyspace.memory()?))).collect();
+    let per_server = sized.iter().map(|(keyspace, (bytes, _))| {
+        bytes / keyspace.spec.entries.map_or(1, |entries| entries.unsigned_abs()).min(servers as u64).max(1)
     });
-    let needed = on_one.fold(0, u64::saturating_add);
+    let needed = per_server.fold(0, u64::saturating_add);
     let title = format!(
         "the keyspaces of `{}` need about {} on a server that has {}",
         deployment.value,
@@ -42,10 +48,8 @@ fn exceeded(model: &Model, deployment: &At<String>, limit: u64, servers: usize) 
     let mut finding = Diagnostic::new(RULE, deployment.span, title)
         .help("add memory or servers, or store less")
         .of(deployment);
-    finding.notes.extend(
-        sized
-            .iter()
-            .map(|(one, (bytes, terms))| format!("`{}`: {terms} = {}", one.name.value, rounded(*bytes))),
-    );
+    finding.notes.extend(sized.iter().map(|(keyspace, (bytes, formula))| {
+        format!("`{}`: {formula} = {}", keyspace.name.value, rounded(*bytes))
+    }));
     (needed > limit).then_some(finding)
 }

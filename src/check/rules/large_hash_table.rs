@@ -1,6 +1,6 @@
-//! The rule `large-hash-table`.
+//! Detects a `hashpower` that makes memcached's hash table larger than its memory limit.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -8,13 +8,12 @@ use crate::servers::value::rounded;
 
 rule!("large-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// Bytes of an entry.
-const ENTRY: u64 = 8;
+const BUCKET_BYTES: u64 = 8;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((power, place)) = server.given_number("hashpower") else { continue };
-        let table = u32::try_from(power).ok().and_then(|power| ENTRY.checked_shl(power));
+        let Some((power, span)) = server.explicit_number("hashpower") else { continue };
+        let table = u32::try_from(power).ok().and_then(|power| BUCKET_BYTES.checked_shl(power));
         let limit = server
             .number("memory-limit")
             .and_then(|limit| u64::try_from(limit).ok())
@@ -30,7 +29,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             rounded(limit)
         );
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help("remove the line: the table grows by itself")
                 .note("the table does not count towards `memory-limit`")
                 .of(server.name()),

@@ -1,4 +1,4 @@
-//! The rule `large-values`.
+//! Detects keyspaces with values so large that each read delays other clients.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -7,10 +7,13 @@ use crate::spec::DataType;
 
 rule!("large-values", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
+/// Sending this much takes about a millisecond at 1 Gbit/s.
+const MAX_VALUE_BYTES: u64 = 100 << 10;
+
 fn check(model: &Model, findings: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|one| one.is_cached() || one.kind.value == DataType::String)
     {
-        if let Some(size) = keyspace.spec.value_size.filter(|size| size.value.0 > 100 << 10) {
+        if let Some(size) = keyspace.spec.value_size.filter(|size| size.value.0 > MAX_VALUE_BYTES) {
             let title = format!("each read of `{}` moves more than 100 KB", keyspace.name.value);
             let help = "cache the parts that are needed separately, or compress the value";
             findings.push(Diagnostic::new(RULE, size.span, title).help(help).of(&keyspace.deployment));

@@ -1,4 +1,4 @@
-//! The rule `listens-everywhere`.
+//! Detects a `bind` with a wildcard address.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -9,7 +9,7 @@ rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, need
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let everywhere = |setting: &&crate::model::Setting| match &setting.value {
+        let has_wildcard = |setting: &&crate::model::Setting| match &setting.value {
             Assigned::Value(Value::Addresses(addresses)) => addresses.iter().any(|address| {
                 let address = address.strip_prefix(b"-").unwrap_or(address);
                 [&b"*"[..], b"0.0.0.0", b"::", b"::*"].contains(&address)
@@ -17,12 +17,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             _ => false,
         };
         let mut nodes = deployment.nodes.iter();
-        let bind = nodes.find_map(|node| deployment.setting(node, "bind").filter(everywhere));
-        let Some(place) = bind.and_then(|setting| setting.origin.span()) else { continue };
+        let bind = nodes.find_map(|node| deployment.setting(node, "bind").filter(has_wildcard));
+        let Some(span) = bind.and_then(|setting| setting.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` listens on all addresses of its hosts");
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help("remove `bind`: cachewright sets it to the host's address")
                 .of(name),
         );
@@ -35,8 +35,8 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default() {
-        let asked = &super::RULE.failing().spec;
-        assert_eq!(rule_names(&asked.replace("listens-everywhere = \"warn\"", "")), [""; 0]);
-        assert_eq!(rule_names(&asked.replace("\"*\"", "\"10.0.1.11 -::1\"")), [""; 0]);
+        let enabled = &super::RULE.failing().spec;
+        assert_eq!(rule_names(&enabled.replace("listens-everywhere = \"warn\"", "")), [""; 0]);
+        assert_eq!(rule_names(&enabled.replace("\"*\"", "\"10.0.1.11 -::1\"")), [""; 0]);
     }
 }

@@ -1,6 +1,6 @@
-//! The rule `logs-every-command`.
+//! Detects a memcached verbosity of 2 or more, which logs every command with its key.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -9,12 +9,12 @@ rule!("logs-every-command", group: Memcached, level: Warning, enabled: ByDefault
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((_, place)) = server.given_number("verbose").filter(|(level, _)| *level > 1) else {
+        let Some((_, span)) = server.explicit_number("verbose").filter(|(level, _)| *level > 1) else {
             continue;
         };
         let title = format!("`{}` logs every command with its key", server.name());
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help("write 1, or remove the line; to debug, send `verbosity 2` to the server")
                 .of(server.name()),
         );

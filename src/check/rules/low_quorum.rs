@@ -1,6 +1,6 @@
-//! The rule `low-quorum`.
+//! Detects a quorum below the majority, with which a minority of sentinels can start a failover.
 
-use crate::check::failover::{declared, listed_at, majority, watched};
+use crate::check::failover::{majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -8,10 +8,10 @@ use crate::model::Model;
 rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, watch, set) in watched(model) {
-        let sentinels = declared(set);
-        let most = majority(sentinels);
-        let low = usize::try_from(watch.quorum.value).is_ok_and(|quorum| (2..most).contains(&quorum));
+    for (deployment, watch, set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(set);
+        let suggested = majority(sentinels);
+        let low = usize::try_from(watch.quorum.value).is_ok_and(|quorum| (2..suggested).contains(&quorum));
         if !low {
             continue;
         }
@@ -19,10 +19,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let title = format!("{quorum} of {sentinels} sentinels can replace a healthy primary of `{name}`");
         findings.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(listed_at(set), "the sentinels")
-                .help(format!("write `{most}`, a majority"))
+                .related(sentinel_hosts_span(set), "the sentinels")
+                .help(format!("write `{suggested}`, a majority"))
                 .note("the others vote for a failover whether or not they can reach the primary")
-                .guess(watch.quorum.span, most.to_string())
+                .guess(watch.quorum.span, suggested.to_string())
                 .of(name),
         );
     }
@@ -35,10 +35,11 @@ mod tests {
     #[test]
     fn quorums_from_two_up_to_the_majority_are_reported() {
         let spec = &super::RULE.failing().spec;
-        let of = |quorum: i64| rule_names(&spec.replace("quorum = 2", &format!("quorum = {quorum}")));
-        assert_eq!(of(1), ["quorum-of-one"]);
-        assert_eq!(of(2), ["low-quorum"]);
-        assert_eq!(of(3), [""; 0]);
+        let check_quorum =
+            |quorum: i64| rule_names(&spec.replace("quorum = 2", &format!("quorum = {quorum}")));
+        assert_eq!(check_quorum(1), ["quorum-of-one"]);
+        assert_eq!(check_quorum(2), ["low-quorum"]);
+        assert_eq!(check_quorum(3), [""; 0]);
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The rule `majority-in-one-place`.
 
-use crate::check::access::{Reach, reach_of};
+use crate::check::access::{Reach, address_reach};
 use crate::check::failover::{
-    Domain, FEWEST_SENTINELS, GroupsByHost, Promise, domains, listed_at, majority, may_be_promoted, may_lead,
-    promise,
+    FailureDomain, FaultTolerance, GroupsByHost, MIN_SENTINELS, can_be_primary, can_be_promoted,
+    failure_domains, fault_tolerance, majority, sentinel_hosts_span,
 };
+use crate::check::nodes::sentinel_set;
 use crate::check::rule;
-use crate::check::running::watching;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, SentinelSet, Shard, Topology};
 use crate::spec::Survives;
@@ -21,46 +21,46 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 /// Hosts are checked before zones, because they are more specific.
 fn in_one_place(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let promise = promise(deployment);
-    if promise == Promise::Nothing {
+    let promise = fault_tolerance(deployment);
+    if promise == FaultTolerance::Nothing {
         return None;
     }
-    let groups = GroupsByHost::of(deployment);
+    let groups = GroupsByHost::new(deployment);
     let found = |kind: Survives| {
-        domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
+        failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
             Topology::Sentinel { watch, .. } => {
-                sentinels(deployment, watching(model, &watch.set)?, domain, kind, promise)
+                sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, promise)
             }
             // `does-not-survive` checks what a deployment promises to survive.
-            Topology::Cluster { shards } if promise == Promise::Undeclared => {
+            Topology::Cluster { shards } if promise == FaultTolerance::Undeclared => {
                 whole_cluster(model, deployment, domain, kind)
                     .or_else(|| primaries(deployment, shards, &groups, domain, kind))
             }
             _ => None,
         })
     };
-    let zones = (promise == Promise::Undeclared).then_some(Survives::Zone);
+    let zones = (promise == FaultTolerance::Undeclared).then_some(Survives::Zone);
     [Some(Survives::Host), zones].into_iter().flatten().find_map(found)
 }
 
 fn sentinels(
     deployment: &Deployment,
     set: &SentinelSet,
-    domain: &Domain<'_>,
+    domain: &FailureDomain<'_>,
     kind: Survives,
-    promise: Promise,
+    promise: FaultTolerance,
 ) -> Option<Diagnostic> {
     let all = set.nodes.len();
-    let inside = set.nodes.iter().filter(|sentinel| domain.holds(sentinel)).count();
-    if all < FEWEST_SENTINELS || all - inside >= majority(all) {
+    let inside = set.nodes.iter().filter(|sentinel| domain.contains(sentinel)).count();
+    if all < MIN_SENTINELS || all - inside >= majority(all) {
         return None;
     }
-    let mut leaders = deployment.nodes.iter().filter(|node| may_lead(deployment, node));
-    let inside_node = leaders.clone().find(|node| domain.holds(node));
-    let elsewhere = leaders.any(|node| !domain.holds(node));
+    let mut leaders = deployment.nodes.iter().filter(|node| can_be_primary(deployment, node));
+    let inside_node = leaders.clone().find(|node| domain.contains(node));
+    let elsewhere = leaders.any(|node| !domain.contains(node));
     let name = &deployment.name.value;
     let (title, note) = match inside_node {
-        Some(node) if elsewhere && promise == Promise::Undeclared => (
+        Some(node) if elsewhere && promise == FaultTolerance::Undeclared => (
             format!(
                 "{} takes down {inside} of {all} sentinels and `{}` of `{name}`, so there is no failover",
                 domain.failure(),
@@ -77,7 +77,7 @@ fn sentinels(
         ),
         Some(_) => return None,
     };
-    let finding = Diagnostic::new(RULE, listed_at(set), title)
+    let finding = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
         .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
         .note(format!("a failover needs {} of {all} votes; {note}", majority(all)));
     Some(or_survive_less(finding, kind).of(name))
@@ -87,12 +87,12 @@ fn sentinels(
 fn whole_cluster(
     model: &Model,
     deployment: &Deployment,
-    domain: &Domain<'_>,
+    domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
     let host = deployment.nodes.first()?.host;
-    let whole = kind == Survives::Host && deployment.nodes.iter().all(|node| domain.holds(node));
-    if !whole || reach_of(model.machine(host)) == Reach::Host {
+    let whole = kind == Survives::Host && deployment.nodes.iter().all(|node| domain.contains(node));
+    if !whole || address_reach(model.machine(host)) == Reach::Host {
         return None;
     }
     let (name, host) = (&deployment.name.value, &model.host(host).name.value);
@@ -111,18 +111,18 @@ fn primaries(
     deployment: &Deployment,
     shards: &[Shard],
     groups: &GroupsByHost<'_>,
-    domain: &Domain<'_>,
+    domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
-    let (all, inside) = (shards.len(), groups.primaries(domain));
+    let (all, inside) = (shards.len(), groups.primaries_in(domain));
     if all < super::too_few_masters::FEWEST || all - inside >= majority(all) {
         return None;
     }
     let node = |at: &usize| deployment.nodes.get(*at);
-    let failed = |shard: &&Shard| node(&shard.primary).is_some_and(|primary| domain.holds(primary));
+    let failed = |shard: &&Shard| node(&shard.primary).is_some_and(|primary| domain.contains(primary));
     let waits = |shard: &Shard| {
         let mut replicas = shard.replicas.iter().filter_map(node);
-        replicas.any(|replica| !domain.holds(replica) && may_be_promoted(deployment, replica))
+        replicas.any(|replica| !domain.contains(replica) && can_be_promoted(deployment, replica))
     };
     shards.iter().filter(failed).find(|shard| waits(shard))?;
     let name = &deployment.name.value;

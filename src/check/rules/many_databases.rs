@@ -1,7 +1,7 @@
 //! The rule `many-databases`.
 
+use crate::check::nodes::group_by_span;
 use crate::check::rule;
-use crate::check::running::faults;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers};
 use crate::servers::catalog::{Engine, Version};
@@ -65,7 +65,7 @@ fn too_many(servers: &Servers<'_>, cost: &Cost) -> Diagnostics {
         let number = running.integer(cost.name)?;
         is_reported(servers, cost.name, number).then(|| running.place_or_node(cost.name))
     };
-    for (place, nodes) in faults(*servers, many) {
+    for (place, nodes) in group_by_span(*servers, many) {
         let Some(number) = nodes.first().and_then(|running| running.integer(cost.name)) else { continue };
         let title = format!("`{}` of {servers} is {number}, and even empty databases have a cost", cost.name);
         findings.push(

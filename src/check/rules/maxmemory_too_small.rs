@@ -1,8 +1,8 @@
 //! The rule `maxmemory-too-small`.
 
 use crate::check::footprint::shards;
+use crate::check::nodes::matching_nodes;
 use crate::check::rule;
-use crate::check::running::those;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::value::rounded;
@@ -18,7 +18,7 @@ const EMPTY_IN_CLUSTER: u64 = 1400 << 10;
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
-        if those(servers, |running| lacking(running, true).is_some()).is_empty() {
+        if matching_nodes(servers, |running| lacking(running, true).is_some()).is_empty() {
             continue;
         }
         let mut reported: Vec<Span> = Vec::new();

@@ -1,7 +1,7 @@
 //! The rule `memcached-everywhere`.
 
 use crate::check::access::Reach;
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -9,7 +9,7 @@ use crate::model::Model;
 rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| !server.asks_who_it_is()) {
+    for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
         let Some(listen) = server.listens_everywhere() else { continue };
         if server.reach(model) == Some(Reach::Internet) {
             continue;
@@ -17,7 +17,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let host = model.host(server.node.host);
         let title = format!("`{}` needs no login and listens on every network of its hosts", server.name());
         findings.push(
-            Diagnostic::new(RULE, server.place(listen), title)
+            Diagnostic::new(RULE, server.span(listen), title)
                 .related(host.address.span, "without the line, it only listens here and on loopback")
                 .help("remove `listen`, or list the addresses you need")
                 .of(server.name()),

@@ -1,6 +1,6 @@
 //! The rule `memory-below-slab-classes`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -14,7 +14,7 @@ const MOST: i64 = 63;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((megabytes, place)) = server.given_number("memory-limit") else { continue };
+        let Some((megabytes, place)) = server.explicit_number("memory-limit") else { continue };
         let Some(classes) = classes(&server).filter(|classes| (1..*classes).contains(&megabytes)) else {
             continue;
         };
@@ -33,15 +33,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 /// How many classes a server creates when it starts.
 fn classes(server: &MemcachedServer<'_>) -> Option<i64> {
-    if server.given("slab_sizes").is_some() || server.given("slab_chunk_max").is_some() {
+    if server.option("slab_sizes").is_some() || server.option("slab_chunk_max").is_some() {
         return None;
     }
-    let factor: f64 = match server.given("slab-growth-factor") {
+    let factor: f64 = match server.option("slab-growth-factor") {
         Some(option) => option.text()?.parse().ok()?,
         None => server.facts("slab-growth-factor")?.default?.parse().ok()?,
     };
     let least = i32::try_from(server.number("slab-min-size")?).ok()?;
-    let largest = if server.given("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
+    let largest = if server.option("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
     let (mut size, mut classes) = (HEADER + f64::from(least), 1);
     while classes < MOST && size < largest / factor {
         size = (size / 8.0).ceil() * 8.0 * factor;

@@ -1,6 +1,6 @@
 //! The rule `memory-overcommitted`, and what it shares with `peak-above-memory`.
 
-use crate::check::footprint::{Footprint, Term, footprints};
+use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Rule, listed};
 use crate::model::Model;
@@ -15,18 +15,20 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     let over = footprints(model).into_iter().filter(is_overcommitted).collect();
     for (footprint, others) in group_identical(over) {
         let host = &model.host(footprint.host).name.value;
-        let (has, takes) = (footprint.memory.value, footprint.sum(Term::is_declared));
+        let (has, takes) = (footprint.memory.value, footprint.sum(MemoryUse::is_declared));
         let title = format!(
             "`{host}` has {} of memory, but the limits of its servers add up to {}",
             rounded(has),
             rounded(takes)
         );
         let mut finding = about(model, RULE, &footprint, &others, title);
-        let limits = footprint.items.iter().filter(|item| item.term.is_declared());
-        for (item, place) in limits.filter_map(|item| Some((item, item.place?))).take(MOST_PLACES) {
+        let limits = footprint.items.iter().filter(|item| item.kind.is_declared());
+        for (item, place) in limits.filter_map(|item| Some((item, item.span?))).take(MOST_PLACES) {
             let each = if item.count == 1 { String::new() } else { format!(" each, {} of them", item.count) };
-            finding =
-                finding.related(place, format!("`{}` may take {}{each}", item.owner, rounded(item.each)));
+            finding = finding.related(
+                place,
+                format!("`{}` may take {}{each}", item.owner, rounded(item.bytes_per_server)),
+            );
         }
         findings.push(
             finding
@@ -34,14 +36,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "lower these limits by {} in total, or move a server to another machine",
                     rounded(takes - has)
                 ))
-                .note(format!("what counts:\n{}", footprint.table(Term::is_declared))),
+                .note(format!("what counts:\n{}", footprint.table(MemoryUse::is_declared))),
         );
     }
 }
 
 /// Whether the declared limits alone exceed the memory of the machine.
 pub(super) fn is_overcommitted(footprint: &Footprint<'_>) -> bool {
-    footprint.sum(Term::is_declared) > footprint.memory.value
+    footprint.sum(MemoryUse::is_declared) > footprint.memory.value
 }
 
 /// Groups identical machines: the first of each kind, and the others.

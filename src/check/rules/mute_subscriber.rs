@@ -1,6 +1,6 @@
 //! The rule `mute-subscriber`.
 
-use crate::check::access::{has_invalid, shown};
+use crate::check::access::{format_acl_rule, has_invalid_auth_settings};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
@@ -12,7 +12,7 @@ rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: 
 const COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         if deployment.channels_open() {
             continue;
         }
@@ -36,7 +36,7 @@ fn mute(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         }
         _ => false,
     })?;
-    let (name, word) = (&user.name.value, shown(&granting.value));
+    let (name, word) = (&user.name.value, format_acl_rule(&granting.value));
     let title = format!("`{name}` has `{word}` but cannot use any channel: its rules have no `&` pattern");
     Some(
         Diagnostic::new(RULE, granting.span, title)

@@ -1,6 +1,6 @@
 //! The rule `no-free-connection`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -14,7 +14,7 @@ const OWN: i64 = 3;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let limit = server.given_number("conn-limit");
+        let limit = server.explicit_number("conn-limit");
         let (Some((limit, place)), Some(threads)) = (limit, server.number("threads")) else { continue };
         let needed = threads.saturating_mul(EACH).saturating_add(OWN);
         if limit >= needed {
@@ -27,8 +27,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let mut finding = Diagnostic::new(RULE, place, title)
             .help("write that number plus the most clients you expect; 1024 is the default")
             .note("memcached does not start: \"Too many open files\"");
-        if let Some(option) = server.given("threads") {
-            finding = finding.related(server.place(option), "the workers");
+        if let Some(option) = server.option("threads") {
+            finding = finding.related(server.span(option), "the workers");
         }
         findings.push(finding.of(server.name()));
     }

@@ -1,6 +1,6 @@
 //! The rule `no-key-isolation`.
 
-use crate::check::access::{has_invalid, some};
+use crate::check::access::{has_invalid_auth_settings, short_list};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, User};
@@ -8,7 +8,7 @@ use crate::model::{Model, User};
 rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let everywhere = |user: &&User| {
             let rights = deployment.rights(user);
             let writes = rights.may("set", None) || rights.may("hset", None) || rights.may("del", None);
@@ -18,7 +18,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let users: Vec<&User> = deployment.users.iter().filter(everywhere).collect();
         let [first, second, ..] = users.as_slice() else { continue };
         let names: Vec<String> = users.iter().map(|user| user.name.value.clone()).collect();
-        let title = format!("{} can write each other's keys", some(&names));
+        let title = format!("{} can write each other's keys", short_list(&names));
         findings.push(
             Diagnostic::new(RULE, second.name.span, title)
                 .related(first.name.span, "this user too")

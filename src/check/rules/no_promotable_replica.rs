@@ -1,6 +1,6 @@
 //! The rule `no-promotable-replica`.
 
-use crate::check::failover::{Promise, groups, may_be_promoted, promise};
+use crate::check::failover::{FaultTolerance, can_be_promoted, fault_tolerance, replication_groups};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, Model, Node, Servers, Topology};
@@ -12,7 +12,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let servers = Servers::of_deployment(deployment);
         let unknown = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
         // `does-not-survive` checks what a deployment promises to survive.
-        let declared = promise(deployment) != Promise::Undeclared;
+        let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
         if !deployment.complete || declared || servers.has_invalid(&unknown) {
             continue;
         }
@@ -29,8 +29,8 @@ fn stuck(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
     let nodes = |replicas: Vec<usize>| -> Vec<&Node> {
         replicas.iter().filter_map(|replica| deployment.nodes.get(*replica)).collect()
     };
-    let groups = groups(deployment).into_iter().map(|(_, replicas)| nodes(replicas)).enumerate();
-    let stuck = |replicas: &[&Node]| !replicas.iter().any(|node| may_be_promoted(deployment, node));
+    let groups = replication_groups(deployment).into_iter().map(|(_, replicas)| nodes(replicas)).enumerate();
+    let stuck = |replicas: &[&Node]| !replicas.iter().any(|node| can_be_promoted(deployment, node));
     groups.filter(|(_, replicas)| !replicas.is_empty() && stuck(replicas)).collect()
 }
 
@@ -65,7 +65,7 @@ fn cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic>
     let name = &deployment.name.value;
     let stuck = stuck(deployment);
     let first = stuck.first()?.1.first()?;
-    let title = if stuck.len() == groups(deployment).len() {
+    let title = if stuck.len() == replication_groups(deployment).len() {
         format!("no replica of `{name}` takes over automatically: `cluster-replica-no-failover` is on")
     } else {
         let shards: Vec<String> = stuck.iter().map(|(at, _)| format!("shard {}", at + 1)).collect();

@@ -1,7 +1,7 @@
 //! The rule `no-slow-log`.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 
@@ -13,7 +13,7 @@ const LENGTH: &str = "slowlog-max-len";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), useless) {
+        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), useless) {
             findings.extend(finding(place, &nodes).map(|finding| finding.of(&deployment.name)));
         }
     }
@@ -28,7 +28,7 @@ fn useless(running: &Running<'_>) -> Option<Span> {
 
 fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let running = nodes.first()?;
-    let whose = whose(nodes);
+    let whose = describe_nodes(nodes);
     let (name, title, usual) = match running.number(THRESHOLD)? {
         0 => {
             (THRESHOLD, format!("the slow log of {whose} records every command, not only slow ones"), 10_000)

@@ -1,8 +1,8 @@
 //! The rule `nothing-expires`.
 
-use crate::check::access::{default_user, has_invalid, users_by_hand};
+use crate::check::access::{default_user, has_invalid_auth_settings, has_unmanaged_users};
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::catalog::Modules;
@@ -25,17 +25,19 @@ const GIVING: [&str; 10] = [
 ];
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
         if may_expire(deployment) {
             continue;
         }
-        for (place, nodes) in faults(Servers::of_deployment(deployment), volatile) {
+        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), volatile) {
             let Some(policy) = nodes.first().and_then(|running| running.word(POLICY)) else {
                 continue;
             };
-            let title =
-                format!("`{policy}` of {} finds no keys to evict: no user can set a TTL", whose(&nodes));
+            let title = format!(
+                "`{policy}` of {} finds no keys to evict: no user can set a TTL",
+                describe_nodes(&nodes)
+            );
             findings.push(
                 Diagnostic::new(RULE, place, title)
                     .related(users, "the first of the users")
@@ -57,7 +59,7 @@ fn volatile(running: &Running<'_>) -> Option<Span> {
 /// Whether any user can set a TTL, or could: the commands of modules and users set up by hand are not known.
 fn may_expire(deployment: &Deployment) -> bool {
     let modules = deployment.target.build.modules != Modules::NONE;
-    let by_hand = deployment.nodes.iter().any(|node| users_by_hand(deployment, node));
+    let by_hand = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
     let unread = deployment.users.iter().any(|user| !user.complete);
     let may = || {
         deployment.users.iter().any(|user| {

@@ -1,7 +1,7 @@
 //! The rule `open-memcached`.
 
 use crate::check::access::Reach;
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Origin};
@@ -10,7 +10,7 @@ rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: R
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported: Vec<Span> = Vec::new();
-    for server in MemcachedServer::all(model).filter(|server| !server.asks_who_it_is()) {
+    for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
         let name = &server.deployment.name;
         // Other rules report servers that are open to more than one network.
         let network = server.reach(model) == Some(Reach::Network) && server.listens_everywhere().is_none();
@@ -18,7 +18,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             continue;
         }
         reported.push(name.span);
-        let listen = server.given("listen").map(|option| option.origin);
+        let listen = server.option("listen").map(|option| option.origin);
         let address = listen.and_then(Origin::span).unwrap_or(server.node.span);
         findings.push(
             Diagnostic::new(

@@ -1,8 +1,8 @@
 //! The rule `open-server`.
 
 use crate::check::access::{
-    DEFAULT, Door, Reach, asks_for_certificates, default_user, door, has_invalid, is_harmless, is_protected,
-    reach,
+    Authentication, DEFAULT_USER, Reach, authentication, default_user, has_invalid_auth_settings,
+    is_harmless, is_protected, reach, requires_client_certificate,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span};
@@ -11,7 +11,7 @@ use crate::model::{Deployment, Model, Node};
 rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         findings.extend(open(model, deployment));
     }
 }
@@ -26,9 +26,9 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         return None;
     }
     let is_open = |node: &&Node| {
-        door(deployment, node) == Door::Open
+        authentication(deployment, node) == Authentication::NotRequired
             && !is_protected(deployment, node)
-            && !asks_for_certificates(deployment, node)
+            && !requires_client_certificate(deployment, node)
     };
     let reached = deployment.nodes.iter().filter(is_open).filter_map(|node| {
         let reach = reach(model, &deployment.shared, node)?;
@@ -58,7 +58,7 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
 fn closing(model: &Model, deployment: &Deployment) -> &'static str {
     if !model.has_spec {
         "set `requirepass`, or let it listen only where trusted clients are (`bind`)"
-    } else if deployment.spec.users.declares(DEFAULT) {
+    } else if deployment.spec.users.declares(DEFAULT_USER) {
         "remove `nopass` from the rules of `default` and give it `passwords`, or declare other users and remove `default`"
     } else if matches!(deployment.topology, crate::model::Topology::Standalone) {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"
@@ -71,7 +71,7 @@ fn closing(model: &Model, deployment: &Deployment) -> &'static str {
 fn because(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
     let protected = deployment.setting(node, "protected-mode");
     let off = protected.filter(|_| off(deployment, node)).and_then(|setting| setting.origin.span());
-    match (off, default_user(deployment).filter(|_| deployment.spec.users.declares(DEFAULT))) {
+    match (off, default_user(deployment).filter(|_| deployment.spec.users.declares(DEFAULT_USER))) {
         (_, Some(user)) => (
             user.name.span,
             "it needs no password, and can do more than show the server's state",

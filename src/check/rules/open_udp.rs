@@ -1,7 +1,7 @@
 //! The rule `open-udp`.
 
 use crate::check::access::Reach;
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::Model;
@@ -10,13 +10,13 @@ rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: S
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((port, place)) = server.given_number("udp-port").filter(|(port, _)| *port > 0) else {
+        let Some((port, place)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;
         };
         let Some(reach) = server.reach(model).filter(|reach| *reach > Reach::Host) else { continue };
         // With these it does not start, which another rule reports.
         let excluded = server.facts("udp-port").map_or(&[][..], |facts| facts.conflicts);
-        if excluded.iter().any(|other| server.given(other).is_some()) {
+        if excluded.iter().any(|other| server.option(other).is_some()) {
             continue;
         }
         let clients = if reach == Reach::Internet { "the internet" } else { "other hosts" };

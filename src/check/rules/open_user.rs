@@ -1,7 +1,8 @@
 //! The rule `open-user`.
 
 use crate::check::access::{
-    DEFAULT, Reach, asks_for_certificates, has_invalid, is_harmless, is_open, password_syntax, reach, shown,
+    DEFAULT_USER, Reach, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
+    password_syntax, reach, requires_client_certificate,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -11,10 +12,10 @@ use crate::servers::text::acl::AclRule;
 rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let reached = deployment.nodes.iter().any(|node| {
             let beyond = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
-            beyond && !asks_for_certificates(deployment, node)
+            beyond && !requires_client_certificate(deployment, node)
         });
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         if reached {
@@ -25,11 +26,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 fn open(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
-    if name == DEFAULT || !is_open(deployment, user) || is_harmless(deployment.rights(user)) {
+    if name == DEFAULT_USER || !is_passwordless(deployment, user) || is_harmless(deployment.rights(user)) {
         return None;
     }
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
-    let title = format!("anyone can log in as `{name}`: `{}` accepts any password", shown(&nopass.value));
+    let title =
+        format!("anyone can log in as `{name}`: `{}` accepts any password", format_acl_rule(&nopass.value));
     Some(
         Diagnostic::new(RULE, nopass.span, title)
             .help(format!("remove `nopass` and add `{}`", password_syntax(model)))

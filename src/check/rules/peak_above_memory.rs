@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::memory_overcommitted::{about, group_identical, is_overcommitted};
-use crate::check::footprint::{Footprint, Term, footprints};
+use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostics, listed};
 use crate::model::Model;
@@ -12,7 +12,7 @@ use crate::servers::value::rounded;
 rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let all = |_: Term| true;
+    let all = |_: MemoryUse| true;
     let over = footprints(model).into_iter().filter(|footprint| {
         let peak = footprint.sum(all) > footprint.memory.value;
         peak && footprint.unlimited.is_empty() && !is_overcommitted(footprint)
@@ -45,7 +45,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 /// The deployments that do not declare their write rate.
 fn without_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
-    let guessed = footprint.items.iter().filter(|item| item.term == Term::CopiedPart);
+    let guessed = footprint.items.iter().filter(|item| item.kind == MemoryUse::AssumedCopyOnWrite);
     let owners: BTreeSet<&str> = guessed.map(|item| item.owner).collect();
     owners.into_iter().collect()
 }

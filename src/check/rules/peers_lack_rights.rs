@@ -1,7 +1,9 @@
 //! The rule `peers-lack-rights`.
 
 use super::undone_rule;
-use crate::check::access::{DEFAULT, has_invalid, shown, some, users_by_hand};
+use crate::check::access::{
+    DEFAULT_USER, format_acl_rule, has_invalid_auth_settings, has_unmanaged_users, short_list,
+};
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::users::Rights;
@@ -46,14 +48,14 @@ struct Peer<'m> {
 }
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         findings.extend(peers(model, deployment).filter_map(|peer| lacks(deployment, &peer)));
     }
 }
 
 /// The peers that log in to the servers of a deployment, as far as their users are known.
 fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = Peer<'m>> {
-    let by_hand = deployment.nodes.iter().any(|node| users_by_hand(deployment, node));
+    let by_hand = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
     let known = !matches!(deployment.topology, Topology::Standalone) && !by_hand;
     let both = known.then(|| [replicas(deployment), sentinels(model, deployment)]);
     both.into_iter().flatten().flatten()
@@ -83,7 +85,7 @@ fn replicas(deployment: &Deployment) -> Option<Peer<'_>> {
             At::new(std::str::from_utf8(text).ok()?, span)
         }
         Some((Assigned::Value(Value::Text(text)), _)) if !text.is_empty() => return None,
-        _ => At::new(DEFAULT, password.origin.span()?),
+        _ => At::new(DEFAULT_USER, password.origin.span()?),
     };
     Some(Peer {
         who: format!("the replicas of `{name}` log"),
@@ -106,10 +108,10 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Peer<'m
         written("auth-user").and_then(|setting| Some(At::new(setting.text()?, setting.origin.span()?)));
     let named = || {
         let auth = set.auth.as_ref()?;
-        let default = At::new(DEFAULT, auth.password.span);
+        let default = At::new(DEFAULT_USER, auth.password.span);
         Some(auth.user.as_ref().map_or(default, |user| At::new(user.value.as_str(), user.span)))
     };
-    let password = || Some(At::new(DEFAULT, written("auth-pass")?.origin.span()?));
+    let password = || Some(At::new(DEFAULT_USER, written("auth-pass")?.origin.span()?));
     Some(Peer {
         who: format!("the sentinels `{}` log", set.name.value),
         user: by_hand.or_else(named).or_else(password)?,
@@ -130,13 +132,13 @@ fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
     };
     let Some(user) = deployment.users.iter().find(|user| user.name.value == **name) else {
         // The built-in default user has all rights.
-        return (*name != DEFAULT).then(|| {
+        return (*name != DEFAULT_USER).then(|| {
             let title = format!("{who} in as `{name}`, which does not exist");
             finding(title, *span, "").help(help).note("the login fails: \"WRONGPASS …\"")
         });
     };
     // Another rule reports a default user that is off because others are declared.
-    if !user.complete || (user.derived.is_some() && user.name.value == DEFAULT) {
+    if !user.complete || (user.derived.is_some() && user.name.value == DEFAULT_USER) {
         return None;
     }
     let rights = deployment.rights(user);
@@ -160,7 +162,7 @@ fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
     if missing.is_empty() {
         return None;
     }
-    let title = format!("{who} in as `{name}`, which lacks {}", some(&missing));
+    let title = format!("{who} in as `{name}`, which lacks {}", short_list(&missing));
     let note = if *hello {
         "servers start anyway, but there is no failover when you need it"
     } else {
@@ -168,7 +170,7 @@ fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
     };
     let undoing = undoing(deployment, user, needs);
     let finding = match undoing {
-        Some(by) => finding(title, by.span, &format!("`{}` revokes them", shown(&by.value))),
+        Some(by) => finding(title, by.span, &format!("`{}` revokes them", format_acl_rule(&by.value))),
         None => finding(title, rules_of(deployment, user), "these are its rights"),
     };
     let place = if undoing.is_some() { "after that" } else { "to its rules" };

@@ -1,6 +1,9 @@
 //! The rule `peers-locked-out`.
 
-use crate::check::access::{Door, default_user, door, has_invalid, is_given, refuses_other_hosts};
+use crate::check::access::{
+    Authentication, authentication, default_user, has_invalid_auth_settings, is_non_empty,
+    refuses_other_hosts,
+};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, SentinelSet, Topology, Watch};
@@ -9,7 +12,7 @@ rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, nee
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        if matches!(deployment.topology, Topology::Standalone) || has_invalid(deployment) {
+        if matches!(deployment.topology, Topology::Standalone) || has_invalid_auth_settings(deployment) {
             continue;
         }
         findings.extend(replicas(deployment));
@@ -26,7 +29,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 fn replicas(deployment: &Deployment) -> Option<Diagnostic> {
     let password = |node: &Node| {
         let names = ["masterauth", "primaryauth"];
-        names.into_iter().any(|name| deployment.setting(node, name).is_some_and(is_given))
+        names.into_iter().any(|name| deployment.setting(node, name).is_some_and(is_non_empty))
     };
     if !has_replicas(deployment) || deployment.spec.replication.is_some() {
         return None;
@@ -122,9 +125,9 @@ fn has_replicas(deployment: &Deployment) -> bool {
 
 /// Why the first node that requires credentials does so: the place and a label.
 fn locked(deployment: &Deployment) -> Option<(Span, &'static str)> {
-    let span = deployment.nodes.iter().find_map(|node| match door(deployment, node) {
-        Door::Locked(span) => Some(span),
-        Door::Open | Door::Unknown => None,
+    let span = deployment.nodes.iter().find_map(|node| match authentication(deployment, node) {
+        Authentication::Required(span) => Some(span),
+        Authentication::NotRequired | Authentication::Unknown => None,
     })?;
     let because = match default_user(deployment) {
         Some(user) if user.derived.is_none() => "the default user is declared here, and not open to everyone",

@@ -1,6 +1,6 @@
 //! The rule `plain-links`.
 
-use crate::check::access::{Reach, reach_of};
+use crate::check::access::{Reach, address_reach};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
@@ -18,7 +18,7 @@ fn plain(model: &Model, deployment: &Deployment) -> Diagnostics {
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
     let mut machines = deployment.nodes.iter().map(|node| model.machine(node.host));
     let first = machines.next();
-    let apart = machines.any(|machine| Some(machine) != first && reach_of(machine) > Reach::Host);
+    let apart = machines.any(|machine| Some(machine) != first && address_reach(machine) > Reach::Host);
     // Without a plain port they could not connect at all, which another rule reports.
     if !tls.plain_too || !apart {
         return findings;

@@ -1,7 +1,7 @@
 //! The rule `plain-text-in-public`.
 
-use crate::check::access::{Door, Reach, door, has_invalid, reach};
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::access::{Authentication, Reach, authentication, has_invalid_auth_settings, reach};
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Assigned, Deployment, Memcached, Model};
@@ -10,7 +10,7 @@ use crate::servers::value::Value;
 rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         findings.extend(plain(model, deployment));
     }
     for deployment in &model.memcached {
@@ -25,7 +25,7 @@ fn plain(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         let port = deployment.setting(node, "port").map(|setting| &setting.value);
         let plain = port != Some(&Assigned::Value(Value::Integer(0)));
         // `open-server` reports servers without a password, and protected mode refuses clients from there.
-        let asks = || door(deployment, node) != Door::Open;
+        let asks = || authentication(deployment, node) != Authentication::NotRequired;
         let public = reach(model, &deployment.shared, node) == Some(Reach::Internet);
         plain && public && asks()
     })?;
@@ -51,7 +51,7 @@ fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
         return None;
     }
     let servers = deployment.nodes.iter().map(|node| MemcachedServer { deployment, node });
-    let mut open = servers.filter(|server| !server.asks_who_it_is());
+    let mut open = servers.filter(|server| !server.requires_authentication());
     let node = open.find(|server| server.reach(model) == Some(Reach::Internet))?.node;
     let (name, host) = (&deployment.name.value, model.host(node.host));
     let title = format!("`{name}` is open to the internet without a login");

@@ -1,7 +1,7 @@
 //! The rule `powerless-user`.
 
 use super::undone_rule::undoes;
-use crate::check::access::{has_invalid, password_syntax};
+use crate::check::access::{has_invalid_auth_settings, password_syntax};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::users::{Access, Rights};
@@ -11,7 +11,7 @@ use crate::servers::text::acl::AclRule;
 rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         findings.extend(declared.filter_map(|user| powerless(model, deployment, user)));
     }

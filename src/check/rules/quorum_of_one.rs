@@ -1,6 +1,8 @@
 //! The rule `quorum-of-one`.
 
-use crate::check::failover::{FEWEST_SENTINELS, declared, listed_at, majority, watched};
+use crate::check::failover::{
+    MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
+};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, counted};
 use crate::model::Model;
@@ -8,17 +10,17 @@ use crate::model::Model;
 rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, watch, set) in watched(model) {
-        let sentinels = declared(set);
+    for (deployment, watch, set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(set);
         // `few-sentinels` reports fewer.
-        if watch.quorum.value != 1 || sentinels < FEWEST_SENTINELS {
+        if watch.quorum.value != 1 || sentinels < MIN_SENTINELS {
             continue;
         }
         let (name, most) = (&deployment.name.value, majority(sentinels));
         let title = format!("a single sentinel can replace a healthy primary of `{name}`: the quorum is 1");
         findings.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(listed_at(set), counted(sentinels, "sentinel"))
+                .related(sentinel_hosts_span(set), counted(sentinels, "sentinel"))
                 .help(format!("write `{most}`, a majority"))
                 .note("the others vote for the failover even if they can reach the primary; seen on Redis 6.0, 7.0 and Valkey 9.1")
                 .guess(watch.quorum.span, most.to_string())

@@ -1,6 +1,6 @@
 //! The rule `readable-password`.
 
-use crate::check::access::{DEFAULT, has_invalid};
+use crate::check::access::{DEFAULT_USER, has_invalid_auth_settings};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::users::{replication_rules, rights};
@@ -13,7 +13,7 @@ rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, 
 const READABLE: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(observer) = &deployment.observer else { continue };
         let mut reported: Vec<&SecretRef> = Vec::new();
         for setting in READABLE.iter().filter_map(|name| anywhere(deployment, name)) {
@@ -47,7 +47,7 @@ fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &
     let user = &user.name.value;
     let title = format!("the observer can read the password of `{user}`, which allows more than replication");
     let by_hand = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
-    let help = if by_hand && user == DEFAULT {
+    let help = if by_hand && user == DEFAULT_USER {
         "declare the user `default` with this password instead: servers then store only its hash"
     } else {
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"

@@ -1,8 +1,8 @@
 //! The rule `relative-path`.
 
 use super::log_file_called_stdout::names_a_stream;
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::catalog::Version;
@@ -25,11 +25,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 let stream = name == LOG && names_a_stream(running).is_some();
                 running.place(name).filter(|_| !stream && first_relative(running, name).is_some())
             };
-            for (place, nodes) in faults(servers, relative) {
+            for (place, nodes) in group_by_span(servers, relative) {
                 let Some(path) = nodes.first().and_then(|running| first_relative(running, name)) else {
                     continue;
                 };
-                findings.push(finding(name, &path, &whose(&nodes), place).of(servers.owner()));
+                findings.push(finding(name, &path, &describe_nodes(&nodes), place).of(servers.owner()));
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The rule `renamed-for-peers`.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
 use crate::model::{Assigned, Deployment, Model, Running, Servers, Setting, Topology, Watch};
 use crate::servers::value::Value;
@@ -35,7 +35,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         if deployment.invalid.contains(NAME) {
             continue;
         }
-        for (place, nodes) in faults(Servers::of_deployment(deployment), renames) {
+        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), renames) {
             findings.extend(finding(deployment, place, &nodes));
         }
     }
@@ -116,7 +116,7 @@ fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Optio
             "every reconnect needs a full sync"
         }
     };
-    let whose = whose(nodes);
+    let whose = describe_nodes(nodes);
     let (title, note) = match (&missed.replicas, &missed.sentinels, &missed.script) {
         (Some(replicas), sentinels, _) => {
             let title = format!("`{NAME}` hides {} of {whose} from its replicas", commands(replicas));

@@ -1,6 +1,8 @@
 //! The rule `replica-buffer-too-small`.
 
-use crate::check::footprint::{SHARED_BUFFERS, SPEED, has_second_channel, in_a_save, shards};
+use crate::check::footprint::{
+    SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, has_second_channel, shards, written_during_save,
+};
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Node, OUTPUT_LIMITS, Servers};
@@ -39,7 +41,7 @@ fn below_backlog<'m>(
 ) -> Option<Diagnostic> {
     let limit = servers.on(node).output_limits()?.replica?;
     let backlog = servers.on(node).bytes("repl-backlog-size")?;
-    if deployment.target.versions.first >= SHARED_BUFFERS || limit.hard == 0 || limit.hard >= backlog {
+    if deployment.target.versions.first >= SHARED_BUFFERS_SINCE || limit.hard == 0 || limit.hard >= backlog {
         return None;
     }
     let name = &deployment.name.value;
@@ -71,9 +73,9 @@ fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m
     }
     let limit = servers.on(node).output_limits()?.replica?;
     let backlog = servers.on(node).bytes("repl-backlog-size")?;
-    let shared = deployment.target.versions.first >= SHARED_BUFFERS;
+    let shared = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
     let hard = if shared && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
-    let written = in_a_save(rate, data);
+    let written = written_during_save(rate, data);
     let fits = exceeded(Limit { hard, ..limit }, rate, written)?;
     let name = &deployment.name.value;
     let title = format!(
@@ -95,7 +97,7 @@ fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m
             .note(format!(
                 "saving, sending and loading {} takes {} seconds at 100 MB a second; the replica is disconnected before that and starts over",
                 rounded(data),
-                data / SPEED
+                data / SAVE_BYTES_PER_SECOND
             ))
             .of(name),
     )

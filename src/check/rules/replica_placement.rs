@@ -1,6 +1,6 @@
 //! The rule `replica-placement`.
 
-use crate::check::failover::groups;
+use crate::check::failover::replication_groups;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin, listed};
 use crate::model::{Deployment, Model, Node, Topology};
@@ -30,7 +30,7 @@ fn together(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         Some(replicas.filter(same).map(move |replica| (primary, replica)).collect::<Vec<_>>())
     };
     let pairs: Vec<(&Node, &Node)> =
-        groups(deployment).into_iter().filter_map(on_one_machine).flatten().collect();
+        replication_groups(deployment).into_iter().filter_map(on_one_machine).flatten().collect();
     let ((primary, replica), others) = pairs.split_first()?;
     let (leader, follower) = (model.host(primary.host), model.host(replica.host));
     let title = format!(

@@ -1,6 +1,6 @@
 //! The rule `replicas-sync-at-once`.
 
-use crate::check::failover::{sentinel_suggestion, watch_number, watched};
+use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, counted};
 use crate::model::{Deployment, Model, Servers, Watch};
@@ -8,7 +8,7 @@ use crate::model::{Deployment, Model, Servers, Watch};
 rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for (deployment, watch, _) in watched(model) {
+    for (deployment, watch, _) in monitored_deployments(model) {
         findings.extend(at_once(deployment, watch));
     }
 }
@@ -16,7 +16,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     const STALE: &str = "replica-serve-stale-data";
     let servers = Servers::of_deployment(deployment);
-    let (syncs, place) = watch_number(deployment, watch, "parallel-syncs")?;
+    let (syncs, place) = sentinel_number(deployment, watch, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let left = deployment.nodes.len().saturating_sub(2);

@@ -1,6 +1,6 @@
 //! The rule `rights-beyond-keys`.
 
-use crate::check::access::{has_invalid, shown, some};
+use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::users::Rights;
@@ -28,7 +28,7 @@ const BEYOND: [(&str, Option<&str>); 13] = [
 ];
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         findings.extend(declared.filter_map(|user| beyond(deployment, user)));
     }
@@ -52,14 +52,14 @@ fn beyond(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let pattern = user.rules.iter().find(is_pattern)?;
     let last = user.rules.last()?;
     let name = &user.name.value;
-    let title = format!("`{name}` is limited to `{}`, but can run {}", keys(rights), some(&commands));
+    let title = format!("`{name}` is limited to `{}`, but can run {}", keys(rights), short_list(&commands));
     let mut finding = Diagnostic::new(RULE, pattern.span, title)
         .label("only limits commands that take keys")
         .help("add `-@dangerous` at the end of its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
     // In a text with escapes, the position of a word is not known.
     let width = usize::try_from(last.span.end - last.span.start).unwrap_or_default();
-    if shown(&last.value).len() == width {
+    if format_acl_rule(&last.value).len() == width {
         finding = finding.guess(Span { start: last.span.end, ..last.span }, " -@dangerous");
     }
     Some(finding.of(&deployment.name))

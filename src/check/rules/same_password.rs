@@ -1,6 +1,6 @@
 //! The rule `same-password`.
 
-use crate::check::access::has_invalid;
+use crate::check::access::has_invalid_auth_settings;
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, User};
@@ -9,7 +9,7 @@ use crate::spec::UserPassword;
 rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for (at, user) in deployment.users.iter().enumerate() {
             findings.extend(twice(deployment, user));
             findings.extend(shared(deployment, user, &deployment.users[..at]));

@@ -1,6 +1,6 @@
 //! The rule `shard-without-replica`.
 
-use crate::check::failover::{Promise, groups, promise};
+use crate::check::failover::{FaultTolerance, fault_tolerance, replication_groups};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Topology};
@@ -17,9 +17,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 fn lone(deployment: &Deployment) -> Option<Diagnostic> {
     let Topology::Cluster { .. } = &deployment.topology else { return None };
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
-    let replicas = groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
+    let replicas = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
     // `does-not-survive` checks what a deployment promises to survive.
-    if is_cache || replicas || promise(deployment) != Promise::Undeclared {
+    if is_cache || replicas || fault_tolerance(deployment) != FaultTolerance::Undeclared {
         return None;
     }
     let name = &deployment.name.value;

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use crate::check::nodes::filesystem_id;
 use crate::check::rule;
-use crate::check::running::file_machine;
 use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Span, listed};
 use crate::model::{Assigned, Model, Node, Servers};
 use crate::servers::value::Value;
@@ -67,7 +67,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 fn writer<'m>(model: &'m Model, servers: Servers<'m>, node: &'m Node) -> Option<Writer<'m>> {
     let folder = normal(text(&servers, node, "dir")?);
-    let (machine, address) = (file_machine(model, node.host), model.machine(node.host));
+    let (machine, address) = (filesystem_id(model, node.host), model.machine(node.host));
     Some(Writer { machine, address, folder, servers, node })
 }
 

@@ -4,8 +4,8 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::shared_data_dir::normal;
+use crate::check::nodes::{filesystem_id, matching_nodes};
 use crate::check::rule;
-use crate::check::running::{file_machine, those};
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
 use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::value::Value;
@@ -45,9 +45,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let mut first_users: BTreeMap<(&str, String), Running<'_>> = BTreeMap::new();
         let mut reported = BTreeSet::new();
         let uses = |running: &Running<'_>| path(running, file).is_some();
-        for running in Servers::all(model).flat_map(|servers| those(servers, uses)) {
+        for running in Servers::all(model).flat_map(|servers| matching_nodes(servers, uses)) {
             let Some(path) = path(&running, file) else { continue };
-            match first_users.entry((file_machine(model, running.node.host), path)) {
+            match first_users.entry((filesystem_id(model, running.node.host), path)) {
                 Entry::Vacant(free) => {
                     free.insert(running);
                 }

@@ -1,8 +1,8 @@
 //! The rule `short-accept-queue`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
+use crate::check::nodes::{ServersByMachine, kernel_setting};
 use crate::check::rule;
-use crate::check::running::{Machines, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{HostId, Model, Running};
 
@@ -17,7 +17,7 @@ const ASKED_BY_MEMCACHED: &str = "listen-backlog";
 const USUAL: i128 = 4096;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let machines = Machines::of(model);
+    let machines = ServersByMachine::new(model);
     findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
 }
 
@@ -32,14 +32,14 @@ struct Queue {
 }
 
 /// The queue of each server of a machine.
-fn queues(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator<Item = Queue> {
+fn queues(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> impl Iterator<Item = Queue> {
     let redis = |running: &Running<'_>| {
         let length = running.number(ASKED)?;
         Some(Queue { length, who: running.servers.to_string(), option: ASKED, place: running.place(ASKED) })
     };
     let memcached = |server: MemcachedServer<'_>| {
         let option = ASKED_BY_MEMCACHED;
-        let place = server.given(option).map(|given| server.place(given));
+        let place = server.option(option).map(|given| server.span(given));
         Some(Queue {
             length: server.number(option)?.into(),
             who: format!("`{}`", server.name()),
@@ -51,7 +51,7 @@ fn queues(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator
     machines.on(host).iter().filter_map(redis).chain(memcacheds)
 }
 
-fn finding(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
+fn finding(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, NAME)?;
     let most: i128 = declared.value.trim().parse().ok()?;
     let Queue { length: asked, who, option, place } = queues(model, machines, host).max()?;

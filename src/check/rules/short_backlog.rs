@@ -1,7 +1,7 @@
 //! The rule `short-backlog`.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers};
 use crate::servers::value::size_text;
@@ -35,7 +35,7 @@ fn too_small(deployment: &Deployment) -> Vec<Diagnostic> {
         let enough = size_text(u64::try_from(enough).ok()?);
         let title = format!(
             "the backlog of {} holds {} of writes, but a broken link is only detected after {timeout} seconds",
-            whose(&nodes),
+            describe_nodes(&nodes),
             seconds(size, i128::from(rate.value))
         );
         let mut finding = Diagnostic::new(RULE, place, title)
@@ -50,7 +50,7 @@ fn too_small(deployment: &Deployment) -> Vec<Diagnostic> {
         }
         Some(finding.of(&deployment.name))
     };
-    faults(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
+    group_by_span(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
 }
 
 fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
@@ -63,7 +63,7 @@ fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
         let (ttl, timeout) = (running.number(TTL)?, running.number(TIMEOUT)?);
         let title = format!(
             "{} frees its backlog {ttl} seconds after it loses its last replica, which may only reconnect after {timeout} seconds",
-            whose(&nodes)
+            describe_nodes(&nodes)
         );
         Some(
             Diagnostic::new(RULE, place, title)
@@ -72,7 +72,7 @@ fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
                 .of(&deployment.name),
         )
     };
-    faults(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
+    group_by_span(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
 }
 
 /// How many seconds of writes a backlog holds, in words.

@@ -1,7 +1,7 @@
 //! The rule `slow-fsync`.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 use crate::spec::Disk;
@@ -11,8 +11,8 @@ rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
-        for (place, nodes) in faults(Servers::of_deployment(deployment), syncs_each_write) {
-            let title = format!("every write to {} waits for its slow disk", whose(&nodes));
+        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), syncs_each_write) {
+            let title = format!("every write to {} waits for its slow disk", describe_nodes(&nodes));
             let finding = Diagnostic::new(RULE, place, title)
                 .related(disk.span, "its disk is slow")
                 .suggest_at(

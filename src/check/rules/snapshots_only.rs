@@ -1,7 +1,7 @@
 //! The rule `snapshots-only`.
 
+use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, kept_data, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
 use crate::servers::value::SavePoint;
@@ -22,19 +22,19 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
-    let Some(purpose) = kept_data(deployment) else { return Vec::new() };
+    let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
     let place = |running: &Running<'_>| {
         let rare = running.only_snapshots() && lost(running.save_points()?).is_some();
         let place = running.place("save").or_else(|| running.place("appendonly"));
         rare.then(|| place.unwrap_or(purpose.span))
     };
-    let faults = faults(Servers::of_deployment(deployment), place);
+    let faults = group_by_span(Servers::of_deployment(deployment), place);
     faults.into_iter().filter_map(|(place, nodes)| finding(deployment, purpose.span, place, &nodes)).collect()
 }
 
 fn finding(deployment: &Deployment, purpose: Span, place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let lost = lost(nodes.first()?.save_points()?)?;
-    let title = format!("a crash of {} loses {lost}: it only saves snapshots", whose(nodes));
+    let title = format!("a crash of {} loses {lost}: it only saves snapshots", describe_nodes(nodes));
     let mut finding = Diagnostic::new(RULE, place, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
     if place != purpose {

@@ -1,6 +1,6 @@
 //! The rule `storage-without-path`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -8,9 +8,9 @@ use crate::model::Model;
 rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| server.given("ext_path").is_none()) {
+    for server in MemcachedServer::all(model).filter(|server| server.option("ext_path").is_none()) {
         for option in server.node.own.list().filter(|option| option.name.starts_with("ext_")) {
-            let place = server.place(option);
+            let place = server.span(option);
             let title = format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.name());
             findings.push(
                 Diagnostic::new(RULE, place, title)

@@ -8,7 +8,7 @@ fn offline_rules() -> impl Iterator<Item = &'static Rule> {
     Rule::all().filter(|rule| rule.needs != Needs::Measurements)
 }
 
-fn outcome(example: &Example) -> Vec<(String, String)> {
+fn reported(example: &Example) -> Vec<(String, String)> {
     example
         .compile()
         .findings
@@ -31,22 +31,21 @@ fn opinions_are_opt_in() {
 #[test]
 fn every_failing_example_has_its_finding_and_no_other() {
     let wrong = |rule: &&'static Rule| {
-        let found = outcome(&rule.failing());
+        let found = reported(&rule.failing());
         found.len() != 1 || found[0].0 != rule.name
     };
     let wrong: Vec<_> =
-        offline_rules().filter(wrong).map(|rule| (rule.name, outcome(&rule.failing()))).collect();
+        offline_rules().filter(wrong).map(|rule| (rule.name, reported(&rule.failing()))).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[test]
 fn every_passing_example_has_no_finding() {
-    let found = offline_rules().map(|rule| (rule.name, outcome(&rule.passing())));
+    let found = offline_rules().map(|rule| (rule.name, reported(&rule.passing())));
     let wrong: Vec<_> = found.filter(|(_, found)| !found.is_empty()).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// Together with the test of failing examples, this fails if a rule is missing from the list.
 #[test]
 fn rules_only_report_findings_under_their_own_name() {
     for example in offline_rules().flat_map(|rule| [rule.failing(), rule.passing()]) {

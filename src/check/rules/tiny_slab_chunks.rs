@@ -1,6 +1,6 @@
 //! The rule `tiny-slab-chunks`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -14,7 +14,7 @@ const LEAST: i64 = 1024;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((bytes, place)) = server.given_number("slab_chunk_max") else { continue };
+        let Some((bytes, place)) = server.explicit_number("slab_chunk_max") else { continue };
         let in_bytes = server.facts("slab_chunk_max").is_some_and(
             |facts| matches!(facts.value, OptionValue::Strtol(numeric) if numeric.unit == Unit::Bytes),
         );

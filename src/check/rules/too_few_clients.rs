@@ -1,7 +1,7 @@
 //! The rule `too-few-clients`.
 
+use crate::check::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
 use crate::check::rule;
-use crate::check::running::{copies, faults, watching, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
 
@@ -28,22 +28,22 @@ fn judge(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
         let clients = nodes.first().and_then(|running| running.number(NAME)).unwrap_or_default();
         let title = format!(
             "no client can connect to {}: `{NAME}` is {clients}, and {who} use {peers}",
-            whose(&nodes)
+            describe_nodes(&nodes)
         );
         Diagnostic::new(RULE, place, title)
             .help(format!("write the number of clients you need plus {peers}"))
             .note("further connections are refused: \"ERR max number of clients reached\"")
             .of(&deployment.name)
     };
-    faults(Servers::of_deployment(deployment), too_few).into_iter().map(finding).collect()
+    group_by_span(Servers::of_deployment(deployment), too_few).into_iter().map(finding).collect()
 }
 
 /// The number of connections from other servers, and what these are.
 fn peers(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> {
-    let replicas = copies(deployment).iter().map(|group| group.len().saturating_sub(1)).max()?;
+    let replicas = replica_sets(deployment).iter().map(|group| group.len().saturating_sub(1)).max()?;
     let (others, who) = match &deployment.topology {
         Topology::Sentinel { watch, .. } => {
-            (OF_SENTINEL * watching(model, &watch.set.value)?.nodes.len(), "replicas and sentinels")
+            (OF_SENTINEL * sentinel_set(model, &watch.set.value)?.nodes.len(), "replicas and sentinels")
         }
         Topology::Cluster { .. } => (0, "the cluster's own nodes"),
         Topology::Replicated { .. } => (0, "its replicas"),

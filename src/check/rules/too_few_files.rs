@@ -1,8 +1,8 @@
 //! The rule `too-few-files`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
+use crate::check::nodes::{ServersByMachine, kernel_setting};
 use crate::check::rule;
-use crate::check::running::{Machines, kernel_setting};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, HostId, Model, Running, Service};
 
@@ -15,7 +15,7 @@ const CLIENTS: &str = "maxclients";
 const CONNECTIONS: &str = "conn-limit";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let machines = Machines::of(model);
+    let machines = ServersByMachine::new(model);
     for host in (0..model.hosts.len()).map(HostId) {
         findings.extend(process(model, &machines, host).or_else(|| machine(model, &machines, host)));
     }
@@ -33,7 +33,7 @@ struct Files {
 }
 
 /// The files of each server of a machine.
-fn files(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator<Item = Files> {
+fn files(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> impl Iterator<Item = Files> {
     let redis = |running: &Running<'_>| {
         let links = running.servers.deployment.map_or(0, Deployment::bus_links);
         let number = running.number(CLIENTS)? + i128::from(Service::RESERVED_FILES + links);
@@ -46,7 +46,7 @@ fn files(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator<
     };
     let memcached = |server: MemcachedServer<'_>| {
         let option = CONNECTIONS;
-        let place = server.given(option).map(|given| server.place(given));
+        let place = server.option(option).map(|given| server.span(given));
         Some(Files {
             number: server.number(option)?.into(),
             who: format!("`{}`", server.name()),
@@ -59,7 +59,7 @@ fn files(model: &Model, machines: &Machines<'_>, host: HostId) -> impl Iterator<
 }
 
 /// A server that needs more files than the kernel allows a process.
-fn process(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
+fn process(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, PROCESS)?;
     let most: i128 = declared.value.trim().parse().ok()?;
     let Files { number: needed, who, option, place } = files(model, machines, host).max()?;
@@ -85,7 +85,7 @@ fn process(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagn
 }
 
 /// Servers that together need more files than the kernel allows.
-fn machine(model: &Model, machines: &Machines<'_>, host: HostId) -> Option<Diagnostic> {
+fn machine(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, MACHINE)?;
     let most: i128 = declared.value.trim().parse().ok()?;
     let needed: i128 = files(model, machines, host).map(|files| files.number).sum();

@@ -1,6 +1,6 @@
 //! The rule `too-many-workers`.
 
-use crate::check::memcacheds::MemcachedServer;
+use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
@@ -12,7 +12,7 @@ const MOST: i64 = 64;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((threads, place)) = server.given_number("threads") else { continue };
+        let Some((threads, place)) = server.explicit_number("threads") else { continue };
         let host = model.host(server.node.host);
         let cpus = host.spec.cpus.as_ref().filter(|cpus| cpus.value > 0 && threads > cpus.value);
         if cpus.is_none() && threads <= MOST {

@@ -1,7 +1,7 @@
 //! The rule `unbounded-subscribers`.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, OUTPUT_LIMITS, Running, Servers};
 use crate::servers::value::Value;
@@ -13,8 +13,11 @@ const TOGETHER: &str = "maxmemory-clients";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (place, nodes) in faults(Servers::of_deployment(deployment), unbounded) {
-            let title = format!("a subscriber that stops reading can use up all memory of {}", whose(&nodes));
+        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), unbounded) {
+            let title = format!(
+                "a subscriber that stops reading can use up all memory of {}",
+                describe_nodes(&nodes)
+            );
             let limited =
                 nodes.iter().any(|running| running.number("maxmemory").is_some_and(|bytes| bytes > 0));
             let end = if limited {

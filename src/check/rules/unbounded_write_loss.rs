@@ -1,7 +1,7 @@
 //! The rule `unbounded-write-loss`.
 
+use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, kept_data, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Model, Running, Servers, Topology};
 
@@ -13,14 +13,14 @@ const NAME: &str = "min-replicas-to-write";
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let fails_over = matches!(deployment.topology, Topology::Sentinel { .. } | Topology::Cluster { .. });
-        let Some(purpose) = kept_data(deployment).filter(|_| fails_over) else { continue };
+        let Some(purpose) = durable_purpose(deployment).filter(|_| fails_over) else { continue };
         let none = |running: &Running<'_>| {
             (running.number(NAME) == Some(0)).then(|| running.place(NAME).unwrap_or(purpose.span))
         };
-        for (place, nodes) in faults(Servers::of_deployment(deployment), none) {
+        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), none) {
             let title = format!(
                 "if {} is cut off from its replicas, it accepts writes that a failover loses",
-                whose(&nodes)
+                describe_nodes(&nodes)
             );
             findings.push(
                 Diagnostic::new(RULE, place, title)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::peers_lack_rights::is_reported;
-use crate::check::access::{has_invalid, shown, some};
+use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
 use crate::check::rule;
 use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, User};
@@ -13,7 +13,7 @@ use crate::servers::text::acl::AclRule;
 rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|deployment| !has_invalid(deployment)) {
+    for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived.is_none() && user.complete) {
             findings.append(undone_by_order(model, deployment, user));
             findings.extend(needless_nopass(deployment, user));
@@ -171,15 +171,17 @@ fn grants(rule: &AclRule) -> bool {
 fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize]) -> Option<Diagnostic> {
     let by = &user.rules[undoing];
     let first = &user.rules[*undone.first()?];
-    let names: Vec<String> = undone.iter().map(|at| shown(&user.rules[*at].value)).collect();
-    let (name, what, word) = (&user.name.value, some(&names), shown(&by.value));
+    let names: Vec<String> = undone.iter().map(|at| format_acl_rule(&user.rules[*at].value)).collect();
+    let (name, what, word) = (&user.name.value, short_list(&names), format_acl_rule(&by.value));
     let them = if names.len() == 1 { "it" } else { "them" };
     let after = format!("write {what} after `{word}`, or remove {them}");
     let (title, help) = match (&first.value, &by.value) {
         (AclRule::Category { allow: false, name: category }, granting) if grants(granting) => {
             let again = allowed_again(deployment, user, category, granting);
-            let title =
-                format!("`{name}` can run {} despite {what}, because `{word}` comes later", some(&again));
+            let title = format!(
+                "`{name}` can run {} despite {what}, because `{word}` comes later",
+                short_list(&again)
+            );
             (title, after)
         }
         (AclRule::Command { allow: false, .. }, _) => {
@@ -240,7 +242,7 @@ fn two_states(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     if deployment.rights(user).enabled == declared.value {
         return None;
     }
-    let (name, word) = (&user.name.value, shown(&state.value));
+    let (name, word) = (&user.name.value, format_acl_rule(&state.value));
     let becomes = if declared.value { "off" } else { "on" };
     let title =
         format!("`{name}` is {becomes} although `enabled = {}`: `{word}` in its rules wins", declared.value);

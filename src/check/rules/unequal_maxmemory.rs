@@ -1,6 +1,6 @@
 //! The rule `unequal-maxmemory`.
 
-use crate::check::failover::may_lead;
+use crate::check::failover::can_be_primary;
 use crate::check::footprint::shards;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -41,7 +41,7 @@ fn smaller<'m>(
     let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
     let Some(most) = limit(primary) else { return Vec::new() };
     let less = |node: &&&'m Node| limit(node).is_some_and(|bytes| bytes < most);
-    let may_lead = |node: &&&'m Node| may_lead(deployment, node);
+    let may_lead = |node: &&&'m Node| can_be_primary(deployment, node);
     replicas.iter().filter(less).filter(may_lead).map(|node| (primary, *node)).collect()
 }
 

@@ -1,7 +1,7 @@
 //! The rule `unfit-log-level`.
 
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 
@@ -12,7 +12,7 @@ const NAME: &str = "loglevel";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        for (place, nodes) in faults(servers, unfit) {
+        for (place, nodes) in group_by_span(servers, unfit) {
             let silent = nodes.first().is_some_and(|running| running.says(NAME, "nothing"));
             let (what, note) = if silent {
                 ("logs nothing", "it does not even log why it stopped")
@@ -22,7 +22,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "one line for each client that connects or disconnects, and in a cluster for each packet",
                 )
             };
-            let finding = Diagnostic::new(RULE, place, format!("{} {what}", whose(&nodes)))
+            let finding = Diagnostic::new(RULE, place, format!("{} {what}", describe_nodes(&nodes)))
                 .suggest_at(nodes[0].value_place(NAME), "use the default", NAME, "notice")
                 .note(note);
             findings.push(finding.of(servers.owner()));

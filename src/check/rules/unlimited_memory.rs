@@ -1,7 +1,7 @@
 //! The rule `unlimited-memory`.
 
+use crate::check::nodes::matching_nodes;
 use crate::check::rule;
-use crate::check::running::those;
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
 use crate::model::{Deployment, Model, Origin, Running, Servers};
 use crate::spec::Purpose;
@@ -11,7 +11,7 @@ rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, nee
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let unlimited =
-            those(Servers::of_deployment(deployment), |running| wants_a_limit(deployment, running));
+            matching_nodes(Servers::of_deployment(deployment), |running| wants_a_limit(deployment, running));
         findings.extend(finding(deployment, &unlimited));
     }
 }

@@ -1,8 +1,8 @@
 //! The rule `unlocked-commands`.
 
 use crate::check::access::{Reach, reach, refuses_other_hosts};
+use crate::check::nodes::group_by_span;
 use crate::check::rule;
-use crate::check::running::faults;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, Model, Running, Servers};
 use crate::servers::value::Value;
@@ -33,7 +33,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     .is_some_and(|deployment| refuses_other_hosts(deployment, running.node));
                 (from > Reach::Host && !refused).then(|| running.place_or_node(name))
             };
-            for (place, nodes) in faults(servers, unlocked) {
+            for (place, nodes) in group_by_span(servers, unlocked) {
                 let title = format!("`{name}` of {servers} lets clients on other hosts use {what}");
                 let finding = Diagnostic::new(RULE, place, title)
                     .suggest_at(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use crate::check::failover::watched;
+use crate::check::failover::monitored_deployments;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Assigned, HostId, Model, Node, Origin, Servers};
@@ -42,7 +42,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 /// The hosts of all peers that the servers and their sentinels connect to.
 fn peers(model: &Model, servers: &Servers<'_>) -> Vec<HostId> {
     let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
-    for (deployment, _, set) in watched(model) {
+    for (deployment, _, set) in monitored_deployments(model) {
         if servers.deployment.is_some_and(|own| own.name.value == deployment.name.value) {
             hosts.extend(set.nodes.iter().map(|node| node.host));
         }

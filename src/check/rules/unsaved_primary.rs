@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::check::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::check::rule;
-use crate::check::running::{copies, faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::{Deployment, Model, Running, Servers, Topology};
 use crate::spec::Purpose;
@@ -27,7 +27,7 @@ fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
         return Vec::new();
     }
     let mut blamed = BTreeSet::new();
-    for group in copies(deployment) {
+    for group in replica_sets(deployment) {
         let saved = |running: &Running<'_>| running.persists() == Some(true);
         if !group.iter().any(saved) {
             continue;
@@ -41,9 +41,10 @@ fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
         let own = running.place("save").or_else(|| running.place("appendonly"));
         blamed.contains(&running.node.id).then(|| own.unwrap_or(running.node.span))
     };
-    let faults = faults(Servers::of_deployment(deployment), place);
+    let faults = group_by_span(Servers::of_deployment(deployment), place);
     let finding = |(place, nodes): (_, Vec<Running<'_>>)| {
-        let title = format!("{} can be primary but saves nothing, while other nodes do", whose(&nodes));
+        let title =
+            format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
         let keep = match deployment.topology {
             Topology::Sentinel { .. } => "; or keep it from being promoted with `replica-priority = 0`",
             Topology::Cluster { .. } => {

@@ -1,8 +1,8 @@
 //! The rule `unseen-include`.
 
 use super::relative_path::first_relative;
+use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::check::running::{faults, whose};
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Model, Running, Servers};
 
@@ -17,9 +17,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let includes = |running: &Running<'_>| -> Option<Span> {
             running.place(NAME).filter(|_| first_relative(running, NAME).is_none())
         };
-        for (place, nodes) in faults(servers, includes) {
-            let title =
-                format!("cachewright cannot check the settings that `{NAME}` adds to {}", whose(&nodes));
+        for (place, nodes) in group_by_span(servers, includes) {
+            let title = format!(
+                "cachewright cannot check the settings that `{NAME}` adds to {}",
+                describe_nodes(&nodes)
+            );
             findings.push(
                 Diagnostic::new(RULE, place, title)
                     .help("move the settings into the spec: you can share them with profiles and layers (`extends`)")

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::invalid_lint::tables;
+use super::invalid_lint::lint_tables;
 use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Rule, RuleGroup, Span, declare_rule};
 use crate::model::Model;
 use crate::spec::{Date, LintLevel};
@@ -19,7 +19,7 @@ fn is_for_analyze(name: &str) -> bool {
 /// The entries in the spec's own text that silence nothing. `silenced` has the places of those that do.
 pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
     let mut findings = Diagnostics::default();
-    for (deployment, lints) in tables(model) {
+    for (deployment, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
             let allows = lint.level.is_some_and(|level| level.value == LintLevel::Allow);
             let elsewhere = name.span.source != model.span.source;

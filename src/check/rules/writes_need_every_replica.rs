@@ -1,7 +1,9 @@
 //! The rule `writes-need-every-replica`.
 
-use super::impossible_writes::has;
-use crate::check::failover::{Promise, leaders, promise, replicas_to_write, wants_replicas};
+use super::impossible_writes::describe_replicas;
+use crate::check::failover::{
+    FaultTolerance, fault_tolerance, possible_primaries, replicas_to_write, requires_replicas_to_write,
+};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Servers, Topology};
@@ -11,8 +13,8 @@ rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByD
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         // `does-not-survive` checks what a deployment promises to survive.
-        let declared = promise(deployment) != Promise::Undeclared;
-        if deployment.complete && !declared && wants_replicas(deployment) {
+        let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
+        if deployment.complete && !declared && requires_replicas_to_write(deployment) {
             findings.append(fragile(deployment));
         }
     }
@@ -24,7 +26,7 @@ fn fragile(deployment: &Deployment) -> Diagnostics {
     let servers = Servers::of_deployment(deployment);
     let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
-    for (node, followers) in leaders(deployment) {
+    for (node, followers) in possible_primaries(deployment) {
         let place = servers.on(node).place_or_node(NAME);
         let wanted = replicas_to_write(&servers.on(node)).and_then(|wanted| usize::try_from(wanted).ok());
         if followers == 0 || wanted != Some(followers) || reported.contains(&place) {
@@ -34,7 +36,7 @@ fn fragile(deployment: &Deployment) -> Diagnostics {
         let name = &deployment.name.value;
         let title = format!(
             "if one replica of `{name}` fails, its primary refuses writes: `{NAME}` is {followers}, and {}",
-            has(deployment, followers)
+            describe_replicas(deployment, followers)
         );
         let help = match followers {
             1 => "add a replica".to_owned(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::rules::expired_lint;
-use super::rules::invalid_lint::tables;
+use super::rules::invalid_lint::lint_tables;
 use super::rules::unused_lint_level::unused;
 use crate::diagnostic::Enabled;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level, Owner, Rule, Span};
@@ -16,7 +16,7 @@ use crate::spec::{Date, Lint, LintLevel, Named};
 pub fn apply_lints(model: &Model, today: Date, findings: &mut Diagnostics) {
     expired_lint::check(model, today, findings);
     let mut silenced = BTreeSet::new();
-    findings.retain_mut(|finding| settle(model, today, finding, &mut silenced));
+    findings.retain_mut(|finding| apply_level(model, today, finding, &mut silenced));
     let errors: BTreeSet<(&'static Rule, Span)> = findings
         .iter()
         .filter(|finding| finding.level == Level::Error)
@@ -28,13 +28,13 @@ pub fn apply_lints(model: &Model, today: Date, findings: &mut Diagnostics) {
         return;
     }
     let mut unused = unused(model, today, &silenced);
-    unused.retain_mut(|finding| settle(model, today, finding, &mut BTreeSet::new()));
+    unused.retain_mut(|finding| apply_level(model, today, finding, &mut BTreeSet::new()));
     findings.append(unused);
 }
 
 /// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.
 pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<&str>) -> Option<Level> {
-    match level_of(model, today, rule, Some(owner)) {
+    match configured_level(model, today, rule, Some(owner)) {
         None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
         Some((LintLevel::Allow, _)) => None,
         Some((LintLevel::Warn, _)) => Some(Level::Warning),
@@ -42,9 +42,9 @@ pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<
     }
 }
 
-/// Gives a finding its level; whether it stays. Notes the entry of `[lints]` that silences it.
-fn settle(model: &Model, today: Date, finding: &mut Diagnostic, silenced: &mut BTreeSet<Span>) -> bool {
-    match level_of(model, today, finding.rule, finding.owner.as_ref().map(Owner::as_deref)) {
+/// Sets the level of a diagnostic. Returns false if it is silenced, and adds the responsible entry to `silenced`.
+fn apply_level(model: &Model, today: Date, finding: &mut Diagnostic, silenced: &mut BTreeSet<Span>) -> bool {
+    match configured_level(model, today, finding.rule, finding.owner.as_ref().map(Owner::as_deref)) {
         None => return finding.rule.enabled != Enabled::OptIn,
         Some((LintLevel::Allow, entry)) => {
             silenced.insert(entry);
@@ -56,25 +56,25 @@ fn settle(model: &Model, today: Date, finding: &mut Diagnostic, silenced: &mut B
     true
 }
 
-/// The level that the spec sets for a rule, with the place of the entry that does.
-fn level_of(
+/// The level that the spec sets for a rule, with the span of the entry that does.
+fn configured_level(
     model: &Model,
     today: Date,
-    code: &'static Rule,
+    rule: &'static Rule,
     owner: Option<Owner<&str>>,
 ) -> Option<(LintLevel, Span)> {
-    if !code.is_lint() {
+    if !rule.is_lint() {
         return None;
     }
 
-    let named = |lints: &Named<Lint>, name: &str| {
+    let entry = |lints: &Named<Lint>, name: &str| {
         let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
         let level = lint.level.filter(|_| !lint.is_over(today))?;
         Some((level.value, key.span))
     };
-    let said = |lints: &Named<Lint>| named(lints, code.name).or_else(|| named(lints, code.group.name()));
-    let own = tables(model).find(|(other, _)| owner.is_some() && *other == owner);
-    own.and_then(|(_, lints)| said(lints)).or_else(|| said(&model.lints))
+    let level_in = |lints: &Named<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));
+    let owner_table = lint_tables(model).find(|(other, _)| owner.is_some() && *other == owner);
+    owner_table.and_then(|(_, lints)| level_in(lints)).or_else(|| level_in(&model.lints))
 }
 
 #[cfg(test)]
@@ -111,8 +111,8 @@ mod tests {
                 sentinel = { set = \"s\", quorum = 1 }\nconfig.tcp-keepalive = 0\n";
             let lints = "lints.no-keepalive = \"allow\"";
             let found = diagnose(&spec.replace(table, &format!("{table}\n{lints}")));
-            let of = |finding: &Diagnostic| finding.owner.clone().unwrap();
-            found.iter().filter(|finding| finding.rule.name == "no-keepalive").map(of).collect::<Vec<_>>()
+            let owner = |finding: &Diagnostic| finding.owner.clone().unwrap();
+            found.iter().filter(|finding| finding.rule.name == "no-keepalive").map(owner).collect::<Vec<_>>()
         };
         assert_eq!(spec("[redis.s]"), [Owner::Sentinels("s".to_owned())]);
         assert_eq!(spec("[sentinels.s]"), [Owner::Deployment("s".to_owned())]);
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn levels_are_not_reported_as_unused_after_errors() {
         let spec = "[lints]\nunused-profile = \"allow\"\n[redis.s.config]\nhz = \"many\"\n";
-        let codes: Vec<_> = found(spec).into_iter().map(|(code, _)| code).collect();
+        let codes: Vec<_> = found(spec).into_iter().map(|(rule, _)| rule).collect();
         assert_eq!(codes, ["unused-host", "invalid-value"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Helpers for rules about several servers: faults that they share, their machines, and who watches them.
+//! Helpers for rules that select, group and describe nodes.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -9,36 +9,39 @@ use crate::servers::text::sysctl::dotted;
 use crate::servers::value::{FileProblem, file_rules, tls_problem};
 use crate::spec::Purpose;
 
-/// Servers that share a fault, by the place where they have it from.
-pub(super) fn faults<'m>(
+/// Groups the nodes that violate a rule by the span that causes it, so that one line gives one diagnostic. No group is
+/// empty.
+pub(super) fn group_by_span<'m>(
     servers: Servers<'m>,
-    place: impl Fn(&Running<'m>) -> Option<Span>,
+    violation_span: impl Fn(&Running<'m>) -> Option<Span>,
 ) -> BTreeMap<Span, Vec<Running<'m>>> {
-    let mut faults: BTreeMap<Span, Vec<Running<'m>>> = BTreeMap::new();
+    let mut groups: BTreeMap<Span, Vec<Running<'m>>> = BTreeMap::new();
     for running in Running::each(servers) {
-        if let Some(place) = place(&running) {
-            faults.entry(place).or_default().push(running);
+        if let Some(span) = violation_span(&running) {
+            groups.entry(span).or_default().push(running);
         }
     }
-    faults
+    groups
 }
 
-/// Servers of which something is true.
-pub(super) fn those<'m>(servers: Servers<'m>, question: impl Fn(&Running<'m>) -> bool) -> Vec<Running<'m>> {
-    Running::each(servers).filter(question).collect()
+pub(super) fn matching_nodes<'m>(
+    servers: Servers<'m>,
+    predicate: impl Fn(&Running<'m>) -> bool,
+) -> Vec<Running<'m>> {
+    Running::each(servers).filter(predicate).collect()
 }
 
-/// What stops the servers, each with the first node that it stops.
+/// Combinations of settings that prevent a start, each with the first affected node.
 pub(super) fn file_problems(servers: Servers<'_>) -> BTreeMap<FileProblem, &Node> {
-    first_of_each(servers, |running| file_rules(running, servers.target))
+    first_node_per_problem(servers, |running| file_rules(running, servers.target))
 }
 
-/// What TLS lacks, each with the first node that it stops.
+/// Missing TLS settings, each with the first affected node.
 pub(super) fn tls_problems(servers: Servers<'_>) -> BTreeMap<FileProblem, &Node> {
-    first_of_each(servers, |running| tls_problem(running, servers.target))
+    first_node_per_problem(servers, |running| tls_problem(running, servers.target))
 }
 
-fn first_of_each<'m, P: IntoIterator<Item = FileProblem>>(
+fn first_node_per_problem<'m, P: IntoIterator<Item = FileProblem>>(
     servers: Servers<'m>,
     problems: impl Fn(&Running<'m>) -> P,
 ) -> BTreeMap<FileProblem, &'m Node> {
@@ -51,8 +54,8 @@ fn first_of_each<'m, P: IntoIterator<Item = FileProblem>>(
     first
 }
 
-/// Servers in words: the deployment where it is all of them, else their names, or how many they are.
-pub(super) fn whose(running: &[Running<'_>]) -> String {
+/// Names nodes for a message: the deployment if all its nodes are meant, else up to three names, else a count.
+pub(super) fn describe_nodes(running: &[Running<'_>]) -> String {
     let Some(first) = running.first() else { return String::new() };
     let servers = first.servers;
     if running.len() == servers.nodes.len() {
@@ -65,20 +68,20 @@ pub(super) fn whose(running: &[Running<'_>]) -> String {
     format!("{} of {servers}", listed(&names))
 }
 
-/// What a deployment is declared to be for, where losing data is losing them for good.
-pub(super) fn kept_data(deployment: &Deployment) -> Option<At<Purpose>> {
+/// The declared purpose, if it is one whose data cannot be recomputed: a store or a queue.
+pub(super) fn durable_purpose(deployment: &Deployment) -> Option<At<Purpose>> {
     deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache)
 }
 
-/// Nodes that hold copies of each other's data, the first day's primary first.
-pub(super) fn copies(deployment: &Deployment) -> Vec<Vec<Running<'_>>> {
+/// Nodes that hold copies of each other's data, starting with the initial primary.
+pub(super) fn replica_sets(deployment: &Deployment) -> Vec<Vec<Running<'_>>> {
     let servers = Servers::of_deployment(deployment);
-    let running = |at: &usize| servers.nodes.get(*at).map(|node| servers.on(node));
+    let running = |index: &usize| servers.nodes.get(*index).map(|node| servers.on(node));
     match &deployment.topology {
         Topology::Standalone => Running::each(servers).map(|running| vec![running]).collect(),
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
-            let others = (0..servers.nodes.len()).filter(|at| at != primary);
-            vec![std::iter::once(*primary).chain(others).filter_map(|at| running(&at)).collect()]
+            let others = (0..servers.nodes.len()).filter(|index| index != primary);
+            vec![std::iter::once(*primary).chain(others).filter_map(|index| running(&index)).collect()]
         }
         Topology::Cluster { shards } => {
             let nodes = |shard: &crate::model::Shard| {
@@ -89,18 +92,18 @@ pub(super) fn copies(deployment: &Deployment) -> Vec<Vec<Running<'_>>> {
     }
 }
 
-/// The servers and sentinels of each machine, sorted out when they are first asked for.
-pub(super) struct Machines<'m> {
+/// The servers and sentinels of each machine, indexed on first use.
+pub(super) struct ServersByMachine<'m> {
     model: &'m Model,
     running: OnceCell<BTreeMap<&'m str, Vec<Running<'m>>>>,
 }
 
-impl<'m> Machines<'m> {
-    pub(super) fn of(model: &'m Model) -> Self {
-        Machines { model, running: OnceCell::new() }
+impl<'m> ServersByMachine<'m> {
+    pub(super) fn new(model: &'m Model) -> Self {
+        ServersByMachine { model, running: OnceCell::new() }
     }
 
-    /// What runs on the machine that a host is.
+    /// Includes the nodes of other hosts with the same address.
     pub(super) fn on(&self, host: HostId) -> &[Running<'m>] {
         let running = self.running.get_or_init(|| {
             let mut machines: BTreeMap<&str, Vec<Running<'_>>> = BTreeMap::new();
@@ -113,14 +116,14 @@ impl<'m> Machines<'m> {
     }
 }
 
-/// A kernel setting that a host declares: where, and its value.
+/// The value of a sysctl that a host declares.
 pub(super) fn kernel_setting<'m>(model: &'m Model, host: HostId, name: &str) -> Option<&'m At<String>> {
     let sysctl = model.host(host).spec.sysctl.as_ref()?;
     sysctl.value.0.iter().rev().find(|(key, _)| dotted(&key.value) == name).map(|(_, value)| value)
 }
 
-/// The deployments of some servers, each once, in words.
-pub(super) fn deployments_of<'r, 'm: 'r>(running: impl Iterator<Item = &'r Running<'m>>) -> Vec<&'m str> {
+/// Sorted, without duplicates.
+pub(super) fn deployment_names<'r, 'm: 'r>(running: impl Iterator<Item = &'r Running<'m>>) -> Vec<&'m str> {
     let mut names: Vec<&str> = running.map(|running| running.servers.name.value.as_str()).collect();
     names.sort_unstable();
     names.dedup();
@@ -128,14 +131,14 @@ pub(super) fn deployments_of<'r, 'm: 'r>(running: impl Iterator<Item = &'r Runni
 }
 
 /// The machine whose file system a host uses: the same one for all loopback addresses.
-pub(super) fn file_machine(model: &Model, host: HostId) -> &str {
+pub(super) fn filesystem_id(model: &Model, host: HostId) -> &str {
     if model.host(host).is_loopback() { "localhost" } else { model.machine(host) }
 }
 
 /// The set of sentinels that watches a deployment, if all of its sentinels could be resolved.
-pub(super) fn watching<'m>(model: &'m Model, name: &str) -> Option<&'m SentinelSet> {
-    let at = model.sentinels.binary_search_by(|set| set.name.value.as_str().cmp(name)).ok()?;
-    let set = model.sentinels.get(at)?;
+pub(super) fn sentinel_set<'m>(model: &'m Model, name: &str) -> Option<&'m SentinelSet> {
+    let index = model.sentinels.binary_search_by(|set| set.name.value.as_str().cmp(name)).ok()?;
+    let set = model.sentinels.get(index)?;
     let hosts = set.spec.hosts.as_ref()?;
     (set.nodes.len() == hosts.value.len()).then_some(set)
 }

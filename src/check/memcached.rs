@@ -1,6 +1,6 @@
-//! Helpers for rules about memcached: the effective options of its servers, and their places.
+//! Helpers for rules about memcached: the effective options of its servers.
 
-use super::access::{Reach, reach_of};
+use super::access::{Reach, address_reach};
 use crate::diagnostic::Span;
 use crate::model::{HostId, Memcached, Model, Node, Setting};
 use crate::servers::catalog::memcached::{OptionFacts, option};
@@ -14,10 +14,11 @@ pub(super) struct MemcachedServer<'m> {
 }
 
 impl<'m> MemcachedServer<'m> {
-    /// Every server whose options are all valid and read as written. Others prove nothing.
+    /// Every server whose options are all valid and read as written. Rules would only guess about the others.
     pub(super) fn all(model: &'m Model) -> impl Iterator<Item = Self> {
-        let sound = |deployment: &&Memcached| deployment.invalid.is_empty() && deployment.doubtful.is_empty();
-        let deployments = model.memcached.iter().filter(sound);
+        let is_valid =
+            |deployment: &&Memcached| deployment.invalid.is_empty() && deployment.doubtful.is_empty();
+        let deployments = model.memcached.iter().filter(is_valid);
         deployments.flat_map(|deployment| {
             deployment.nodes.iter().map(move |node| MemcachedServer { deployment, node })
         })
@@ -34,20 +35,20 @@ impl<'m> MemcachedServer<'m> {
         &self.deployment.name.value
     }
 
-    /// An option that is given.
-    pub(super) fn given(&self, name: &str) -> Option<&'m Setting> {
+    /// `None` if the option is not on the command line.
+    pub(super) fn option(&self, name: &str) -> Option<&'m Setting> {
         self.node.own.get(name)
     }
 
-    /// A number that is given, and its place; the node's place if it is derived.
-    pub(super) fn given_number(&self, name: &str) -> Option<(i64, Span)> {
-        let option = self.given(name)?;
-        Some((option.text()?.parse().ok()?, self.place(option)))
+    /// A numeric option on the command line, with its span.
+    pub(super) fn explicit_number(&self, name: &str) -> Option<(i64, Span)> {
+        let option = self.option(name)?;
+        Some((option.text()?.parse().ok()?, self.span(option)))
     }
 
-    /// An effective number: given, or the default of the oldest possible version.
+    /// An effective number: explicit, or the default of the oldest possible version.
     pub(super) fn number(&self, name: &str) -> Option<i64> {
-        match self.given(name) {
+        match self.option(name) {
             Some(option) => option.text()?.parse().ok(),
             None => self.facts(name)?.default?.parse().ok(),
         }
@@ -58,63 +59,66 @@ impl<'m> MemcachedServer<'m> {
         option(name)?.at(self.deployment.target.versions.first)
     }
 
-    /// The place of an option.
-    pub(super) fn place(&self, option: &Setting) -> Span {
+    /// Where the option is set, or the node's span if it is derived.
+    pub(super) fn span(&self, option: &Setting) -> Span {
         option.origin.span().unwrap_or(self.node.span)
     }
 
     /// From where it can be reached, by the addresses that it listens on; `None` if it only listens on a Unix socket.
     pub(super) fn reach(&self, model: &Model) -> Option<Reach> {
-        if self.given("unix-socket").is_some() {
+        if self.option("unix-socket").is_some() {
             return None;
         }
-        let own = model.host(self.node.host).address.value.as_str();
+        let host_address = model.host(self.node.host).address.value.as_str();
         let reach = |address| {
-            if is_everywhere(address) { reach_of(own).max(Reach::Network) } else { reach_of(address) }
+            if is_wildcard(address) {
+                address_reach(host_address).max(Reach::Network)
+            } else {
+                address_reach(address)
+            }
         };
         self.addresses().map(reach).max()
     }
 
-    /// The place that makes it listen on all addresses of its host.
+    /// The `listen` option, if it has a wildcard address.
     pub(super) fn listens_everywhere(&self) -> Option<&'m Setting> {
-        let listen = self.given("listen")?;
-        (self.given("unix-socket").is_none() && self.addresses().any(is_everywhere)).then_some(listen)
+        let listen = self.option("listen")?;
+        (self.option("unix-socket").is_none() && self.addresses().any(is_wildcard)).then_some(listen)
     }
 
     /// Whether clients need a login or a certificate.
-    pub(super) fn asks_who_it_is(&self) -> bool {
-        let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.given(name).is_some());
+    pub(super) fn requires_authentication(&self) -> bool {
+        let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());
         // 0 needs no certificate, and with 1 it is optional.
-        let verified = self.given_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
-        logins || (self.given("enable-ssl").is_some() && verified && !self.is_reached_without_tls())
+        let verified = self.explicit_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
+        logins || (self.option("enable-ssl").is_some() && verified && !self.is_reached_without_tls())
     }
 
     /// Whether other hosts can reach an address without TLS.
     fn is_reached_without_tls(&self) -> bool {
-        let mut plain = self.listed().filter_map(|address| address.strip_prefix(WITHOUT_TLS));
-        plain.any(|address| reach_of(bare(address)) > Reach::Host)
+        let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(WITHOUT_TLS));
+        plain.any(|address| address_reach(strip_port(address)) > Reach::Host)
     }
 
     /// The addresses that it listens on, without ports and brackets.
     fn addresses(&self) -> impl Iterator<Item = &'m str> {
-        self.listed().map(|address| bare(address.strip_prefix(WITHOUT_TLS).unwrap_or(address)))
+        self.listen_entries().map(|address| strip_port(address.strip_prefix(WITHOUT_TLS).unwrap_or(address)))
     }
 
     /// The addresses that it listens on, as written.
-    fn listed(&self) -> impl Iterator<Item = &'m str> {
-        let listen = self.given("listen").into_iter().flat_map(Setting::lines);
+    fn listen_entries(&self) -> impl Iterator<Item = &'m str> {
+        let listen = self.option("listen").into_iter().flat_map(Setting::lines);
         let lists = listen.flatten();
         lists.flat_map(|list| list.split([',', ';'])).map(str::trim)
     }
 }
 
-/// Whether a server that listens on an address listens on all of its host.
-fn is_everywhere(address: &str) -> bool {
+fn is_wildcard(address: &str) -> bool {
     matches!(address, "0.0.0.0" | "::" | "*")
 }
 
 /// `10.0.0.1` of `10.0.0.1:11211`, `::1` of `[::1]:11211`.
-fn bare(address: &str) -> &str {
+fn strip_port(address: &str) -> &str {
     if let Some(inner) = address.strip_prefix('[') {
         return inner.split(']').next().unwrap_or(inner);
     }
@@ -126,16 +130,16 @@ fn bare(address: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::bare;
+    use super::strip_port;
 
     #[test]
     fn ports_and_brackets_are_removed() {
         for address in ["10.0.0.1", "10.0.0.1:11211"] {
-            assert_eq!(bare(address), "10.0.0.1");
+            assert_eq!(strip_port(address), "10.0.0.1");
         }
         for address in ["::1", "[::1]", "[::1]:11211"] {
-            assert_eq!(bare(address), "::1");
+            assert_eq!(strip_port(address), "::1");
         }
-        assert_eq!(bare("cache-a"), "cache-a");
+        assert_eq!(strip_port("cache-a"), "cache-a");
     }
 }

@@ -20,7 +20,7 @@ impl Rule {
 
     /// The same spec after the fix.
     pub fn passing(&self) -> Example {
-        Example::read(&patched(self.block("toml"), self.block("diff")))
+        Example::read(&apply_diff(self.block("toml"), self.block("diff")))
     }
 
     fn block(&self, language: &str) -> &'static str {
@@ -56,7 +56,7 @@ impl Example {
 
 /// Applies a diff without line numbers: searches for each line after the previous one. Empty lines stand for omitted
 /// parts.
-fn patched(text: &str, diff: &str) -> String {
+fn apply_diff(text: &str, diff: &str) -> String {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let (mut rest, mut out) = (&lines[..], String::new());
     for line in diff.split_inclusive('\n').filter(|line| *line != "\n") {
@@ -65,13 +65,13 @@ fn patched(text: &str, diff: &str) -> String {
             out.push_str(line);
             continue;
         }
-        let at = rest.iter().position(|other| *other == line);
-        let at = at.unwrap_or_else(|| panic!("the example does not have this line there: {line}"));
-        out.extend(rest[..at].iter().copied());
+        let index = rest.iter().position(|other| *other == line);
+        let index = index.unwrap_or_else(|| panic!("the example does not have this line there: {line}"));
+        out.extend(rest[..index].iter().copied());
         if sign == " " {
             out.push_str(line);
         }
-        rest = &rest[at + 1..];
+        rest = &rest[index + 1..];
     }
     out.extend(rest.iter().copied());
     out
