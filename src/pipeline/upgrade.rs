@@ -169,6 +169,8 @@ pub fn only_in_files(diff: &mut Diff<'_>, files: &[Files]) {
         };
         node.changes.retain(is_kept);
         for change in &mut node.changes {
+            // The span points into the generated spec, not into the user's file.
+            change.span = None;
             if let Some(Action::ByHand(text)) = &mut change.action {
                 *text = as_directives(text);
             }

@@ -55,14 +55,7 @@ fn a_mistake_in_a_shared_layer_is_reported_in_every_format() {
     assert_eq!(junit.matches("<testsuite name=").count(), 2, "{junit}");
     assert_eq!(junit.matches("<failure ").count(), 4, "{junit}");
 
-    let sarif: Value = serde_json::from_str(&run("sarif")).unwrap();
-    let errors: Vec<String> = jsonschema::validator_for(&sarif_shape())
-        .unwrap()
-        .iter_errors(&sarif)
-        .map(|e| e.to_string())
-        .collect();
-    assert!(errors.is_empty(), "{errors:?}\n{sarif:#}");
-    let results = sarif["runs"][0]["results"].as_array().unwrap();
+    let results = sarif_results(&run("sarif"));
     let secret = results.iter().find(|result| result["ruleId"] == "literal-secret").unwrap();
     let place = &secret["locations"][0]["physicalLocation"];
     assert_eq!(
@@ -70,6 +63,84 @@ fn a_mistake_in_a_shared_layer_is_reported_in_every_format() {
         (&json!("base.toml"), &json!(8))
     );
     assert_eq!(results.len(), 2);
+}
+
+#[test]
+fn every_command_has_every_ci_format() {
+    let dir = TempDir::new().unwrap();
+    // Nothing listens on port 1.
+    let old = "format = 1\nname = \"shop\"\nhosts.a.address = \"127.0.0.1\"\n[redis.s]\nversion = \"6.2\"\n\
+               topology = \"standalone\"\nhosts = [\"a\"]\nport = 1\n";
+    for (name, text) in [
+        ("old.toml", old),
+        ("new.toml", &format!("{old}config.databases = 4\n")),
+        ("bad.toml", &format!("{old}config.nonsense = 4\n")),
+        ("redis.conf", "requirepass c4n4ry-b1rd\n\nset-max-listpack-entries 64\n"),
+    ] {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    for (command, exit, rule, level, location) in [
+        ("check bad.toml", 1, "unknown-directive", "error", Some(("bad.toml", 9))),
+        ("diff old.toml new.toml", 1, "needs-restart", "warning", Some(("new.toml", 9))),
+        ("upgrade old.toml --to 7.2", 1, "needs-restart", "warning", Some(("old.toml", 5))),
+        (
+            "upgrade redis.conf --version 7.2 --to 7.0",
+            1,
+            "unknown-directive",
+            "error",
+            Some(("redis.conf", 3)),
+        ),
+        ("drift old.toml", 3, "not-checked", "error", Some(("old.toml", 4))),
+        ("analyze old.toml --for 100ms", 3, "not-checked", "error", Some(("old.toml", 4))),
+        ("analyze --url 127.0.0.1:1 --for 100ms", 3, "not-checked", "error", None),
+    ] {
+        let [github, junit, sarif] = ["github", "junit", "sarif"].map(|format| {
+            let mut process = std::process::Command::new(env!("CARGO_BIN_EXE_cachewright"));
+            let output = process
+                .args(command.split(' '))
+                .args(["--format", format])
+                .current_dir(&dir)
+                .output()
+                .unwrap();
+            assert_eq!(output.status.code(), Some(exit), "{command}: {output:?}");
+            let text = String::from_utf8(output.stdout).unwrap();
+            assert!(!text.contains("c4n4ry"), "{command}: {text}");
+            text
+        });
+
+        let properties =
+            location.map_or("title=".to_owned(), |(file, line)| format!("file={file},line={line},"));
+        let (start, title) = (format!("::{level} {properties}"), format!("title={rule}::"));
+        assert!(
+            github.lines().any(|line| line.starts_with(&start) && line.contains(&title)),
+            "{command}: {github}"
+        );
+
+        let (tag, attribute) = (if exit == 3 { "<error " } else { "<failure " }, format!("type=\"{rule}\""));
+        assert!(
+            junit.lines().any(|line| line.contains(tag) && line.contains(&attribute)),
+            "{command}: {junit}"
+        );
+
+        let is_expected = |result: &Value| {
+            let physical = &result["locations"][0]["physicalLocation"];
+            let actual =
+                physical["artifactLocation"]["uri"].as_str().zip(physical["region"]["startLine"].as_u64());
+            result["ruleId"] == rule && result["level"] == level && actual == location
+        };
+        assert!(sarif_results(&sarif).iter().any(is_expected), "{command}: {sarif}");
+    }
+}
+
+/// Validates a SARIF log and returns its results.
+fn sarif_results(text: &str) -> Vec<Value> {
+    let sarif: Value = serde_json::from_str(text).unwrap();
+    jsonschema::validate(&sarif_shape(), &sarif).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let run = &sarif["runs"][0];
+    let (rules, results) =
+        (run["tool"]["driver"]["rules"].as_array().unwrap(), run["results"].as_array().unwrap());
+    assert!(results.iter().all(|result| rules.iter().any(|rule| rule["id"] == result["ruleId"])), "{text}");
+    results.clone()
 }
 
 /// The fields that SARIF 2.1.0 requires, and those that GitHub also needs (`level`, `locations`).
@@ -83,7 +154,9 @@ fn sarif_shape() -> Value {
     let artifact = json!({ "type": "object", "required": ["uri"], "properties": {
         "uri": { "type": "string", "format": "uri-reference" },
     }});
-    let location = json!({ "type": "object", "required": ["physicalLocation"], "properties": {
+    let either = json!([{ "required": ["physicalLocation"] }, { "required": ["logicalLocations"] }]);
+    let location = json!({ "type": "object", "anyOf": either, "properties": {
+        "logicalLocations": { "type": "array", "uniqueItems": true, "items": { "required": ["name"] } },
         "message": text,
         "physicalLocation": { "type": "object", "required": ["artifactLocation"], "properties": {
             "artifactLocation": artifact, "region": region,

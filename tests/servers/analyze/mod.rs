@@ -1,6 +1,7 @@
 //! `analyze` on real servers that are driven into each state, and the other views of a fleet.
 
 mod integrations;
+mod lints;
 mod numbers;
 mod problems;
 mod recommendations;

@@ -1,0 +1,35 @@
+//! `[lints]` sets the levels of the rules of `analyze`.
+
+use super::{analyze, cachewright, findings, on_each, run, spec_for};
+
+#[test]
+fn lints_set_the_level_and_the_exit_code() {
+    on_each(|server| {
+        let running = server.launch().start();
+        run(&running, "SETRANGE report 2000000 x");
+        run(&running, "CONFIG SET min-replicas-to-write 1");
+        let default = "writes-refused=critical big-keys=medium";
+        // `lints.NAME` belongs to the deployment, whose table comes last in the spec.
+        for (lints, exit, expected) in [
+            ("", 1, default),
+            ("[lints]\nwrites-refused = 'warn'\ntuning = 'allow'", 1, "writes-refused=warning"),
+            ("[lints]\nwrites-refused = 'allow'\nbig-keys = 'warn'", 0, "big-keys=high"),
+            (
+                "lints.big-keys = 'error'\n[lints]\nhealth = 'allow'\nbig-keys = 'allow'",
+                1,
+                "big-keys=critical",
+            ),
+            ("lints.health = { level = 'allow', reason = 'expired', until = 2020-01-01 }", 1, default),
+        ] {
+            let (_dir, spec) = spec_for(&running, lints);
+            let (code, result) = analyze(&[&spec]);
+            let actual: Vec<String> = findings(&result)
+                .map(|finding| ["rule", "priority"].map(|field| finding[field].as_str().unwrap()).join("="))
+                .collect();
+            assert_eq!((code, actual.join(" ").as_str()), (exit, expected), "{lints}");
+
+            let check = String::from_utf8(cachewright(&["check", &spec]).output().unwrap().stdout).unwrap();
+            assert!(check.contains("shop.toml") && !check.contains("unused-lint-level"), "{check}");
+        }
+    });
+}
