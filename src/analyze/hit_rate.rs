@@ -83,14 +83,13 @@ impl Prediction {
 /// The prediction for the primaries among some nodes, or why we cannot tell.
 pub(super) fn predict(nodes: &[Node<'_>]) -> Option<Result<Prediction, String>> {
     let primaries = nodes.iter().filter(|node| node.role() == Role::Primary);
-    let predictions = primaries.map(|node| LruCache::new(node).map(|cache| cache.predict()));
-    predictions.reduce(|a, b| match (a, b) {
-        (Ok(a), Ok(b)) => Ok(a.merge(b)),
-        (Err(a), Err(b)) if a == b => Err(a),
-        (Err(reason), _) | (_, Err(reason)) => {
-            Err(format!("on some primaries, {}", reason.trim_start_matches("on some primaries, ")))
-        }
-    })
+    let predictions: Vec<_> =
+        primaries.map(|node| LruCache::new(node).map(|cache| cache.predict())).collect();
+    let Some(reason) = predictions.iter().find_map(|prediction| prediction.as_ref().err()) else {
+        return predictions.into_iter().flatten().reduce(Prediction::merge).map(Ok);
+    };
+    let applies_to_all = predictions.iter().all(|prediction| prediction.as_ref().err() == Some(reason));
+    Some(Err(if applies_to_all { reason.clone() } else { format!("on some primaries, {reason}") }))
 }
 
 /// How long a key survives without being read: the 90th percentile of idle times.

@@ -84,8 +84,8 @@ impl Node<'_> {
                 ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|answer| answer.as_ref().err())),
             ],
             State::Sentinel(state) => {
-                let mut quorums = state.around.values().filter_map(|around| around.quorum.as_ref().err());
-                let refused = quorums.find(|error| !error.to_string().starts_with("NOQUORUM"));
+                let mut quorums = state.around.values().filter_map(|peers| peers.quorum.as_ref().err());
+                let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
                 vec![("sentinel|masters", state.watched.as_ref().err()), ("sentinel|ckquorum", refused)]
             }
             _ => Vec::new(),
@@ -235,7 +235,7 @@ pub(super) fn number(reading: &Reading, name: &str) -> Option<f64> {
 
 /// A value in a line such as `keys=10,expires=3`.
 pub(super) fn subfield<T: std::str::FromStr>(line: &str, name: &str) -> Option<T> {
-    line.split(',').find_map(|subfield| subfield.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
+    line.split(',').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
 }
 
 /// How often a command ran, with all its subcommands.

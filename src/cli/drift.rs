@@ -1,4 +1,4 @@
-//! `cachewright drift`: which servers to ask, and how.
+//! `cachewright drift`.
 
 pub(super) mod access;
 mod baseline;
@@ -8,7 +8,7 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use self::baseline::Stop;
+use self::baseline::Abort;
 use super::args::{AccessArgs, ReadingArgs};
 use super::exit::Exit;
 use super::files::{compile_spec, today};
@@ -75,7 +75,7 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
     }
 }
 
-/// A spec without errors, and its texts.
+/// A spec without errors, and its source files.
 pub(super) type CheckedSpec = (Checked<Model>, Sources);
 
 /// Compiles a spec, or prints its errors. Lints do not count, and are not repeated here.
@@ -96,23 +96,23 @@ pub(super) fn checked(path: &Path, reading: &ReadingArgs, output: &mut Output) -
 
 pub(super) fn run_on(args: &DriftArgs, (model, sources): &CheckedSpec, output: &mut Output) -> Exit {
     match compare(args, model, sources, output) {
-        Ok(exit) | Err(Stop::Reported(exit)) => exit,
-        Err(Stop::Usage(why)) => output.usage(&why),
+        Ok(exit) | Err(Abort::Reported(exit)) => exit,
+        Err(Abort::Usage(message)) => output.usage(&message),
     }
 }
 
-/// Asks the servers and prints the report. Wrong usage is found before any server is asked.
+/// Queries the servers and prints the report. Usage errors are detected before connecting.
 fn compare(
     args: &DriftArgs,
     model: &Checked<Model>,
     sources: &Sources,
     output: &mut Output,
-) -> Result<Exit, Stop> {
+) -> Result<Exit, Abort> {
     let selected = select::nodes(model, &args.selectors)?;
     let secrets = Secrets::read()?;
     let access = access::access(&args.access, model, &selected, &secrets)?;
-    if let Some(folder) = args.files.as_ref().filter(|folder| !folder.is_dir()) {
-        return Err(Stop::Usage(format!("there is no folder {}", folder.display())));
+    if let Some(dir) = args.files.as_ref().filter(|dir| !dir.is_dir()) {
+        return Err(Abort::Usage(format!("there is no folder {}", dir.display())));
     }
     let baseline = baseline::read(args, output)?;
     let asked_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
@@ -148,7 +148,7 @@ fn compare(
     }
     let text = report::drift::emit(&report, args.format, options);
     match args.format {
-        // GitHub must see the commands.
+        // `out` would neutralize the workflow commands.
         Format::Github => output.exact(text),
         _ => output.out(text),
     }

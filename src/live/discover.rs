@@ -106,9 +106,9 @@ pub fn reported(state: &State) -> Vec<(Address, bool)> {
             };
             let watched = state.watched.as_ref().map(|watched| watched.values().cloned().collect());
             add_all(&watched.map_err(Clone::clone), false);
-            for around in state.around.values() {
-                add_all(&around.replicas, false);
-                add_all(&around.sentinels, true);
+            for peers in state.around.values() {
+                add_all(&peers.replicas, false);
+                add_all(&peers.sentinels, true);
             }
         }
         State::Memcached(_) | State::Unknown(_) => {}

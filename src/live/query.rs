@@ -42,6 +42,13 @@ pub enum Refusal {
     NotAsked,
 }
 
+impl Refusal {
+    /// Whether it is an error reply with this code, such as `NOQUORUM`.
+    pub fn has_code(&self, code: &str) -> bool {
+        matches!(self, Refusal::Said(message) if message.split(' ').next() == Some(code))
+    }
+}
+
 /// A server's replies, in request order.
 pub(super) struct Replies {
     replies: std::vec::IntoIter<Result<Value, Refusal>>,

@@ -12,18 +12,16 @@ use crate::change::rules::NOT_CHECKED;
 use crate::diagnostic::{Diagnostic, Level, Rule, Sources};
 use crate::live::Error;
 
-/// What a report is about.
 #[derive(Debug, Clone, Copy)]
 pub struct Report<'a> {
     /// The name of the spec; empty without one.
     pub name: &'a str,
-    /// The texts of the spec.
+    /// Empty without a spec.
     pub sources: &'a Sources,
-    /// The results.
     pub deployments: &'a [Analysis<'a>],
 }
 
-/// Writes a report. Without `verbose`, the one for people leaves out the predictions.
+/// Without `verbose`, the human format omits the predictions.
 pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> String {
     match format {
         Format::Human => human::render(report, options),
@@ -100,7 +98,7 @@ fn unchecked(node: &Node<'_>) -> Vec<Diagnostic> {
 /// Why a node could not be checked, and what to do.
 fn failure(node: &Node<'_>) -> Option<(String, String)> {
     let error = node.error()?;
-    let next = match error {
+    let help = match error {
         Error::NeedsLogin | Error::WrongLogin(_) if node.declared.is_none() => {
             format!("put the password into REDISCLI_AUTH, and the user into `--user`{}", error.see_page())
         }
@@ -112,21 +110,23 @@ fn failure(node: &Node<'_>) -> Option<(String, String)> {
         }
         _ => advice(error, &node.route),
     };
-    Some((error.to_string(), next))
+    Some((error.to_string(), help))
 }
 
 /// What could not be measured on a node, and why.
 fn not_measured(node: &Node<'_>) -> Vec<String> {
-    let why = |error: &Error, help: &str| match error {
-        Error::Forbidden(right) => format!("the user lacks {right}{help}"),
-        Error::Unsupported(why) => why.clone(),
+    let reason = |error: &Error, help: &str| match error {
+        Error::Forbidden(permission) => format!("the user lacks {permission}{help}"),
+        Error::Unsupported(reason) => reason.clone(),
         error => error.to_string(),
     };
     let help = if node.declared.is_some() { "; `analyze = true` gives it to the `observer`" } else { "" };
     let keys =
-        node.samples.as_ref().err().map(|error| format!("sizes and ages of keys: {}", why(error, help)));
-    let hot = node.tracked.as_ref().err().map(|error| format!("hot keys: {}", why(error, "")));
-    let others =
-        node.unanswered().into_iter().map(|(right, refusal)| format!("what needs `+{right}`: {refusal}"));
+        node.samples.as_ref().err().map(|error| format!("sizes and ages of keys: {}", reason(error, help)));
+    let hot = node.tracked.as_ref().err().map(|error| format!("hot keys: {}", reason(error, "")));
+    let others = node
+        .unanswered()
+        .into_iter()
+        .map(|(permission, refusal)| format!("what needs `+{permission}`: {refusal}"));
     others.chain(keys).chain(hot).collect()
 }

@@ -15,9 +15,8 @@ use crate::change::{Action, Change, Diff, Side, Subject, Summary, UpgradeDiagnos
 use crate::diagnostic::{Owner, Sources, counted};
 use crate::model::{Model, SentinelSet};
 
-use super::drift::same::{blocks, groups};
+use super::grouping::{by_deployment, shared_changes};
 
-/// The formats of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     /// For people
@@ -34,18 +33,14 @@ pub enum Format {
     Sarif,
 }
 
-/// What a report is about.
 #[derive(Debug, Clone, Copy)]
 pub struct Report<'a> {
-    /// What changes.
     pub diff: &'a Diff<'a>,
     /// The new spec.
     pub model: &'a Model,
-    /// Its texts.
     pub sources: &'a Sources,
 }
 
-/// Writes a report.
 pub fn emit(report: &Report<'_>, format: Format, color: bool) -> String {
     match format {
         Format::Human => human::render(report, color),
@@ -60,7 +55,7 @@ pub fn emit(report: &Report<'_>, format: Format, color: bool) -> String {
 }
 
 /// The changes that some nodes of a deployment have in common.
-struct Part<'a> {
+struct ChangeGroup<'a> {
     /// The nodes; empty for the deployment as a whole.
     nodes: Vec<String>,
     changes: Vec<&'a Change>,
@@ -86,16 +81,16 @@ impl UpgradeMessage {
 
 /// Everything that is reported for one deployment.
 #[derive(Default)]
-struct Section<'a> {
+struct DeploymentSection<'a> {
     /// Most severe first.
     messages: Vec<UpgradeMessage>,
-    parts: Vec<Part<'a>>,
+    parts: Vec<ChangeGroup<'a>>,
 }
 
 /// Groups the diff by deployment, and within one by the nodes that have the same changes.
-fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, Section<'a>> {
+fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, DeploymentSection<'a>> {
     let diff = report.diff;
-    let mut sections: BTreeMap<String, Section<'a>> = BTreeMap::new();
+    let mut sections: BTreeMap<String, DeploymentSection<'a>> = BTreeMap::new();
     for (name, message) in upgrade_messages(diff) {
         sections.entry(name).or_default().messages.push(message);
     }
@@ -103,12 +98,12 @@ fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, Section<'a>> {
         let parts = &mut sections.entry(name.clone()).or_default().parts;
         match parts.first_mut() {
             Some(part) => part.changes.push(change),
-            None => parts.push(Part { nodes: Vec::new(), changes: vec![change] }),
+            None => parts.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
         }
     }
-    for (name, indexes) in groups(diff.nodes.iter().map(|changed| changed.node.group())) {
-        let blocks = blocks(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
-        sections.entry(name).or_default().parts.extend(blocks.into_iter().map(|block| Part {
+    for (name, indexes) in by_deployment(diff.nodes.iter().map(|changed| changed.node.group())) {
+        let blocks = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
+        sections.entry(name).or_default().parts.extend(blocks.into_iter().map(|block| ChangeGroup {
             nodes: block.nodes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
             changes: block.differences,
         }));
@@ -158,7 +153,7 @@ fn risk(change: &Change) -> Option<&str> {
     }
 }
 
-/// The old and the new value; of long ones, only what differs.
+/// Describes the old and new value. Long values are reduced to the part that differs.
 fn values(change: &Change) -> String {
     let (old, new) = (&change.live, &change.wanted);
     match (&change.subject, old, new) {
@@ -172,30 +167,31 @@ fn values(change: &Change) -> String {
         (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),
         (Subject::Slots(_), ..) => format!("{old} → {new} shards"),
         (_, Side::Secret, Side::Secret) => "new secret".to_owned(),
-        (Subject::User(_), Side::Text(old), Side::Text(new)) => rules(old, new),
-        (_, Side::Text(old), Side::Text(new)) if old.len() + new.len() > LONG => difference(old, new),
+        (Subject::User(_), Side::Text(old), Side::Text(new)) => acl_rule_changes(old, new),
+        (_, Side::Text(old), Side::Text(new)) if old.len() + new.len() > MAX_FULL_VALUES_LEN => {
+            elide_common_words(old, new)
+        }
         _ => format!("{old} → {new}"),
     }
 }
 
 /// Longer values are reduced to what differs.
-const LONG: usize = 60;
+const MAX_FULL_VALUES_LEN: usize = 60;
 
-/// Two texts without the words that they start and end with.
-fn difference(old: &str, new: &str) -> String {
+/// Formats `old → new`, replacing their common leading and trailing words with `…`.
+fn elide_common_words(old: &str, new: &str) -> String {
     let (old, new): (Vec<&str>, Vec<&str>) = (old.split(' ').collect(), new.split(' ').collect());
     let start = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
     let (old, new) = (&old[start..], &new[start..]);
     let end = old.iter().rev().zip(new.iter().rev()).take_while(|(old, new)| old == new).count();
     let part = |words: &[&str]| {
-        let (before, behind) = (if start > 0 { "… " } else { "" }, if end > 0 { " …" } else { "" });
-        format!("{before}{}{behind}", words[..words.len() - end].join(" "))
+        let (before, after) = (if start > 0 { "… " } else { "" }, if end > 0 { " …" } else { "" });
+        format!("{before}{}{after}", words[..words.len() - end].join(" "))
     };
     format!("{} → {}", part(old), part(new))
 }
 
-/// The rules of a user that differ.
-fn rules(old: &str, new: &str) -> String {
+fn acl_rule_changes(old: &str, new: &str) -> String {
     let differing = |words: &str, others: &str| -> Vec<String> {
         let others: Vec<&str> = others.split(' ').collect();
         words.split(' ').filter(|word| !others.contains(word)).map(str::to_owned).collect()
@@ -203,7 +199,7 @@ fn rules(old: &str, new: &str) -> String {
     let (removed, added) = (differing(old, new), differing(new, old));
     match (removed.concat().as_str(), added.concat().as_str()) {
         ("on", "off") => return "disabled".to_owned(),
-        // The default of the new version is another one.
+        // The versions have different defaults for channel permissions.
         ("allchannels" | "&*", "") => return "loses all channels".to_owned(),
         ("resetchannels", "") => return "gets all channels".to_owned(),
         _ => {}

@@ -7,7 +7,6 @@ mod human;
 mod json;
 pub(super) mod prometheus;
 pub(super) mod rows;
-pub(super) mod same;
 #[cfg(test)]
 mod tests;
 
@@ -17,7 +16,6 @@ use crate::diagnostic::{Diagnostic, Sources};
 use crate::live::Route;
 use crate::model::Model;
 
-/// The formats of a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     /// For people
@@ -34,12 +32,9 @@ pub enum Format {
     Prometheus,
 }
 
-/// What a report is about.
 #[derive(Debug, Clone, Copy)]
 pub struct Report<'a> {
-    /// The resolved spec.
     pub model: &'a Model,
-    /// Its texts.
     pub sources: &'a Sources,
     /// The outcome for each node.
     pub nodes: &'a [NodeReport<'a>],
@@ -50,25 +45,22 @@ pub struct Report<'a> {
     pub baseline: Option<AppliedBaseline<'a>>,
     /// Whether expected changes count as drift.
     pub deny_moved: bool,
-    /// When the servers were asked, in seconds of the Unix epoch.
+    /// When the servers were queried, as a Unix timestamp.
     pub asked_at: u64,
 }
 
-/// A baseline that was applied.
 #[derive(Debug, Clone, Copy)]
 pub struct AppliedBaseline<'a> {
     /// The name of its file.
     pub name: &'a str,
-    /// Its text.
     pub sources: &'a Sources,
     /// Problems with its entries.
     pub diagnostics: &'a [Diagnostic],
 }
 
-/// How to print a report for people.
+/// Options for terminal output.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct HumanOptions {
-    /// Whether to use colours.
     pub color: bool,
     /// The width of the terminal, if there is one.
     pub width: Option<usize>,
@@ -76,7 +68,6 @@ pub struct HumanOptions {
     pub verbose: bool,
 }
 
-/// Writes a report.
 pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> String {
     match format {
         Format::Human => human::render(report, options),
@@ -88,14 +79,14 @@ pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> Strin
     }
 }
 
-/// Only what could not be checked, for people; empty if everything could.
+/// Lists only what could not be checked; empty if everything could.
 pub fn unobserved(report: &Report<'_>, options: HumanOptions) -> String {
-    human::unobserved_only(report, options)
+    human::unchecked_only(report, options)
 }
 
 impl Report<'_> {
     /// The deployment of each node.
-    fn names(&self) -> impl Iterator<Item = String> {
+    fn deployment_names(&self) -> impl Iterator<Item = String> {
         self.nodes.iter().map(|node| node.node.group())
     }
 
@@ -117,9 +108,13 @@ fn wanted(difference: &Change) -> String {
 
 /// The live value, marked if it is the one after the next start.
 fn live(difference: &Change) -> String {
-    let next = difference.class == Class::AtRestart
+    let after_restart = difference.class == Class::AtRestart
         || (difference.class == Class::Moved && difference.standing == Some(Standing::Pending));
-    if next { format!("{} (at the next start)", difference.live) } else { difference.live.to_string() }
+    if after_restart {
+        format!("{} (at the next start)", difference.live)
+    } else {
+        difference.live.to_string()
+    }
 }
 
 /// A line for each warning about the baseline or a server version.

@@ -1,5 +1,5 @@
-//! The part of a text that a message shows: the marked lines, without secrets, and cut if they are too long. Marks move
-//! with the text, so that they stay below the same characters.
+//! Extracts the source lines that a diagnostic shows, with secrets masked and long lines truncated. The marked
+//! (underlined) ranges are mapped so that they still point at the same characters.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,18 +8,15 @@ use unicode_width::UnicodeWidthChar;
 
 use crate::diagnostic::{MASK, Source};
 
-/// The widest line that is not cut, in columns.
-const WIDEST: usize = 200;
+const MAX_LINE_WIDTH: usize = 200;
 /// How much of a wider line is shown before the mark.
-const LEAD: usize = 60;
-/// Shows that a line was cut.
-const CUT: &str = "…";
+const CONTEXT_COLUMNS: usize = 60;
+const ELLIPSIS: &str = "…";
 /// How wide the renderer draws a tab.
-const TAB: usize = 4;
+const TAB_WIDTH: usize = 4;
 /// How many lines are kept at the start and end of a longer mark: more than the renderer shows.
-const KEPT: usize = 6;
+const CONTEXT_LINES: usize = 6;
 
-/// A piece of text to show.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Excerpt {
     /// The lines; those that are not shown are empty. Each ends with a line feed.
@@ -34,7 +31,7 @@ impl Excerpt {
     /// Extracts the marked lines. Marks and hidden ranges must be within the text and on character boundaries, and hidden
     /// ranges sorted without overlap. Long lines are cut around the first mark.
     pub(super) fn new(source: &Source, marks: &[Range<usize>], hidden: &[Range<usize>]) -> Self {
-        let marks: Vec<Mark> = marks.iter().map(|mark| Mark::new(source, mark)).collect();
+        let marks: Vec<MarkedRange> = marks.iter().map(|mark| MarkedRange::new(source, mark)).collect();
         let first_line = marks.iter().map(|mark| mark.lines.start).min().unwrap_or(1);
         let last_line = marks.iter().map(|mark| mark.lines.end).max().unwrap_or(first_line);
 
@@ -44,49 +41,49 @@ impl Excerpt {
             if marks.iter().any(|mark| mark.keeps(number)) {
                 let content = source.line_range(number);
                 let focus = focus(&marks, number, &content);
-                let line = Line { text: &source.text, content, hidden };
-                lines.insert(number, line.pieces(focus, &mut text));
+                let line = SourceLine { text: &source.text, content, hidden };
+                lines.insert(number, line.segments(focus, &mut text));
             }
             text.push('\n');
         }
-        let marks = marks.iter().map(|mark| mark.moved(&lines)).collect();
+        let marks = marks.iter().map(|mark| mark.map_to_excerpt(&lines)).collect();
         Excerpt { text, first_line, marks }
     }
 }
 
 /// A marked range and the numbers of its first and last line.
-struct Mark {
+struct MarkedRange {
     range: Range<usize>,
     lines: Range<usize>,
 }
 
-impl Mark {
+impl MarkedRange {
     fn new(source: &Source, range: &Range<usize>) -> Self {
         // With the line break, the mark would be drawn over two lines.
-        let breaks = source.text[range.clone()].trim_end_matches(['\n', '\r']).len();
-        let range = range.start..range.start + breaks;
+        let trimmed_len = source.text[range.clone()].trim_end_matches(['\n', '\r']).len();
+        let range = range.start..range.start + trimmed_len;
         let line_of = |byte: usize| source.line_column(u32::try_from(byte).unwrap_or(u32::MAX)).line;
-        Mark { lines: line_of(range.start)..line_of(range.end), range }
+        MarkedRange { lines: line_of(range.start)..line_of(range.end), range }
     }
 
     /// Whether the renderer may show a line because of this mark, which covers it or is next to it.
     fn keeps(&self, line: usize) -> bool {
         let Range { start, end } = self.lines;
-        let near_start = line + 1 >= start && line <= start + KEPT;
-        let near_end = line + KEPT >= end && line <= end + 1;
+        let near_start = line + 1 >= start && line <= start + CONTEXT_LINES;
+        let near_end = line + CONTEXT_LINES >= end && line <= end + 1;
         line + 1 >= start && line <= end + 1 && (near_start || near_end)
     }
 
-    fn moved(&self, lines: &BTreeMap<usize, Vec<Piece>>) -> Range<usize> {
-        let pieces = |line| lines.get(&line).map_or(&[][..], Vec::as_slice);
-        let start = moved_start(pieces(self.lines.start), self.range.start);
-        let end = moved_end(pieces(self.lines.end), self.range.end);
+    fn map_to_excerpt(&self, lines: &BTreeMap<usize, Vec<Segment>>) -> Range<usize> {
+        let segments = |line| lines.get(&line).map_or(&[][..], Vec::as_slice);
+        let start = map_start(segments(self.lines.start), self.range.start);
+        let end = map_end(segments(self.lines.end), self.range.end);
         start..end.max(start)
     }
 }
 
 /// Where the visible part of a line must begin: at its leftmost mark if all fit, else at the first one.
-fn focus(marks: &[Mark], number: usize, content: &Range<usize>) -> usize {
+fn focus(marks: &[MarkedRange], number: usize, content: &Range<usize>) -> usize {
     let starts: Vec<usize> = marks
         .iter()
         .filter(|mark| mark.lines.start <= number && number <= mark.lines.end)
@@ -94,118 +91,118 @@ fn focus(marks: &[Mark], number: usize, content: &Range<usize>) -> usize {
         .collect();
     let first = starts.first().copied().unwrap_or(content.start);
     let leftmost = starts.iter().copied().min().unwrap_or(first);
-    if first - leftmost + LEAD <= WIDEST / 2 { leftmost } else { first }
+    if first - leftmost + CONTEXT_COLUMNS <= MAX_LINE_WIDTH / 2 { leftmost } else { first }
 }
 
-/// A range of a line and its place in the excerpt, either unchanged or replaced as a whole.
+/// Maps a byte range of the source to one of the excerpt.
 #[derive(Debug)]
-struct Piece {
+struct Segment {
     from: Range<usize>,
     to: Range<usize>,
-    kept: bool,
+    is_verbatim: bool,
 }
 
-fn moved_start(pieces: &[Piece], byte: usize) -> usize {
-    match pieces.iter().find(|piece| byte < piece.from.end) {
-        Some(piece) if piece.kept => piece.to.start + byte.saturating_sub(piece.from.start),
-        Some(piece) => piece.to.start,
-        None => pieces.last().map_or(0, |piece| piece.to.end),
+fn map_start(segments: &[Segment], byte: usize) -> usize {
+    match segments.iter().find(|segment| byte < segment.from.end) {
+        Some(segment) if segment.is_verbatim => segment.to.start + byte.saturating_sub(segment.from.start),
+        Some(segment) => segment.to.start,
+        None => segments.last().map_or(0, |segment| segment.to.end),
     }
 }
 
-fn moved_end(pieces: &[Piece], byte: usize) -> usize {
-    match pieces.iter().find(|piece| byte <= piece.from.end) {
-        Some(piece) if piece.kept => piece.to.start + byte.saturating_sub(piece.from.start),
-        Some(piece) if byte <= piece.from.start => piece.to.start,
-        Some(piece) => piece.to.end,
-        None => pieces.last().map_or(0, |piece| piece.to.end),
+fn map_end(segments: &[Segment], byte: usize) -> usize {
+    match segments.iter().find(|segment| byte <= segment.from.end) {
+        Some(segment) if segment.is_verbatim => segment.to.start + byte.saturating_sub(segment.from.start),
+        Some(segment) if byte <= segment.from.start => segment.to.start,
+        Some(segment) => segment.to.end,
+        None => segments.last().map_or(0, |segment| segment.to.end),
     }
 }
 
-/// A line of a text. It consists of characters and hidden ranges.
-struct Line<'a> {
+/// `content` is the line's byte range in `text`; `hidden` are the ranges to mask.
+struct SourceLine<'a> {
     text: &'a str,
     content: Range<usize>,
     hidden: &'a [Range<usize>],
 }
 
-impl Line<'_> {
+impl SourceLine<'_> {
     /// Appends the line to `out`, without hidden ranges, and cut around `focus` if it is too wide.
-    fn pieces(&self, focus: usize, out: &mut String) -> Vec<Piece> {
+    fn segments(&self, focus: usize, out: &mut String) -> Vec<Segment> {
         let window = self.window(focus);
-        let mut pieces = vec![Piece {
+        let mut segments = vec![Segment {
             from: self.content.start..self.content.start,
             to: out.len()..out.len(),
-            kept: true,
+            is_verbatim: true,
         }];
         if self.content.start < window.start {
-            replace(&mut pieces, self.content.start..window.start, CUT, out);
+            replace(&mut segments, self.content.start..window.start, ELLIPSIS, out);
         }
-        let mut at = window.start;
-        while at < window.end {
-            let unit = self.unit_after(at);
-            let range = at..unit.end.min(window.end);
-            at = range.end;
-            if unit.hidden {
-                replace(&mut pieces, range, MASK, out);
+        let mut offset = window.start;
+        while offset < window.end {
+            let glyph = self.glyph_after(offset);
+            let range = offset..glyph.end.min(window.end);
+            offset = range.end;
+            if glyph.hidden {
+                replace(&mut segments, range, MASK, out);
             } else {
-                keep(&mut pieces, range, self.text, out);
+                keep(&mut segments, range, self.text, out);
             }
         }
         if window.end < self.content.end {
-            replace(&mut pieces, window.end..self.content.end, CUT, out);
+            replace(&mut segments, window.end..self.content.end, ELLIPSIS, out);
         }
-        pieces
+        segments
     }
 
     /// The part of the line that is shown.
     fn window(&self, focus: usize) -> Range<usize> {
-        if self.walk(self.content.start, WIDEST) == self.content.end {
+        if self.walk(self.content.start, MAX_LINE_WIDTH) == self.content.end {
             return self.content.clone();
         }
-        let start = self.walk_back(focus, LEAD);
-        let end = self.walk(start, WIDEST);
+        let start = self.walk_back(focus, CONTEXT_COLUMNS);
+        let end = self.walk(start, MAX_LINE_WIDTH);
         // At the end of a line, there is room for more of the text before it.
-        if end == self.content.end { self.walk_back(end, WIDEST)..end } else { start..end }
+        if end == self.content.end { self.walk_back(end, MAX_LINE_WIDTH)..end } else { start..end }
     }
 
     /// The last byte that is at most `columns` after `from`.
     fn walk(&self, from: usize, columns: usize) -> usize {
-        let (mut at, mut width) = (from, 0);
-        while at < self.content.end {
-            let unit = self.unit_after(at);
-            width += unit.width;
+        let (mut offset, mut width) = (from, 0);
+        while offset < self.content.end {
+            let glyph = self.glyph_after(offset);
+            width += glyph.width;
             if width > columns {
                 break;
             }
-            at = unit.end;
+            offset = glyph.end;
         }
-        at
+        offset
     }
 
     /// The first byte that is at most `columns` before `from`.
     fn walk_back(&self, from: usize, columns: usize) -> usize {
-        let (mut at, mut width) = (from, 0);
-        while at > self.content.start {
-            let unit = self.unit_before(at);
-            width += unit.width;
+        let (mut offset, mut width) = (from, 0);
+        while offset > self.content.start {
+            let glyph = self.glyph_before(offset);
+            width += glyph.width;
             if width > columns {
                 break;
             }
-            at = unit.start;
+            offset = glyph.start;
         }
-        at
+        offset
     }
 
-    fn unit_after(&self, at: usize) -> Unit {
-        let next = self.hidden.partition_point(|hidden| hidden.end <= at);
+    fn glyph_after(&self, offset: usize) -> Glyph {
+        let next = self.hidden.partition_point(|hidden| hidden.end <= offset);
         match self.hidden.get(next) {
-            Some(hidden) if hidden.start <= at => self.hidden_unit(hidden),
+            Some(hidden) if hidden.start <= offset => self.mask_glyph(hidden),
             _ => {
-                let c = self.text[at..].chars().next().unwrap_or(' ');
-                Unit {
-                    start: at,
-                    end: (at + c.len_utf8()).min(self.content.end),
+                let c = self.text[offset..].chars().next().unwrap_or(' ');
+                Glyph {
+                    start: offset,
+                    end: (offset + c.len_utf8()).min(self.content.end),
                     width: width(c),
                     hidden: false,
                 }
@@ -213,19 +210,24 @@ impl Line<'_> {
         }
     }
 
-    fn unit_before(&self, at: usize) -> Unit {
-        let next = self.hidden.partition_point(|hidden| hidden.end < at);
+    fn glyph_before(&self, offset: usize) -> Glyph {
+        let next = self.hidden.partition_point(|hidden| hidden.end < offset);
         match self.hidden.get(next) {
-            Some(hidden) if hidden.start < at => self.hidden_unit(hidden),
+            Some(hidden) if hidden.start < offset => self.mask_glyph(hidden),
             _ => {
-                let c = self.text[..at].chars().next_back().unwrap_or(' ');
-                Unit { start: at - c.len_utf8().min(at), end: at, width: width(c), hidden: false }
+                let c = self.text[..offset].chars().next_back().unwrap_or(' ');
+                Glyph {
+                    start: offset - c.len_utf8().min(offset),
+                    end: offset,
+                    width: width(c),
+                    hidden: false,
+                }
             }
         }
     }
 
-    fn hidden_unit(&self, hidden: &Range<usize>) -> Unit {
-        Unit {
+    fn mask_glyph(&self, hidden: &Range<usize>) -> Glyph {
+        Glyph {
             start: hidden.start.max(self.content.start),
             end: hidden.end.min(self.content.end),
             width: MASK.chars().count(),
@@ -234,7 +236,8 @@ impl Line<'_> {
     }
 }
 
-struct Unit {
+/// The smallest unit that truncation keeps or drops: a character, or a whole masked range.
+struct Glyph {
     start: usize,
     end: usize,
     width: usize,
@@ -243,26 +246,26 @@ struct Unit {
 
 fn width(c: char) -> usize {
     match c {
-        '\t' => TAB,
+        '\t' => TAB_WIDTH,
         // Control characters are shown as symbols of one column.
         c => c.width().unwrap_or(1),
     }
 }
 
-fn replace(pieces: &mut Vec<Piece>, from: Range<usize>, by: &str, out: &mut String) {
+fn replace(segments: &mut Vec<Segment>, from: Range<usize>, replacement: &str, out: &mut String) {
     let start = out.len();
-    out.push_str(by);
-    pieces.push(Piece { from, to: start..out.len(), kept: false });
+    out.push_str(replacement);
+    segments.push(Segment { from, to: start..out.len(), is_verbatim: false });
 }
 
-fn keep(pieces: &mut Vec<Piece>, from: Range<usize>, text: &str, out: &mut String) {
+fn keep(segments: &mut Vec<Segment>, from: Range<usize>, text: &str, out: &mut String) {
     out.push_str(&text[from.clone()]);
-    match pieces.last_mut() {
-        Some(last) if last.kept && last.from.end == from.start => {
+    match segments.last_mut() {
+        Some(last) if last.is_verbatim && last.from.end == from.start => {
             last.from.end = from.end;
             last.to.end = out.len();
         }
-        _ => pieces.push(Piece { to: out.len() - from.len()..out.len(), from, kept: true }),
+        _ => segments.push(Segment { to: out.len() - from.len()..out.len(), from, is_verbatim: true }),
     }
 }
 
@@ -291,8 +294,8 @@ mod tests {
     #[test]
     fn lines_that_are_not_shown_are_empty() {
         let text = (1..=40).map(|n| format!("line {n}")).collect::<Vec<_>>().join("\n");
-        let at = |needle: &str| text.find(needle).map_or(0..0, |start| start..start + needle.len());
-        let shown = excerpt(&text, &[at("line 30"), at("line 10")], &[]);
+        let offset = |needle: &str| text.find(needle).map_or(0..0, |start| start..start + needle.len());
+        let shown = excerpt(&text, &[offset("line 30"), offset("line 10")], &[]);
         assert_eq!(shown.first_line, 10);
         let lines: Vec<&str> = shown.text.lines().collect();
         assert_eq!((lines[0], lines[1], lines[2], lines[20]), ("line 10", "line 11", "", "line 30"));
@@ -301,9 +304,12 @@ mod tests {
 
     #[test]
     fn a_line_is_cut_only_when_it_is_too_wide() {
-        let whole = "x".repeat(WIDEST);
+        let whole = "x".repeat(MAX_LINE_WIDTH);
         assert_eq!(excerpt(&whole, &[0..1, 9..10], &[]).text, format!("{whole}\n"));
-        let wide = "漢".repeat(WIDEST / 2 + 1);
-        assert_eq!(excerpt(&wide, &[0..3, 3..6], &[]).text, format!("{}…\n", "漢".repeat(WIDEST / 2)));
+        let wide = "漢".repeat(MAX_LINE_WIDTH / 2 + 1);
+        assert_eq!(
+            excerpt(&wide, &[0..3, 3..6], &[]).text,
+            format!("{}…\n", "漢".repeat(MAX_LINE_WIDTH / 2))
+        );
     }
 }

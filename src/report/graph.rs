@@ -1,4 +1,4 @@
-//! The topology as a picture. This file decides what is where; the templates in `templates/graph/` draw it.
+//! Draws the topology. This file computes the layout; the templates in `templates/graph/` produce the output.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,6 @@ use crate::live::cluster_nodes;
 use crate::model::{AnyNode, HostId, Model, Slots};
 use crate::render::environment;
 
-/// The formats of a picture.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     /// For a `mermaid` code block on GitHub or GitLab
@@ -25,34 +24,34 @@ pub enum Format {
 #[derive(Serialize)]
 struct Graph<'m> {
     name: &'m str,
-    zones: Vec<Zone<'m>>,
-    nodes: Vec<Node>,
+    zones: Vec<GraphZone<'m>>,
+    nodes: Vec<GraphNode>,
     columns: usize,
     rows: usize,
 }
 
 #[derive(Serialize)]
-struct Zone<'m> {
+struct GraphZone<'m> {
     name: Option<&'m str>,
-    hosts: Vec<Host<'m>>,
+    hosts: Vec<GraphHost<'m>>,
 }
 
 #[derive(Serialize)]
-struct Host<'m> {
+struct GraphHost<'m> {
     name: &'m str,
     address: &'m str,
     column: usize,
 }
 
 #[derive(Default, Serialize)]
-struct Node {
+struct GraphNode {
     deployment: String,
     shard: Option<u16>,
     port: u16,
     role: Role,
     /// Its slots, or what it watches.
     detail: String,
-    /// `healthy`, `warning`, `critical`, or empty if it was not asked.
+    /// `healthy`, `warning`, `critical`, or empty if it was not queried.
     health: &'static str,
     /// The name of its worst problem.
     problem: &'static str,
@@ -75,7 +74,7 @@ pub fn draw(model: &Model, live: &[Analysis<'_>], format: Format) -> String {
         environment.add_filter("mermaid", crate::escape::mermaid);
         environment.render_str(template, Serde(graph(model, live)))
     });
-    // The templates are ours, and tested.
+    // Only built-in templates are used, and tests render them.
     drawn.unwrap_or_else(|error| error.to_string())
 }
 
@@ -85,22 +84,22 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     hosts.sort_by_key(|id| (model.host(*id).zone(), *id));
     hosts.dedup();
     let column = |id: HostId| hosts.iter().position(|other| *other == id).unwrap_or(0);
-    let mut nodes: Vec<Node> = all
+    let mut nodes: Vec<GraphNode> = all
         .iter()
         .enumerate()
-        .map(|(at, node)| Node { column: column(node.host()), ..declared(at, node) })
+        .map(|(index, node)| GraphNode { column: column(node.host()), ..declared(index, node) })
         .collect();
     let live: Vec<&NodeAnalysis<'_>> = live.iter().flat_map(|deployment| &deployment.nodes).collect();
-    for (node, one) in nodes.iter_mut().zip(&live) {
-        update(node, one, &live);
+    for (node, analysis) in nodes.iter_mut().zip(&live) {
+        apply_live_state(node, analysis, &live);
     }
-    for (at, node) in all.iter().enumerate() {
+    for (index, node) in all.iter().enumerate() {
         let AnyNode::Sentinel(set, _) = node else { continue };
         let names: Vec<&str> = model.watches(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
         let is_watched =
-            |node: &Node| node.role == Role::Primary && names.contains(&node.deployment.as_str());
-        nodes[at].watches = (0..nodes.len()).filter(|other| is_watched(&nodes[*other])).collect();
-        nodes[at].detail = format!("watches {}", names.join(", "));
+            |node: &GraphNode| node.role == Role::Primary && names.contains(&node.deployment.as_str());
+        nodes[index].watches = (0..nodes.len()).filter(|other| is_watched(&nodes[*other])).collect();
+        nodes[index].detail = format!("watches {}", names.join(", "));
     }
     let mut rows = 0;
     for group in nodes.chunk_by_mut(|a, b| (&a.deployment, a.shard) == (&b.deployment, b.shard)) {
@@ -110,51 +109,53 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
             rows = rows.max(node.row + 1);
         }
     }
-    let host = |id: &HostId| Host {
+    let host = |id: &HostId| GraphHost {
         name: &model.host(*id).name,
         address: &model.host(*id).address,
         column: column(*id),
     };
     let zone =
-        |ids: &[HostId]| Zone { name: model.host(ids[0]).zone(), hosts: ids.iter().map(host).collect() };
+        |ids: &[HostId]| GraphZone { name: model.host(ids[0]).zone(), hosts: ids.iter().map(host).collect() };
     let zones = hosts.chunk_by(|a, b| model.host(*a).zone() == model.host(*b).zone()).map(zone).collect();
     Graph { name: &model.name, zones, nodes, columns: hosts.len(), rows }
 }
 
 /// The node with this index, as the spec has it.
-fn declared(at: usize, node: &AnyNode<'_>) -> Node {
-    let plain = Node { deployment: node.group(), port: node.node().port, ..Node::default() };
+fn declared(index: usize, node: &AnyNode<'_>) -> GraphNode {
+    let base = GraphNode { deployment: node.group(), port: node.node().port, ..GraphNode::default() };
     let deployment = match node {
         AnyNode::Server(deployment, _) => deployment,
-        AnyNode::Sentinel(..) => return Node { role: Role::Sentinel, ..plain },
-        AnyNode::Memcached(..) => return Node { role: Role::Memcached, ..plain },
+        AnyNode::Sentinel(..) => return GraphNode { role: Role::Sentinel, ..base },
+        AnyNode::Memcached(..) => return GraphNode { role: Role::Memcached, ..base },
     };
-    let own = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
-    let (primary, shard) = deployment.topology.place(own);
-    Node {
-        role: if primary == own { Role::Primary } else { Role::Replica },
-        follows: (primary != own).then(|| at - own + primary),
+    let position = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
+    let (primary, shard) = deployment.topology.place(position);
+    GraphNode {
+        role: if primary == position { Role::Primary } else { Role::Replica },
+        follows: (primary != position).then(|| index - position + primary),
         shard: shard.map(|shard| shard.id.0),
         detail: shard
-            .filter(|_| primary == own)
+            .filter(|_| primary == position)
             .map(|shard| format!("slots {}", shard.slots))
             .unwrap_or_default(),
-        ..plain
+        ..base
     }
 }
 
 /// Replaces what the spec says by what the server reports.
-fn update(node: &mut Node, one: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
-    node.role = one.node.role();
-    node.follows = all.iter().position(|other| one.node.follows(other.node));
-    (node.health, node.problem) = match (one.worst_problem(), one.node.error()) {
+fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
+    node.role = analysis.node.role();
+    node.follows = all.iter().position(|other| analysis.node.follows(other.node));
+    (node.health, node.problem) = match (analysis.worst_problem(), analysis.node.error()) {
         (Some(problem), _) => (priority(problem.rule, problem.level), problem.rule.name),
-        (None, Some(error)) => (if one.node.is_down() { "critical" } else { "warning" }, error.kind().name()),
-        (None, None) if one.node.is_checked() => ("healthy", ""),
+        (None, Some(error)) => {
+            (if analysis.node.is_down() { "critical" } else { "warning" }, error.kind().name())
+        }
+        (None, None) if analysis.node.is_checked() => ("healthy", ""),
         (None, None) => ("warning", "not fully checked"),
     };
     let cluster =
-        one.node.server().and_then(|state| cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?));
-    let own = cluster.into_iter().flatten().find(|other| other.is("myself") && !other.slots.is_empty());
-    node.detail = own.map(|own| format!("slots {}", Slots(own.slots))).unwrap_or_default();
+        analysis.node.server().and_then(|state| cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?));
+    let myself = cluster.into_iter().flatten().find(|other| other.is("myself") && !other.slots.is_empty());
+    node.detail = myself.map(|myself| format!("slots {}", Slots(myself.slots))).unwrap_or_default();
 }

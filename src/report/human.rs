@@ -1,4 +1,4 @@
-//! Findings as messages that show the source, for people.
+//! Prints diagnostics with source excerpts, in the style of rustc.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use annotate_snippets::{AnnotationKind, Group, Level as Severity, Origin, Render
 
 use super::excerpt::Excerpt;
 use super::json::Report;
-use super::{Counts, Options, messages};
+use super::{LevelCounts, Options, messages};
 use crate::diagnostic::{
     Diagnostic, Diagnostics, Edit, Level, Place, Redaction, SourceId, Sources, Span, clamp, counted,
 };
@@ -20,69 +20,69 @@ use crate::spec::edits::{self, Change};
 const RENDERER_WIDTH: usize = 10_000;
 
 /// The longest text, in characters, that the description of a fix quotes.
-const LONGEST_QUOTE: usize = 60;
+const MAX_QUOTED_CHARS: usize = 60;
 
-/// Writes each finding as a message, with an empty line after it, and then [`summary`]. Empty without findings.
-pub fn render(findings: &Diagnostics, sources: &Sources, options: &Options) -> String {
-    if findings.is_empty() {
+/// Writes each diagnostic as a message, with an empty line after it, and then [`summary`]. Empty without findings.
+pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -> String {
+    if diagnostics.is_empty() {
         return String::new();
     }
-    let writer = Writer::new(sources, options);
+    let printer = DiagnosticPrinter::new(sources, options);
     let mut out = String::new();
-    for finding in findings.iter() {
-        out.push_str(&writer.message(finding));
+    for diagnostic in diagnostics.iter() {
+        out.push_str(&printer.message(diagnostic));
         out.push_str("\n\n");
     }
-    out.push_str(&summary(findings, sources));
+    out.push_str(&summary(diagnostics, sources));
     out
 }
 
-/// The text of each finding without the source: the title, then a line for each help and each note.
-pub(super) fn plain(findings: &Diagnostics, sources: &Sources, options: &Options) -> Vec<String> {
-    let writer = Writer::new(sources, options);
-    let text = |finding: &Diagnostic| {
-        let help = writer.help(finding).into_iter().map(|help| format!("help: {help}"));
-        let notes = finding.notes.iter().map(|note| format!("note: {}", writer.safe(note)));
-        let lines = std::iter::once(writer.safe_line(&finding.title)).chain(help).chain(notes);
+/// The text of each diagnostic without the source: the title, then a line for each help and each note.
+pub(super) fn plain(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -> Vec<String> {
+    let printer = DiagnosticPrinter::new(sources, options);
+    let text = |diagnostic: &Diagnostic| {
+        let help = printer.help(diagnostic).into_iter().map(|help| format!("help: {help}"));
+        let notes = diagnostic.notes.iter().map(|note| format!("note: {}", printer.sanitize(note)));
+        let lines = std::iter::once(printer.sanitize_line(&diagnostic.title)).chain(help).chain(notes);
         lines.collect::<Vec<_>>().join("\n")
     };
-    findings.iter().map(text).collect()
+    diagnostics.iter().map(text).collect()
 }
 
 /// Two lines: how many findings in how many files, and where to read more.
-pub fn summary(findings: &Diagnostics, sources: &Sources) -> String {
-    let files: BTreeSet<&str> = findings
+pub fn summary(diagnostics: &Diagnostics, sources: &Sources) -> String {
+    let files: BTreeSet<&str> = diagnostics
         .iter()
-        .map(|finding| match &finding.place {
+        .map(|diagnostic| match &diagnostic.place {
             Place::Span(span) => sources.get(span.source).name.as_str(),
             Place::Output { path, .. } => path,
             Place::Named(name) | Place::Server { address: name, .. } => name,
         })
         .collect();
-    let rules: BTreeSet<&str> = findings.iter().map(|finding| finding.rule.name).collect();
+    let rules: BTreeSet<&str> = diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect();
     let rule = match rules.first() {
         Some(rule) if rules.len() == 1 => rule,
         _ => "RULE",
     };
     format!(
         "{} in {}\nrun `cachewright explain {rule}` for more\n",
-        Counts::of(findings).text(),
+        LevelCounts::new(diagnostics).text(),
         counted(files.len(), "file"),
     )
 }
 
-/// A line for each finding that was fixed.
-pub fn fixed_lines(findings: &Diagnostics, sources: &Sources, options: &Options) -> String {
+/// A line for each diagnostic that was fixed.
+pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -> String {
     let redaction = Redaction::new(sources, options.redact);
-    let line = |finding: &Diagnostic| {
-        let place = finding.span().map_or_else(String::new, |span| {
-            let place = sources.locate(span);
-            format!("{}:{}: ", visible_line(place.file), place.at.line)
+    let line = |diagnostic: &Diagnostic| {
+        let location = diagnostic.span().map_or_else(String::new, |span| {
+            let location = sources.locate(span);
+            format!("{}:{}: ", visible_line(location.file), location.at.line)
         });
-        let title = redaction.message(&finding.title);
-        format!("fixed {place}{} ({})\n", visible_line(&title), finding.rule.name)
+        let title = redaction.message(&diagnostic.title);
+        format!("fixed {location}{} ({})\n", visible_line(&title), diagnostic.rule.name)
     };
-    findings.iter().map(line).collect()
+    diagnostics.iter().map(line).collect()
 }
 
 /// The line for a spec without findings. It says how much was checked, to show that the spec was not empty.
@@ -105,76 +105,77 @@ pub fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
 pub fn total_line(reports: &[Report<'_>]) -> String {
     let messages = messages::unique(reports.iter().flat_map(messages::resolve));
     let errors = messages.iter().filter(|message| message.level == Level::Error).count();
-    let counts = Counts { errors, warnings: messages.len() - errors };
-    let bad = reports.iter().filter(|report| !report.findings.is_empty()).count();
-    let place = if bad == 0 { String::new() } else { format!(" in {bad} of them") };
-    format!("{} checked: {}{place}\n", counted(reports.len(), "spec"), counts.text())
+    let counts = LevelCounts { errors, warnings: messages.len() - errors };
+    let with_diagnostics = reports.iter().filter(|report| !report.findings.is_empty()).count();
+    let location =
+        if with_diagnostics == 0 { String::new() } else { format!(" in {with_diagnostics} of them") };
+    format!("{} checked: {}{location}\n", counted(reports.len(), "spec"), counts.text())
 }
 
-/// A marked place of a finding.
-struct Mark<'a> {
+struct LabeledSpan<'a> {
     span: Span,
     kind: AnnotationKind,
     label: Option<&'a str>,
 }
 
-/// What all messages of a report need.
-struct Writer<'a> {
+struct DiagnosticPrinter<'a> {
     sources: &'a Sources,
     redaction: Redaction,
     renderer: Renderer,
 }
 
-impl<'a> Writer<'a> {
+impl<'a> DiagnosticPrinter<'a> {
     fn new(sources: &'a Sources, options: &Options) -> Self {
         let renderer = if options.color { Renderer::styled() } else { Renderer::plain() };
         let redaction = Redaction::new(sources, options.redact);
-        Writer { sources, redaction, renderer: renderer.term_width(RENDERER_WIDTH) }
+        DiagnosticPrinter { sources, redaction, renderer: renderer.term_width(RENDERER_WIDTH) }
     }
 
-    /// What to do about a finding. Each entry is an alternative.
-    fn help(&self, finding: &Diagnostic) -> Vec<String> {
-        let edits = finding.fix.iter().flat_map(|fix| &fix.edits).filter(|edit| !is_in_help(edit, finding));
-        let fix = edits.filter_map(|edit| Some(self.edit(&edits::resolve(edit, self.sources)?, finding)));
-        finding
+    /// What to do about a diagnostic. Each entry is an alternative.
+    fn help(&self, diagnostic: &Diagnostic) -> Vec<String> {
+        let edits =
+            diagnostic.fix.iter().flat_map(|fix| &fix.edits).filter(|edit| !is_in_help(edit, diagnostic));
+        let fix = edits.filter_map(|edit| Some(self.edit(&edits::resolve(edit, self.sources)?, diagnostic)));
+        diagnostic
             .help
             .iter()
-            .map(|help| self.safe(&super::help::render(help, finding.syntax(self.sources))))
+            .map(|help| self.sanitize(&super::help::render(help, diagnostic.syntax(self.sources))))
             .chain(fix)
             .collect()
     }
 
-    fn message(&self, finding: &Diagnostic) -> String {
-        let severity = match finding.level {
+    fn message(&self, diagnostic: &Diagnostic) -> String {
+        let severity = match diagnostic.level {
             Level::Error => Severity::ERROR,
             Level::Warning => Severity::WARNING,
             Level::Info | Level::Hint => Severity::INFO,
         };
-        let title = self.safe_line(&finding.title);
-        let mut group = Group::with_title(severity.primary_title(title).id(finding.rule.name));
-        let mut headers = Headers::default();
-        match &finding.place {
+        let title = self.sanitize_line(&diagnostic.title);
+        let mut group = Group::with_title(severity.primary_title(title).id(diagnostic.rule.name));
+        let mut headers = HeaderLocations::default();
+        match &diagnostic.place {
             Place::Span(_) => {}
             Place::Output { path, line } => {
-                group = group.element(Origin::path(headers.add(format!("{}:{line}", self.safe_line(path)))));
+                group =
+                    group.element(Origin::path(headers.add(format!("{}:{line}", self.sanitize_line(path)))));
             }
             Place::Named(name) | Place::Server { address: name, .. } => {
-                group = group.element(Origin::path(headers.add(self.safe_line(name))));
+                group = group.element(Origin::path(headers.add(self.sanitize_line(name))));
             }
         }
-        for (id, marks) in by_source(finding) {
+        for (id, marks) in by_source(diagnostic) {
             group = if self.redaction.hides_file(self.sources, id) {
                 let location = self.sources.locate(marks[0].span).to_string();
-                group.element(Origin::path(headers.add(self.safe_line(&location))))
+                group.element(Origin::path(headers.add(self.sanitize_line(&location))))
             } else {
                 group.element(self.snippet(id, &marks, &mut headers))
             };
         }
-        for help in self.help(finding) {
+        for help in self.help(diagnostic) {
             group = group.element(Severity::HELP.message(help));
         }
-        for note in &finding.notes {
-            group = group.element(Severity::NOTE.message(self.safe(note)));
+        for note in &diagnostic.notes {
+            group = group.element(Severity::NOTE.message(self.sanitize(note)));
         }
         headers.fill_in(self.renderer.render(&[group]))
     }
@@ -182,75 +183,76 @@ impl<'a> Writer<'a> {
     fn snippet<'m>(
         &self,
         id: SourceId,
-        marks: &[Mark<'m>],
-        headers: &mut Headers,
+        marks: &[LabeledSpan<'m>],
+        headers: &mut HeaderLocations,
     ) -> Snippet<'m, annotate_snippets::Annotation<'m>> {
         let source = self.sources.get(id);
         let ranges: Vec<Range<usize>> = marks.iter().map(|mark| clamp(source, mark.span)).collect();
         let excerpt = Excerpt::new(source, &ranges, self.redaction.places(id));
-        let place = marks.first().map_or_else(
+        let location = marks.first().map_or_else(
             || source.name.clone(),
             |mark| self.sources.locate(clamped(mark.span, &clamp(source, mark.span))).to_string(),
         );
-        let annotations = marks
-            .iter()
-            .zip(excerpt.marks)
-            .map(|(mark, range)| mark.kind.span(range).label(mark.label.map(|label| self.safe_line(label))));
+        let annotations = marks.iter().zip(excerpt.marks).map(|(mark, range)| {
+            mark.kind.span(range).label(mark.label.map(|label| self.sanitize_line(label)))
+        });
         Snippet::source(excerpt.text)
             .line_start(excerpt.first_line)
-            .path(headers.add(visible_line(&place).into_owned()))
+            .path(headers.add(visible_line(&location).into_owned()))
             .annotations(annotations)
     }
 
     /// Describes an edit, without what the message shows already.
-    fn edit(&self, change: &Change, finding: &Diagnostic) -> String {
+    fn edit(&self, change: &Change, diagnostic: &Diagnostic) -> String {
         let source = self.sources.get(change.source);
         let span = Sources::span(change.source, change.range.clone());
         let range = clamp(source, span);
-        let new = self.safe(change.text.trim_end_matches('\n'));
+        let new = self.sanitize(change.text.trim_end_matches('\n'));
         let old = self.redaction.slice(self.sources, span);
         let old = old.trim_end_matches(['\n', '\r']);
-        let here = finding.span() == Some(span);
-        let place = self.sources.locate(clamped(span, &range)).to_string();
-        let place = if here { String::new() } else { format!(" at {}", visible_line(&place)) };
-        let quotable = !old.contains('\n') && old.chars().count() <= LONGEST_QUOTE;
-        let old = if quotable && !here { format!(" `{}`", visible(old)) } else { " this".to_owned() };
+        let is_primary_span = diagnostic.span() == Some(span);
+        let location = self.sources.locate(clamped(span, &range)).to_string();
+        let location =
+            if is_primary_span { String::new() } else { format!(" at {}", visible_line(&location)) };
+        let quotable = !old.contains('\n') && old.chars().count() <= MAX_QUOTED_CHARS;
+        let old =
+            if quotable && !is_primary_span { format!(" `{}`", visible(old)) } else { " this".to_owned() };
         match (range.is_empty(), change.text.is_empty()) {
-            (_, true) => format!("remove{old}{place}"),
-            (true, false) if new.contains('\n') => format!("insert{place}{}", quoted(&new)),
-            (true, false) => format!("insert{}{place}", quoted(&new)),
-            (false, false) if here => format!("replace with{}", quoted(&new)),
-            (false, false) => format!("replace{old}{place} with{}", quoted(&new)),
+            (_, true) => format!("remove{old}{location}"),
+            (true, false) if new.contains('\n') => format!("insert{location}{}", quoted(&new)),
+            (true, false) => format!("insert{}{location}", quoted(&new)),
+            (false, false) if is_primary_span => format!("replace with{}", quoted(&new)),
+            (false, false) => format!("replace{old}{location} with{}", quoted(&new)),
         }
     }
 
-    fn safe(&self, text: &str) -> String {
+    fn sanitize(&self, text: &str) -> String {
         visible(&self.redaction.message(text)).into_owned()
     }
 
-    fn safe_line(&self, text: &str) -> String {
+    fn sanitize_line(&self, text: &str) -> String {
         visible_line(&self.redaction.message(text)).into_owned()
     }
 }
 
 /// Whether the help describes an edit already: it names the new text ("did you mean `x`?", "write `key = x`"). If the
 /// edit only removes something or adds brackets, any help is enough.
-fn is_in_help(edit: &Edit, finding: &Diagnostic) -> bool {
+fn is_in_help(edit: &Edit, diagnostic: &Diagnostic) -> bool {
     match edit {
-        _ if finding.help.iter().any(|help| !help.suggestions.is_empty()) => true,
+        _ if diagnostic.help.iter().any(|help| !help.suggestions.is_empty()) => true,
         Edit::Replace { text, .. } => {
-            let around = matches!(text.as_str(), "[" | "]") && !finding.help.is_empty();
+            let adds_bracket = matches!(text.as_str(), "[" | "]") && !diagnostic.help.is_empty();
             let word = format!("`{}`", text.trim().trim_matches('"'));
             let value = format!("`{text}`");
             let entry = format!(" = {text}`");
-            let names_it =
+            let mentions_edit =
                 |help: &String| [&word, &value, &entry].into_iter().any(|text| help.contains(text));
-            around || finding.help.iter().map(|help| &help.text).any(names_it)
+            adds_bracket || diagnostic.help.iter().map(|help| &help.text).any(mentions_edit)
         }
-        Edit::Remove { .. } => !finding.help.is_empty(),
+        Edit::Remove { .. } => !diagnostic.help.is_empty(),
         Edit::Insert { key, value, .. } => {
             let entry = format!("`{key} = {value}`");
-            finding.help.iter().any(|help| help.text.contains(&entry))
+            diagnostic.help.iter().any(|help| help.text.contains(&entry))
         }
     }
 }
@@ -264,19 +266,19 @@ fn clamped(span: Span, range: &Range<usize>) -> Span {
     Sources::span(span.source, range.clone())
 }
 
-/// The marks in each text: first the text with the finding, then those with related places, in their order.
-fn by_source(finding: &Diagnostic) -> Vec<(SourceId, Vec<Mark<'_>>)> {
-    let primary = finding.span().map(|span| Mark {
+/// Groups the spans by file, starting with the file of the primary span.
+fn by_source(diagnostic: &Diagnostic) -> Vec<(SourceId, Vec<LabeledSpan<'_>>)> {
+    let primary = diagnostic.span().map(|span| LabeledSpan {
         span,
         kind: AnnotationKind::Primary,
-        label: finding.label.as_deref(),
+        label: diagnostic.label.as_deref(),
     });
-    let related = finding.related.iter().map(|related| Mark {
+    let related = diagnostic.related.iter().map(|related| LabeledSpan {
         span: related.span,
         kind: AnnotationKind::Context,
         label: Some(related.label.as_str()),
     });
-    let mut groups: Vec<(SourceId, Vec<Mark<'_>>)> = Vec::new();
+    let mut groups: Vec<(SourceId, Vec<LabeledSpan<'_>>)> = Vec::new();
     for mark in primary.into_iter().chain(related) {
         match groups.iter_mut().find(|(id, _)| *id == mark.span.source) {
             Some((_, marks)) => marks.push(mark),
@@ -286,18 +288,18 @@ fn by_source(finding: &Diagnostic) -> Vec<(SourceId, Vec<Mark<'_>>)> {
     groups
 }
 
-/// The places in the headers of snippets (`file:line:column`). The renderer would count columns in the excerpt, where
-/// secrets are hidden and long lines cut. So it gets placeholders, which are replaced by the real places afterwards.
+/// The `file:line:column` of each snippet. The renderer would count columns in the redacted and truncated excerpt, so
+/// it gets placeholders that are replaced afterwards.
 #[derive(Default)]
-struct Headers {
-    places: Vec<String>,
+struct HeaderLocations {
+    locations: Vec<String>,
 }
 
-impl Headers {
-    /// Stores a place and returns its placeholder, which has control characters because nothing else in a message does.
-    fn add(&mut self, place: String) -> String {
-        self.places.push(place);
-        Headers::placeholder(self.places.len() - 1)
+impl HeaderLocations {
+    /// Returns a placeholder. It is unique because sanitized text contains no control characters.
+    fn add(&mut self, location: String) -> String {
+        self.locations.push(location);
+        HeaderLocations::placeholder(self.locations.len() - 1)
     }
 
     fn placeholder(index: usize) -> String {
@@ -306,13 +308,13 @@ impl Headers {
 
     /// Replaces each placeholder, and the line and column that the renderer added to it.
     fn fill_in(&self, mut message: String) -> String {
-        for (index, place) in self.places.iter().enumerate() {
-            let placeholder = Headers::placeholder(index);
+        for (index, location) in self.locations.iter().enumerate() {
+            let placeholder = HeaderLocations::placeholder(index);
             if let Some(start) = message.find(&placeholder) {
                 let rest = &message[start + placeholder.len()..];
                 let counted =
                     rest.len() - rest.trim_start_matches(|c: char| c == ':' || c.is_ascii_digit()).len();
-                message.replace_range(start..start + placeholder.len() + counted, place);
+                message.replace_range(start..start + placeholder.len() + counted, location);
             }
         }
         message

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::{Counts, Options};
+use super::{LevelCounts, Options};
 use crate::diagnostic::{Certainty, Diagnostic, Diagnostics, Fix, Place, Redaction, Sources, Span, clamp};
 use crate::spec::edits::{self, Change};
 
@@ -12,12 +12,10 @@ pub const FORMAT: &str = "cachewright.findings";
 /// The version of the format, in the field `version`.
 pub const VERSION: u32 = 1;
 
-/// The findings in one spec.
+/// The diagnostics of one spec, with what is needed to print them.
 #[derive(Debug, Clone, Copy)]
 pub struct Report<'a> {
-    /// The findings.
     pub findings: &'a Diagnostics,
-    /// The texts of the spec.
     pub sources: &'a Sources,
     /// As [`Options::redact`].
     pub redact: &'a [Span],
@@ -31,15 +29,15 @@ pub fn render(findings: &Diagnostics, sources: &Sources, options: &Options) -> S
 /// Writes one document for several specs, in their order, and for what `--fix` has fixed in them. A finding in a layer
 /// that several specs extend appears once for each.
 pub fn render_all(reports: &[Report<'_>], fixed: &[Report<'_>]) -> String {
-    let counts = reports.iter().map(|report| Counts::of(report.findings));
+    let counts = reports.iter().map(|report| LevelCounts::new(report.findings));
     let (errors, warnings) = counts
         .fold((0, 0), |(errors, warnings), counts| (errors + counts.errors, warnings + counts.warnings));
-    let document = Document {
+    let document = CheckDocument {
         format: FORMAT,
         version: VERSION,
-        findings: listed(reports),
-        fixed: listed(fixed),
-        summary: SummaryJson { errors, warnings },
+        findings: all_diagnostics(reports),
+        fixed: all_diagnostics(fixed),
+        summary: CheckSummaryJson { errors, warnings },
     };
     text(&document)
 }
@@ -52,37 +50,37 @@ pub(super) fn text(document: &impl Serialize) -> String {
     crate::escape::json(&json) + "\n"
 }
 
-fn listed(reports: &[Report<'_>]) -> Vec<FindingJson> {
+fn all_diagnostics(reports: &[Report<'_>]) -> Vec<DiagnosticJson> {
     reports.iter().flat_map(findings).collect()
 }
 
-/// The findings of one spec as their fields.
-pub(super) fn findings(report: &Report<'_>) -> Vec<FindingJson> {
-    let reader = Reader { sources: report.sources, redaction: Redaction::new(report.sources, report.redact) };
-    report.findings.iter().map(|finding| reader.finding(finding)).collect()
+pub(super) fn findings(report: &Report<'_>) -> Vec<DiagnosticJson> {
+    let resolver =
+        SpanResolver { sources: report.sources, redaction: Redaction::new(report.sources, report.redact) };
+    report.findings.iter().map(|diagnostic| resolver.diagnostic(diagnostic)).collect()
 }
 
 #[derive(Serialize)]
-struct Document {
+struct CheckDocument {
     format: &'static str,
     version: u32,
-    findings: Vec<FindingJson>,
-    fixed: Vec<FindingJson>,
-    summary: SummaryJson,
+    findings: Vec<DiagnosticJson>,
+    fixed: Vec<DiagnosticJson>,
+    summary: CheckSummaryJson,
 }
 
 #[derive(Serialize)]
-struct SummaryJson {
+struct CheckSummaryJson {
     errors: usize,
     warnings: usize,
 }
 
 #[derive(Serialize)]
-pub(super) struct FindingJson {
+pub(super) struct DiagnosticJson {
     rule: &'static str,
     level: &'static str,
     pub(super) message: String,
-    place: PlaceKind,
+    place: LocationKind,
     pub(super) file: String,
     pub(super) line: Option<usize>,
     pub(super) column: Option<usize>,
@@ -92,15 +90,15 @@ pub(super) struct FindingJson {
     pub(super) related: Vec<RelatedJson>,
     pub(super) help: Vec<String>,
     notes: Vec<String>,
-    fix: Option<FixJson>,
+    fix: Option<EditJson>,
     certainty: Option<&'static str>,
-    pub(super) edits: Vec<FixJson>,
+    pub(super) edits: Vec<EditJson>,
     deployment: Option<String>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "lowercase")]
-enum PlaceKind {
+enum LocationKind {
     Source,
     Output,
     Named,
@@ -109,20 +107,20 @@ enum PlaceKind {
 #[derive(Serialize)]
 pub(super) struct RelatedJson {
     #[serde(flatten)]
-    pub(super) place: Extent,
+    pub(super) place: RangeJson,
     pub(super) label: String,
 }
 
 #[derive(Serialize)]
-pub(super) struct FixJson {
+pub(super) struct EditJson {
     #[serde(flatten)]
-    pub(super) place: Extent,
+    pub(super) place: RangeJson,
     pub(super) replacement: String,
 }
 
 /// The start and end of a span.
 #[derive(Serialize)]
-pub(super) struct Extent {
+pub(super) struct RangeJson {
     pub(super) file: String,
     pub(super) line: usize,
     pub(super) column: usize,
@@ -130,47 +128,47 @@ pub(super) struct Extent {
     pub(super) end_column: usize,
 }
 
-struct Reader<'a> {
+struct SpanResolver<'a> {
     sources: &'a Sources,
     redaction: Redaction,
 }
 
-impl Reader<'_> {
-    fn finding(&self, finding: &Diagnostic) -> FindingJson {
-        let mut json = FindingJson {
-            rule: finding.rule.name,
-            level: finding.level.name(),
-            message: self.text(&finding.title),
-            place: PlaceKind::Named,
+impl SpanResolver<'_> {
+    fn diagnostic(&self, diagnostic: &Diagnostic) -> DiagnosticJson {
+        let mut json = DiagnosticJson {
+            rule: diagnostic.rule.name,
+            level: diagnostic.level.name(),
+            message: self.text(&diagnostic.title),
+            place: LocationKind::Named,
             file: String::new(),
             line: None,
             column: None,
             end_line: None,
             end_column: None,
-            label: finding.label.as_deref().map(|label| self.text(label)),
-            related: finding
+            label: diagnostic.label.as_deref().map(|label| self.text(label)),
+            related: diagnostic
                 .related
                 .iter()
                 .map(|related| self.related(related.span, &related.label))
                 .collect(),
-            help: finding
+            help: diagnostic
                 .help
                 .iter()
-                .map(|help| self.text(&super::help::render(help, finding.syntax(self.sources))))
+                .map(|help| self.text(&super::help::render(help, diagnostic.syntax(self.sources))))
                 .collect(),
-            notes: finding.notes.iter().map(|note| self.text(note)).collect(),
+            notes: diagnostic.notes.iter().map(|note| self.text(note)).collect(),
             fix: None,
             certainty: None,
             edits: Vec::new(),
-            deployment: finding.owner.as_ref().map(|owner| owner.name().clone()),
+            deployment: diagnostic.owner.as_ref().map(|owner| owner.name().clone()),
         };
-        if let Some(fix) = &finding.fix {
+        if let Some(fix) = &diagnostic.fix {
             self.fix(fix, &mut json);
         }
-        match &finding.place {
+        match &diagnostic.place {
             Place::Span(span) => {
                 let extent = self.extent(*span);
-                json.place = PlaceKind::Source;
+                json.place = LocationKind::Source;
                 json.file = extent.file;
                 json.line = Some(extent.line);
                 json.column = Some(extent.column);
@@ -178,7 +176,7 @@ impl Reader<'_> {
                 json.end_column = Some(extent.end_column);
             }
             Place::Output { path, line } => {
-                json.place = PlaceKind::Output;
+                json.place = LocationKind::Output;
                 json.file = self.text(path);
                 json.line = Some(*line);
             }
@@ -192,7 +190,7 @@ impl Reader<'_> {
     }
 
     /// Adds a fix, unless one of its edits cannot be located in the text.
-    fn fix(&self, fix: &Fix, json: &mut FindingJson) {
+    fn fix(&self, fix: &Fix, json: &mut DiagnosticJson) {
         let changes: Option<Vec<_>> =
             fix.edits.iter().map(|edit| edits::resolve(edit, self.sources)).collect();
         let Some(changes) = changes else { return };
@@ -206,17 +204,17 @@ impl Reader<'_> {
         }
     }
 
-    fn edit(&self, change: &Change) -> FixJson {
+    fn edit(&self, change: &Change) -> EditJson {
         let span = Sources::span(change.source, change.range.clone());
-        FixJson { place: self.extent(span), replacement: self.text(&change.text) }
+        EditJson { place: self.extent(span), replacement: self.text(&change.text) }
     }
 
-    fn extent(&self, span: Span) -> Extent {
+    fn extent(&self, span: Span) -> RangeJson {
         let source = self.sources.get(span.source);
         let range = clamp(source, span);
-        let place = |byte: usize| source.line_column(u32::try_from(byte).unwrap_or(u32::MAX));
-        let (start, end) = (place(range.start), place(range.end));
-        Extent {
+        let position = |byte: usize| source.line_column(u32::try_from(byte).unwrap_or(u32::MAX));
+        let (start, end) = (position(range.start), position(range.end));
+        RangeJson {
             file: source.name.clone(),
             line: start.line,
             column: start.column,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::json::{self, FindingJson, Report};
+use super::json::{self, DiagnosticJson, Report};
 use super::{Options, human};
 use crate::diagnostic::{Level, Place, Rule};
 
@@ -14,7 +14,7 @@ pub(super) struct Message {
     pub(super) nodes: Vec<String>,
     /// False for a server that was analyzed without a spec.
     pub(super) has_file: bool,
-    pub(super) fields: FindingJson,
+    pub(super) fields: DiagnosticJson,
     /// The title, then a line for each help and note.
     pub(super) text: String,
 }

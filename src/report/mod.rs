@@ -9,6 +9,7 @@ pub mod diff;
 pub mod drift;
 mod excerpt;
 pub mod graph;
+mod grouping;
 pub(crate) mod help;
 pub mod human;
 pub mod json;
@@ -22,26 +23,24 @@ pub(crate) mod why;
 
 use crate::diagnostic::{Diagnostics, Level, Span, counted};
 
-/// What a report depends on besides the findings.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Options<'a> {
     /// Whether to use colours. JSON never has any.
     pub color: bool,
-    /// The places of secrets in the texts. Reports show dots instead, always the same number, and keep the quotes.
+    /// Spans of secrets. Reports replace each with a fixed number of dots, and keep the quotes.
     pub redact: &'a [Span],
 }
 
-/// The number of findings of each level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct Counts {
+struct LevelCounts {
     errors: usize,
     warnings: usize,
 }
 
-impl Counts {
-    fn of(findings: &Diagnostics) -> Self {
-        let errors = findings.iter().filter(|finding| finding.level == Level::Error).count();
-        Counts { errors, warnings: findings.len() - errors }
+impl LevelCounts {
+    fn new(diagnostics: &Diagnostics) -> Self {
+        let errors = diagnostics.iter().filter(|diagnostic| diagnostic.level == Level::Error).count();
+        LevelCounts { errors, warnings: diagnostics.len() - errors }
     }
 
     /// `2 errors, 1 warning`.

@@ -7,7 +7,7 @@ use crate::escape::{visible, visible_line};
 /// The space between columns.
 const GAP: usize = 2;
 /// The smallest width of the last column, even if this makes the table too wide.
-const NARROWEST: usize = 20;
+const MIN_LAST_COLUMN_WIDTH: usize = 20;
 
 /// What to do with a last cell that is too wide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -57,9 +57,10 @@ impl Table {
         let Some(last) = columns.checked_sub(1) else {
             return String::new();
         };
-        let widths: Vec<usize> = (0..last).map(|column| self.width_of(column)).collect();
+        let widths: Vec<usize> = (0..last).map(|column| self.column_width(column)).collect();
         let indent: usize = widths.iter().map(|width| width + GAP).sum();
-        let room = width.map_or(usize::MAX, |width| width.saturating_sub(indent).max(NARROWEST));
+        let available =
+            width.map_or(usize::MAX, |width| width.saturating_sub(indent).max(MIN_LAST_COLUMN_WIDTH));
 
         let mut out = String::new();
         for row in &self.rows {
@@ -70,7 +71,7 @@ impl Table {
                 line.push_str(&" ".repeat((width + GAP).saturating_sub(cell.width())));
             }
             let cell = row.get(last).map_or("".into(), |cell| visible(cell));
-            for (index, part) in self.fit(&cell, room).iter().enumerate() {
+            for (index, part) in self.fit(&cell, available).iter().enumerate() {
                 if index > 0 {
                     line = " ".repeat(indent);
                 }
@@ -82,16 +83,16 @@ impl Table {
         out
     }
 
-    fn width_of(&self, column: usize) -> usize {
+    fn column_width(&self, column: usize) -> usize {
         let cells = self.rows.iter().filter_map(|row| row.get(column));
         cells.map(|cell| visible_line(cell).width()).max().unwrap_or(0)
     }
 
-    fn fit(&self, cell: &str, room: usize) -> Vec<String> {
+    fn fit(&self, cell: &str, available: usize) -> Vec<String> {
         let lines = cell.split('\n');
         match self.overflow {
-            Overflow::Wrap => lines.flat_map(|line| wrap(line, room)).collect(),
-            Overflow::Truncate => lines.map(|line| truncate(line, room)).collect(),
+            Overflow::Wrap => lines.flat_map(|line| wrap(line, available)).collect(),
+            Overflow::Truncate => lines.map(|line| truncate(line, available)).collect(),
         }
     }
 }

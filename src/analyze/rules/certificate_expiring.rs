@@ -10,11 +10,8 @@ rule!("certificate-expiring", group: Health, level: Warning, category: "security
 fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let until = valid_until(&node.last.state.served()?.der)?;
     ((until - node.now).whole_days() < SOON).then(|| {
-        node.diagnostic_at(
-            RULE,
-            "tls-cert-file",
-            format!("its certificate is valid until {}: after that, clients cannot connect", until.date()),
-        )
-        .help("renew it, and make the server reload it")
+        let title =
+            format!("its certificate is valid until {}: after that, clients cannot connect", until.date());
+        node.diagnostic_at(RULE, "tls-cert-file", title).help("renew it, and make the server reload it")
     })
 }

@@ -15,11 +15,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
         (node.clients()? + node.number("cluster_connections").unwrap_or(0.0), node.max_clients()?);
     let setting = if node.role() == Role::Memcached { "conn-limit" } else { "maxclients" };
     (clients >= NEARLY_FULL * limit).then(|| {
-        node.diagnostic_at(
-            RULE,
-            setting,
-            format!("{clients} of {limit} connections are in use: new clients will be refused"),
-        )
-        .help(help)
+        let title = format!("{clients} of {limit} connections are in use: new clients will be refused");
+        node.diagnostic_at(RULE, setting, title).help(help)
     })
 }

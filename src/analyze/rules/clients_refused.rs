@@ -8,7 +8,8 @@ rule!("clients-refused", group: Health, level: Error, category: "connections");
 
 fn check(node: &Node<'_>) -> Option<Diagnostic> {
     (node.error()?.code()? == "max-clients").then(|| {
-        node.diagnostic(RULE, "all connections are in use, and new clients are refused")
-            .help("`ss -tn` on its host shows who holds them; see `cachewright explain max-clients`")
+        let title = "all connections are in use, and new clients are refused";
+        let help = "`ss -tn` on its host shows who holds them; see `cachewright explain max-clients`";
+        node.diagnostic(RULE, title).help(help)
     })
 }

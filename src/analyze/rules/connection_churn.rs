@@ -16,10 +16,8 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let opened = node.rate("total_connections_received").or(node.rate("total_connections"))?;
     let commands = node.growth(operations)? / node.seconds();
     (opened >= MIN_CONNECTIONS_PER_SECOND && commands < POOLED_COMMANDS_PER_CONNECTION * opened).then(|| {
-        node.diagnostic(
-            RULE,
-            format!("clients open {opened:.0} connections per second, which costs more than their commands"),
-        )
-        .help("use a connection pool or persistent connections")
+        let title =
+            format!("clients open {opened:.0} connections per second, which costs more than their commands");
+        node.diagnostic(RULE, title).help("use a connection pool or persistent connections")
     })
 }

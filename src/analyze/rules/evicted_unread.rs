@@ -16,15 +16,8 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (evicted, unread) = (node.number("evictions")?, node.number("evicted_unfetched")?);
     let new_limit = megabytes(GROWTH * node.number("limit_maxbytes")?);
     (evicted >= MIN_EVICTIONS && unread > MAX_UNREAD_FRACTION * evicted).then(|| {
-        node.diagnostic_at(
-            RULE,
-            "memory-limit",
-            format!("{:.0}% of the evicted items were never read", 100.0 * unread / evicted),
-        )
-        .suggest(
-            "stop caching what is not read again, or add memory if the hosts have it",
-            "memory-limit",
-            new_limit,
-        )
+        let title = format!("{:.0}% of the evicted items were never read", 100.0 * unread / evicted);
+        let help = "stop caching what is not read again, or add memory if the hosts have it";
+        node.diagnostic_at(RULE, "memory-limit", title).suggest(help, "memory-limit", new_limit)
     })
 }

@@ -21,25 +21,17 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     if let Some((name, share)) =
         node.tracked.iter().flatten().find(|(_, share)| is_busy && *share >= HOT_CPU_SHARE)
     {
-        return Some(
-            node.diagnostic(
-                RULE,
-                format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share),
-            )
-            .help(help),
-        );
+        let title = format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share);
+        return Some(node.diagnostic(RULE, title).help(help));
     }
     let mut keys: Vec<_> = node.sampled_keys().iter().filter(|_| node.policy().ends_with("lfu")).collect();
     keys.sort_by(|a, b| a.usage.total_cmp(&b.usage));
     let (hottest, median) = (keys.last()?, keys[(keys.len() - 1) / 2].usage);
     (hottest.usage >= (HOT_MEDIAN_MULTIPLE * median).max(HOT_LFU_COUNTER)).then(|| {
-        node.diagnostic(
-            RULE,
-            format!(
-                "`{}` is used far more than other keys: its LFU counter is {}, the median {median}",
-                hottest.name, hottest.usage
-            ),
-        )
-        .help(help)
+        let title = format!(
+            "`{}` is used far more than other keys: its LFU counter is {}, the median {median}",
+            hottest.name, hottest.usage
+        );
+        node.diagnostic(RULE, title).help(help)
     })
 }

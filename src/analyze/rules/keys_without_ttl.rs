@@ -15,13 +15,10 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let is_cache = node.is_cache() || node.policy().starts_with("allkeys");
     (node.role() == Role::Primary && is_cache && keys >= MIN_KEYS && expiring <= EXPECTED_TTL_FRACTION * keys)
         .then(|| {
-            node.diagnostic(
-                RULE,
-                format!(
-                    "{:.0}% of its keys have no TTL: a stale value can stay forever",
-                    100.0 * (1.0 - expiring / keys)
-                ),
-            )
-            .help("set a TTL where the application writes them")
+            let title = format!(
+                "{:.0}% of its keys have no TTL: a stale value can stay forever",
+                100.0 * (1.0 - expiring / keys)
+            );
+            node.diagnostic(RULE, title).help("set a TTL where the application writes them")
         })
 }

@@ -12,10 +12,8 @@ fn check_with_peers(node: &Node<'_>, peers: &[Node<'_>]) -> Option<Diagnostic> {
     let is_disconnected = |peer: &Node<'_>| peer.field_is("master_link_status", "down");
     let primary = format!("{}:{}", node.field("master_host")?, node.field("master_port")?);
     (all_nodes_measured && peers.iter().all(|peer| is_disconnected(peer) || peer.is_down())).then(|| {
-        node.diagnostic(
-            RULE,
-            format!("the primary {primary} is gone, and no replica has taken over: all writes fail"),
-        )
-        .help("start it through its `start.sh`, which protects the data of the replicas")
+        let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
+        let help = "start it through its `start.sh`, which protects the data of the replicas";
+        node.diagnostic(RULE, title).help(help)
     })
 }

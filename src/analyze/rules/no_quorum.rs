@@ -9,14 +9,12 @@ rule!("no-quorum", group: Health, level: Warning, category: "availability");
 
 fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let State::Sentinel(state) = &node.last.state else { return None };
-    let (name, _) = state.around.iter().find(|(_, around)| {
-        around.quorum.as_ref().is_err_and(|reason| reason.to_string().starts_with("NOQUORUM"))
-    })?;
-    Some(
-        node.diagnostic(
-            RULE,
-            format!("it reaches too few sentinels: if the primary of `{name}` fails, there is no failover"),
-        )
-        .help("start the missing sentinels, or repair the network between them"),
-    )
+    let (name, _) = state
+        .around
+        .iter()
+        .find(|(_, peers)| peers.quorum.as_ref().is_err_and(|reason| reason.has_code("NOQUORUM")))?;
+    let title =
+        format!("it reaches too few sentinels: if the primary of `{name}` fails, there is no failover");
+    let help = "start the missing sentinels, or repair the network between them";
+    Some(node.diagnostic(RULE, title).help(help))
 }

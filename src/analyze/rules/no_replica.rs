@@ -17,7 +17,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
         Some(cluster.iter().any(|other| other.follows.is_some()))
     })?;
     expects_replicas.then(|| {
-        node.diagnostic(RULE, "it has no working replica: if it fails, nothing takes over")
-            .help("check that its replicas run, and their logs")
+        let title = "it has no working replica: if it fails, nothing takes over";
+        node.diagnostic(RULE, title).help("check that its replicas run, and their logs")
     })
 }

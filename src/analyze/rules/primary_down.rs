@@ -12,15 +12,8 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let mut watched = state.watched.iter().flatten();
     let (name, fields) =
         watched.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;
-    Some(
-        node.diagnostic(
-            RULE,
-            format!(
-                "the primary of `{name}`, {}:{}, does not answer",
-                fields.get("ip")?,
-                fields.get("port")?
-            ),
-        )
-        .help("a failover needs enough sentinels and a replica; the sentinel's log says what is missing"),
-    )
+    let title =
+        format!("the primary of `{name}`, {}:{}, does not answer", fields.get("ip")?, fields.get("port")?);
+    let help = "a failover needs enough sentinels and a replica; the sentinel's log says what is missing";
+    Some(node.diagnostic(RULE, title).help(help))
 }

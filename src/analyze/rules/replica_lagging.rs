@@ -12,10 +12,8 @@ const MIN_LAG_SECONDS: f64 = 5.0;
 fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (host, port, lag) = node.replicas().max_by(|a, b| a.2.total_cmp(&b.2))?;
     (lag >= MIN_LAG_SECONDS).then(|| {
-        node.diagnostic(
-            RULE,
-            format!("its replica {host}:{port} is {lag}s behind: a failover would lose these writes"),
-        )
-        .help("check the replica's CPU, disk and network, and whether it runs slow commands")
+        let title = format!("its replica {host}:{port} is {lag}s behind: a failover would lose these writes");
+        let help = "check the replica's CPU, disk and network, and whether it runs slow commands";
+        node.diagnostic(RULE, title).help(help)
     })
 }

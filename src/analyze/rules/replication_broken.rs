@@ -9,15 +9,15 @@ rule!("replication-broken", group: Health, level: Warning, category: "replicatio
 
 fn check(node: &Node<'_>) -> Option<Diagnostic> {
     if node.field_is("master_sync_in_progress", "1") {
-        return Some(
-            node.diagnostic(RULE, "it is copying all data from its primary, and is out of date until then")
-                .help("wait; if this repeats, look for `output buffer limits` in the primary's log"),
-        );
+        let title = "it is copying all data from its primary, and is out of date until then";
+        let help = "wait; if this repeats, look for `output buffer limits` in the primary's log";
+        return Some(node.diagnostic(RULE, title).help(help));
     }
     let is_down = node.field_is("master_link_status", "down")
         || node.error().and_then(Error::code) == Some("MASTERDOWN");
     is_down.then(|| {
-        node.diagnostic(RULE, "it has no link to its primary, so its data is getting old")
-            .help("its log has the reason; see `cachewright explain MASTERDOWN`")
+        let title = "it has no link to its primary, so its data is getting old";
+        let help = "its log has the reason; see `cachewright explain MASTERDOWN`";
+        node.diagnostic(RULE, title).help(help)
     })
 }

@@ -13,9 +13,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
         ("aof_last_bgrewrite_status", "rewrite of its append-only file"),
     ];
     let (_, what) = statuses.iter().find(|(field, _)| node.field_is(field, "err"))?;
-    Some(
-        node.diagnostic(RULE, format!("the last {what} failed: a restart can lose data")).help(
-            "do not restart it; check its log, and the free space and permissions of its data directory",
-        ),
-    )
+    let title = format!("the last {what} failed: a restart can lose data");
+    let help = "do not restart it; check its log, and the free space and permissions of its data directory";
+    Some(node.diagnostic(RULE, title).help(help))
 }

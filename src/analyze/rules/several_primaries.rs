@@ -9,10 +9,10 @@ rule!("several-primaries", group: Health, level: Error, category: "availability"
 fn check_with_peers(node: &Node<'_>, peers: &[Node<'_>]) -> Option<Diagnostic> {
     let primaries = peers.iter().filter(|peer| peer.role() == Role::Primary).count();
     (node.role() == Role::Primary && primaries > 1 && node.deployment()?.primaries() == 1).then(|| {
-        node.diagnostic(
-            RULE,
-            format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost"),
-        )
-        .help("send clients to the one that the sentinels name or the replicas follow; back up the others")
+        let title =
+            format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost");
+        let help =
+            "send clients to the one that the sentinels name or the replicas follow; back up the others";
+        node.diagnostic(RULE, title).help(help)
     })
 }

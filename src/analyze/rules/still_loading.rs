@@ -12,7 +12,8 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let done =
         node.number("loading_loaded_perc").map(|done| format!(" ({done:.0}% done)")).unwrap_or_default();
     is_loading.then(|| {
-        node.diagnostic(RULE, format!("it is loading its data{done}, and refuses reads and writes"))
-            .help("wait: a restart would begin again; see `cachewright explain LOADING`")
+        let title = format!("it is loading its data{done}, and refuses reads and writes");
+        let help = "wait: a restart would begin again; see `cachewright explain LOADING`";
+        node.diagnostic(RULE, title).help(help)
     })
 }

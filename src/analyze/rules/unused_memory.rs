@@ -23,13 +23,11 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
         && limit >= MIN_LIMIT
         && peak < MAX_PEAK_FRACTION * limit)
         .then(|| {
-            node.diagnostic_at(
-                RULE,
-                "maxmemory",
-                format!("in {days} days, it used at most {} of {}", size(peak), size(limit)),
-            )
-            .suggest(
-                "lower the limit, unless you expect growth or another node with this setting needs more",
+            let title = format!("in {days} days, it used at most {} of {}", size(peak), size(limit));
+            let help =
+                "lower the limit, unless you expect growth or another node with this setting needs more";
+            node.diagnostic_at(RULE, "maxmemory", title).suggest(
+                help,
                 "maxmemory",
                 format!("{}mb", megabytes((HEADROOM * peak).max(MIN_SUGGESTION))),
             )

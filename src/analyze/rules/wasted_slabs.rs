@@ -32,11 +32,11 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
         ));
     }
     (free >= threshold && node.rate("evictions")? > 0.0).then(|| {
-        node.diagnostic_at(
-            RULE,
+        let title = format!("it evicts items while {} are free in slabs for other sizes", size(free));
+        node.diagnostic_at(RULE, "slab_automove", title).suggest(
+            "if this lasts, let it move pages between slabs",
             "slab_automove",
-            format!("it evicts items while {} are free in slabs for other sizes", size(free)),
+            1,
         )
-        .suggest("if this lasts, let it move pages between slabs", "slab_automove", 1)
     })
 }

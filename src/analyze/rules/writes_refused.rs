@@ -24,5 +24,6 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
             ("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned())
         })
     })?;
-    Some(node.diagnostic(RULE, format!("writes fail with {error}: {reason}")).help(fix + &see_page(error)))
+    let title = format!("writes fail with {error}: {reason}");
+    Some(node.diagnostic(RULE, title).help(fix + &see_page(error)))
 }

@@ -13,28 +13,27 @@ use crate::report::drift::Report;
 use crate::report::{self, Options};
 use crate::spec::secrets;
 
-/// How long a new entry is valid, in days.
-const DAYS: i64 = 90;
+const DEFAULT_VALIDITY_DAYS: i64 = 90;
 
-/// Why a run ends before any server is asked.
+/// Why a run ends before any server is queried.
 #[derive(Debug)]
-pub(super) enum Stop {
+pub(super) enum Abort {
     /// Wrong usage, with the message to print.
     Usage(String),
     /// An error that is printed already.
     Reported(Exit),
 }
 
-impl From<String> for Stop {
-    fn from(why: String) -> Self {
-        Stop::Usage(why)
+impl From<String> for Abort {
+    fn from(message: String) -> Self {
+        Abort::Usage(message)
     }
 }
 
 /// The baseline to apply, with the name of its file. `--write-baseline` applies the old one, if there is one. Prints all
 /// errors in it.
-pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(String, Baseline)>, Stop> {
-    let (path, old) = match (&args.baseline, &args.write_baseline) {
+pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(String, Baseline)>, Abort> {
+    let (path, is_overwriting) = match (&args.baseline, &args.write_baseline) {
         (Some(path), _) => (path, false),
         (None, Some(path)) => (path, true),
         (None, None) => return Ok(None),
@@ -42,12 +41,12 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
     let name = path.display().to_string();
     let bytes = match std::fs::read(path) {
         Ok(bytes) => bytes,
-        Err(error) if old && error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(error) if is_overwriting && error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(format!("cannot read {name}: {}", reason(&error)).into()),
     };
-    if old && !Baseline::is_ours(&bytes) {
-        let why = "was not written by `drift --write-baseline`: choose another file";
-        return Err(format!("{name} {why}").into());
+    if is_overwriting && !Baseline::is_ours(&bytes) {
+        let message = "was not written by `drift --write-baseline`: choose another file";
+        return Err(format!("{name} {message}").into());
     }
     let text = String::from_utf8(bytes).map_err(|_| format!("{name} is not UTF-8 text"))?;
     match Baseline::read(&name, &text) {
@@ -57,7 +56,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
                 sources.with_ids().flat_map(|(id, source)| secrets::in_layer(id, source)).collect();
             let options = Options { color: output.color_err(), redact: &redact };
             output.err(report::human::render(&findings, &sources, &options));
-            Err(Stop::Reported(Exit::Usage))
+            Err(Abort::Reported(Exit::Usage))
         }
     }
 }
@@ -65,18 +64,24 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
 /// Writes a baseline of all that counts as drift.
 pub(super) fn write(
     path: &Path,
-    before: Option<&Baseline>,
+    previous: Option<&Baseline>,
     report: &Report<'_>,
     output: &mut Output,
 ) -> Result<(), String> {
-    let (text, count) = Baseline::text(before, report.model, report.nodes, report.deny_moved, in_days(DAYS));
+    let (text, count) = Baseline::text(
+        previous,
+        report.model,
+        report.nodes,
+        report.deny_moved,
+        in_days(DEFAULT_VALIDITY_DAYS),
+    );
     write_whole(path, text.as_bytes(), 0o644)?;
     let mut line = format!("{} accepts {}", path.display(), counted(count, "difference"));
     match text.lines().filter(|line| *line == "reason = \"\"").count() {
         0 => {}
         1 => line.push_str("; one entry needs a reason before it can be used"),
-        open => {
-            let _ = write!(line, "; {open} entries need a reason before it can be used");
+        missing => {
+            let _ = write!(line, "; {missing} entries need a reason before it can be used");
         }
     }
     output.err(format!("{line}\n"));

@@ -1,4 +1,4 @@
-//! Other addresses for nodes, from arguments and files.
+//! Parses `--via`: address overrides from arguments and files.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,58 +9,57 @@ use crate::diagnostic::nearest;
 use crate::live::{Address, address_of};
 use crate::model::{AnyNode, Model};
 
-/// A pair of addresses, and where it was written.
-type Written = (String, (Address, Address));
+/// Where an override was written, and its (declared, actual) addresses.
+type Mapping = (String, (Address, Address));
 
 /// The addresses to use, by the address in the spec. It is an error if no node has that address.
 pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, Address>, String> {
-    let mut list: Vec<Written> = Vec::new();
+    let mut list: Vec<Mapping> = Vec::new();
     for arg in args {
         match arg {
             Via::One(pair) => list.push(("--via".to_owned(), (**pair).clone())),
-            Via::File(path) => list.extend(of_file(path)?),
+            Via::File(path) => list.extend(read_mappings(path)?),
         }
     }
     let known: Vec<String> = AnyNode::all(model).map(|node| address_of(model, &node).to_string()).collect();
     let mut addresses = BTreeMap::new();
-    let mut mistakes = Vec::new();
-    for (place, (from, to)) in list {
+    let mut errors = Vec::new();
+    for (location, (from, to)) in list {
         let from = from.to_string();
         if !known.contains(&from) {
             let near = nearest(&from, known.iter().map(String::as_str));
             let hint = near.map_or_else(String::new, |near| format!("; did you mean `{near}`?"));
-            mistakes.push(format!("{place}: no node of the spec has the address `{from}`{hint}"));
+            errors.push(format!("{location}: no node of the spec has the address `{from}`{hint}"));
         } else if addresses.insert(from.clone(), to).is_some() {
-            mistakes.push(format!("{place}: `{from}` is already mapped to another address"));
+            errors.push(format!("{location}: `{from}` is already mapped to another address"));
         }
     }
-    if mistakes.is_empty() { Ok(addresses) } else { Err(mistakes.join("\nerror: ")) }
+    if errors.is_empty() { Ok(addresses) } else { Err(errors.join("\nerror: ")) }
 }
 
-/// The lines of a file, each with its place.
-fn of_file(path: &Path) -> Result<Vec<Written>, String> {
+fn read_mappings(path: &Path) -> Result<Vec<Mapping>, String> {
     let name = path.display();
     let text =
         std::fs::read_to_string(path).map_err(|error| format!("cannot read {name}: {}", reason(&error)))?;
-    let (list, mistakes) = read(&name.to_string(), &text);
-    if mistakes.is_empty() { Ok(list) } else { Err(mistakes.join("\nerror: ")) }
+    let (list, errors) = read(&name.to_string(), &text);
+    if errors.is_empty() { Ok(list) } else { Err(errors.join("\nerror: ")) }
 }
 
 /// Reads lines `ADDRESS=ADDRESS`, and ignores empty lines and comments. Returns the errors separately.
-fn read(name: &str, text: &str) -> (Vec<Written>, Vec<String>) {
-    let (mut list, mut mistakes) = (Vec::new(), Vec::new());
+fn read(name: &str, text: &str) -> (Vec<Mapping>, Vec<String>) {
+    let (mut list, mut errors) = (Vec::new(), Vec::new());
     for (number, line) in text.lines().enumerate() {
         let line = line.trim();
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let place = format!("{name}:{}", number + 1);
+        let location = format!("{name}:{}", number + 1);
         match one_via(line) {
-            Ok(pair) => list.push((place, pair)),
-            Err(why) => mistakes.push(format!("{place}: {why}")),
+            Ok(pair) => list.push((location, pair)),
+            Err(message) => errors.push(format!("{location}: {message}")),
         }
     }
-    (list, mistakes)
+    (list, errors)
 }
 
 #[cfg(test)]
@@ -71,11 +70,11 @@ mod tests {
     fn every_bad_line_of_a_file_is_reported_with_its_number() {
         let text =
             "# tunnels\n\n 10.0.1.11:6379 = 127.0.0.1:16379\n10.0.1.12:6379\n[::1]:1=[::2]:2\n:1=a:2\n";
-        let (list, mistakes) = read("f", text);
+        let (list, errors) = read("f", text);
         let list: Vec<String> =
-            list.iter().map(|(place, (from, to))| format!("{place} {from} {to}")).collect();
+            list.iter().map(|(location, (from, to))| format!("{location} {from} {to}")).collect();
         assert_eq!(list, ["f:3 10.0.1.11:6379 127.0.0.1:16379", "f:5 [::1]:1 [::2]:2"]);
-        assert_eq!(mistakes.len(), 2, "{mistakes:?}");
-        assert!(mistakes[0].starts_with("f:4: ") && mistakes[1].starts_with("f:6: "), "{mistakes:?}");
+        assert_eq!(errors.len(), 2, "{errors:?}");
+        assert!(errors[0].starts_with("f:4: ") && errors[1].starts_with("f:6: "), "{errors:?}");
     }
 }

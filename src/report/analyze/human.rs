@@ -1,4 +1,4 @@
-//! For people: what is wrong now, the numbers, recommendations, and what more memory would buy.
+//! Terminal output: problems, metrics, recommendations and hit rate predictions.
 
 use anstyle::{AnsiColor, Style};
 
@@ -6,7 +6,7 @@ use super::{Report, failure, not_measured};
 use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, is_problem, size};
 use crate::diagnostic::{Level, counted};
 use crate::report::drift::HumanOptions;
-use crate::report::drift::rows::{ALARM, BOLD, GREEN, Page};
+use crate::report::drift::rows::{ALARM, BOLD, GREEN, TerminalText};
 use crate::report::messages::list_nodes;
 use crate::report::table::Table;
 
@@ -14,47 +14,49 @@ const PLAIN: Style = Style::new();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 
 pub(super) fn render(report: &Report<'_>, options: HumanOptions) -> String {
-    let mut page = Page::new(options);
+    let mut page = TerminalText::new(options);
     let problems = diagnostics(report, &mut page, true);
-    for ((error, next), nodes) in
-        grouped(report, |one| failure(one.node).filter(|_| one.diagnostics.is_empty()))
+    for ((error, help), nodes) in
+        group_nodes_by(report, |analysis| failure(analysis.node).filter(|_| analysis.diagnostics.is_empty()))
     {
-        entry(&mut page, ALARM, &format!("could not check {}", list_nodes(&nodes)), &error, &next);
+        entry(&mut page, ALARM, &format!("could not check {}", list_nodes(&nodes)), &error, &help);
     }
-    numbers(report, &mut page);
+    metrics_table(report, &mut page);
     let recommendations = diagnostics(report, &mut page, false);
     if options.verbose && problems == 0 {
         predictions(report, &mut page);
     }
-    page.space();
-    for (why, nodes) in grouped(report, |one| not_measured(one.node)) {
-        page.words("not measured: ", &format!("{why} ({})", list_nodes(&nodes)), PLAIN);
+    page.blank_line();
+    for (reason, nodes) in group_nodes_by(report, |analysis| not_measured(analysis.node)) {
+        page.paragraph("not measured: ", &format!("{reason} ({})", list_nodes(&nodes)), PLAIN);
     }
     let all = counted(report.nodes().count(), "node");
-    let (style, verdict) = match (problems, report.nodes().filter(|one| !one.node.is_checked()).count()) {
-        (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
-        (_, 0) => (ALARM, format!("{}, {all} checked", counted(problems, "problem"))),
-        (0, unchecked) => (ALARM, format!("could not fully check {unchecked} of {all}")),
-        (_, unchecked) => {
-            (ALARM, format!("{}, could not fully check {unchecked} of {all}", counted(problems, "problem")))
-        }
-    };
+    let (style, verdict) =
+        match (problems, report.nodes().filter(|analysis| !analysis.node.is_checked()).count()) {
+            (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
+            (_, 0) => (ALARM, format!("{}, {all} checked", counted(problems, "problem"))),
+            (0, unchecked) => (ALARM, format!("could not fully check {unchecked} of {all}")),
+            (_, unchecked) => (
+                ALARM,
+                format!("{}, could not fully check {unchecked} of {all}", counted(problems, "problem")),
+            ),
+        };
     let more = (recommendations > 0).then(|| format!("; {}", counted(recommendations, "recommendation")));
-    page.words("", &(verdict + &more.unwrap_or_default()), style);
+    page.paragraph("", &(verdict + &more.unwrap_or_default()), style);
     page.text
 }
 
 /// Each item once, with the nodes that have it.
-fn grouped<T: PartialEq, I: IntoIterator<Item = T>>(
+fn group_nodes_by<T: PartialEq, I: IntoIterator<Item = T>>(
     report: &Report<'_>,
     items: impl Fn(&NodeAnalysis<'_>) -> I,
 ) -> Vec<(T, Vec<String>)> {
     let mut groups: Vec<(T, Vec<String>)> = Vec::new();
-    for one in report.nodes() {
-        for item in items(one) {
+    for analysis in report.nodes() {
+        for item in items(analysis) {
             match groups.iter_mut().find(|(other, _)| *other == item) {
-                Some((_, nodes)) => nodes.push(one.node.full_name()),
-                None => groups.push((item, vec![one.node.full_name()])),
+                Some((_, nodes)) => nodes.push(analysis.node.full_name()),
+                None => groups.push((item, vec![analysis.node.full_name()])),
             }
         }
     }
@@ -62,9 +64,9 @@ fn grouped<T: PartialEq, I: IntoIterator<Item = T>>(
 }
 
 /// Writes the problems or the recommendations, worst first. Returns their number.
-fn diagnostics(report: &Report<'_>, page: &mut Page, problems: bool) -> usize {
-    let mut groups = grouped(report, |one| {
-        let selected = one
+fn diagnostics(report: &Report<'_>, page: &mut TerminalText, problems: bool) -> usize {
+    let mut groups = group_nodes_by(report, |analysis| {
+        let selected = analysis
             .diagnostics
             .iter()
             .filter(|diagnostic| is_problem(diagnostic.rule, diagnostic.level) == problems);
@@ -74,7 +76,7 @@ fn diagnostics(report: &Report<'_>, page: &mut Page, problems: bool) -> usize {
                     diagnostic.level,
                     diagnostic.rule,
                     diagnostic.title.clone(),
-                    report.action(one.node, diagnostic),
+                    report.action(analysis.node, diagnostic),
                 )
             })
             .collect::<Vec<_>>()
@@ -91,14 +93,14 @@ fn diagnostics(report: &Report<'_>, page: &mut Page, problems: bool) -> usize {
     groups.len()
 }
 
-fn entry(page: &mut Page, style: Style, title: &str, issue: &str, action: &str) {
-    page.space();
-    page.words("", title, style);
-    page.words("  ", issue, PLAIN);
-    page.words("  next: ", action, PLAIN);
+fn entry(page: &mut TerminalText, style: Style, title: &str, issue: &str, action: &str) {
+    page.blank_line();
+    page.paragraph("", title, style);
+    page.paragraph("  ", issue, PLAIN);
+    page.paragraph("  next: ", action, PLAIN);
 }
 
-fn numbers(report: &Report<'_>, page: &mut Page) {
+fn metrics_table(report: &Report<'_>, page: &mut TerminalText) {
     let mut table = Table::with_header([
         "NODE", "ROLE", "MEMORY", "HITS", "OPS/S", "EVICT/S", "EXPIRE/S", "CLIENTS", "LAG",
     ]);
@@ -121,44 +123,49 @@ fn numbers(report: &Report<'_>, page: &mut Page) {
         ];
         table.row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
     }
-    if report.nodes().any(|one| one.node.error().is_none()) {
-        page.space();
+    if report.nodes().any(|analysis| analysis.node.error().is_none()) {
+        page.blank_line();
         page.text.push_str(&table.render(None));
     }
     let has_star = |metrics: &Metrics| metrics.is_since_start() && metrics.hit_rate().is_some();
-    if report.nodes().any(|one| has_star(&one.metrics)) {
+    if report.nodes().any(|analysis| has_star(&analysis.metrics)) {
         page.line("* since the server's start: there were fewer than 1,000 reads while measuring");
     }
 }
 
-fn predictions(report: &Report<'_>, page: &mut Page) {
+fn predictions(report: &Report<'_>, page: &mut TerminalText) {
     let mut unknown = Vec::new();
     for Analysis { name, prediction, metrics, .. } in report.deployments {
         let prediction = match prediction {
             Some(Ok(prediction)) => prediction,
-            Some(Err(why)) if metrics.hit_rate().is_some() => {
-                unknown.push(format!("{name}: cannot tell what more or less memory would do: {why}"));
+            Some(Err(reason)) if metrics.hit_rate().is_some() => {
+                unknown.push(format!("{name}: cannot tell what more or less memory would do: {reason}"));
                 continue;
             }
             _ => continue,
         };
         let (rate, memory, survival) = (prediction.hit_rate, size(prediction.memory), prediction.survival);
-        page.space();
-        page.words(
+        page.blank_line();
+        page.paragraph(
             "",
             &format!("{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {survival}s"),
             BOLD,
         );
         let list = |wanted: fn(&&Estimate) -> bool| {
-            let text = |one: &Estimate| {
-                format!("{} → {:.0}% (±{:.0})", size(one.factor * prediction.memory), one.hit_rate, one.error)
+            let text = |estimate: &Estimate| {
+                format!(
+                    "{} → {:.0}% (±{:.0})",
+                    size(estimate.factor * prediction.memory),
+                    estimate.hit_rate,
+                    estimate.error
+                )
             };
             prediction.estimates.iter().filter(wanted).map(text).collect::<Vec<_>>().join("    ")
         };
-        page.line(&format!("  less memory:  {}", list(|one| one.factor < 1.0)));
-        page.line(&format!("  more memory:  {}", list(|one| one.factor > 1.0)));
+        page.line(&format!("  less memory:  {}", list(|estimate| estimate.factor < 1.0)));
+        page.line(&format!("  more memory:  {}", list(|estimate| estimate.factor > 1.0)));
         if prediction.watched {
-            page.line(&format!("  LFU instead:  {}", list(|one| one.lfu)));
+            page.line(&format!("  LFU instead:  {}", list(|estimate| estimate.lfu)));
         } else {
             page.line(&format!(
                 "  the numbers for more memory are a guess; `--for {}m` measures them",
@@ -167,9 +174,9 @@ fn predictions(report: &Report<'_>, page: &mut Page) {
         }
     }
     if !unknown.is_empty() {
-        page.space();
+        page.blank_line();
     }
     for line in unknown {
-        page.words("", &line, PLAIN);
+        page.paragraph("", &line, PLAIN);
     }
 }

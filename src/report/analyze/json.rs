@@ -6,37 +6,38 @@ use super::{Report, failure, not_measured, priority};
 use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, Prediction, category, is_problem, size};
 
 pub(super) fn render(report: &Report<'_>) -> String {
-    let deployments: Value = report.deployments.iter().map(|one| deployment(report, one)).collect();
+    let deployments: Value = report.deployments.iter().map(|analysis| deployment(report, analysis)).collect();
     format!("{:#}\n", json!({ "format": "cachewright.analyze", "version": 1, "deployments": deployments }))
 }
 
 fn deployment(report: &Report<'_>, analysis: &Analysis<'_>) -> Value {
-    let mut value = result(report, analysis.name, &analysis.metrics, &analysis.nodes);
+    let mut value = common_fields(report, analysis.name, &analysis.metrics, &analysis.nodes);
     value["prediction"] = match &analysis.prediction {
         Some(Ok(known)) => prediction(known),
-        Some(Err(why)) => json!({ "cannotTell": why }),
+        Some(Err(reason)) => json!({ "cannotTell": reason }),
         None => Value::Null,
     };
-    value["nodes"] = analysis.nodes.iter().map(|one| node(report, one)).collect();
+    value["nodes"] = analysis.nodes.iter().map(|analysis| node(report, analysis)).collect();
     value
 }
 
-fn node(report: &Report<'_>, one: &NodeAnalysis<'_>) -> Value {
-    let mut value = result(report, &one.node.name, &one.metrics, std::slice::from_ref(one));
-    let kind = one.node.error().map(|error| error.kind().name());
-    value["role"] = one.node.role().to_string().into();
-    value["error"] = failure(one.node)
+fn node(report: &Report<'_>, analysis: &NodeAnalysis<'_>) -> Value {
+    let mut value =
+        common_fields(report, &analysis.node.name, &analysis.metrics, std::slice::from_ref(analysis));
+    let kind = analysis.node.error().map(|error| error.kind().name());
+    value["role"] = analysis.node.role().to_string().into();
+    value["error"] = failure(analysis.node)
         .map(|(message, help)| json!({ "kind": kind, "message": message, "help": help }))
         .into();
-    value["notMeasured"] = not_measured(one.node).into();
+    value["notMeasured"] = not_measured(analysis.node).into();
     value
 }
 
 /// What deployments and nodes have in common.
-fn result(report: &Report<'_>, name: &str, numbers: &Metrics, nodes: &[NodeAnalysis<'_>]) -> Value {
+fn common_fields(report: &Report<'_>, name: &str, numbers: &Metrics, nodes: &[NodeAnalysis<'_>]) -> Value {
     let mut all: Vec<_> = nodes
         .iter()
-        .flat_map(|one| one.diagnostics.iter().map(|diagnostic| (one.node, diagnostic)))
+        .flat_map(|analysis| analysis.diagnostics.iter().map(|diagnostic| (analysis.node, diagnostic)))
         .collect();
     all.sort_by_key(|(_, diagnostic)| diagnostic.level);
     let (mut problems, mut recommendations) = (Vec::new(), Vec::new());
@@ -55,9 +56,9 @@ fn result(report: &Report<'_>, name: &str, numbers: &Metrics, nodes: &[NodeAnaly
             "line": line,
         }));
     }
-    let status = if nodes.iter().all(|one| one.node.is_checked()) {
+    let status = if nodes.iter().all(|analysis| analysis.node.is_checked()) {
         "success"
-    } else if nodes.iter().all(|one| one.node.error().is_some()) {
+    } else if nodes.iter().all(|analysis| analysis.node.error().is_some()) {
         "error"
     } else {
         "partial"
@@ -99,12 +100,12 @@ fn metrics(metrics: &Metrics) -> Value {
 }
 
 fn prediction(prediction: &Prediction) -> Value {
-    let estimate = |one: &Estimate| {
+    let estimate = |estimate: &Estimate| {
         json!({
-            "policy": if one.lfu { "lfu" } else { "lru" },
-            "maxmemoryBytes": number((one.factor * prediction.memory).round()),
-            "hitRate": number(one.hit_rate),
-            "uncertainty": number(one.error),
+            "policy": if estimate.lfu { "lfu" } else { "lru" },
+            "maxmemoryBytes": number((estimate.factor * prediction.memory).round()),
+            "hitRate": number(estimate.hit_rate),
+            "uncertainty": number(estimate.error),
         })
     };
     json!({

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use crate::diagnostic::{Level, Rule};
-use crate::report::json::{Extent, FindingJson, text};
+use crate::report::json::{DiagnosticJson, RangeJson, text};
 use crate::report::messages::Message;
 
 pub(super) fn render(messages: &[Message]) -> String {
@@ -80,7 +80,7 @@ fn location(file: &str, region: Option<Value>) -> Value {
 }
 
 /// `None` if the diagnostic is about a whole file.
-fn primary_region(fields: &FindingJson) -> Option<Value> {
+fn primary_region(fields: &DiagnosticJson) -> Option<Value> {
     let mut region = json!({ "startLine": fields.line? });
     let optional =
         [("startColumn", fields.column), ("endLine", fields.end_line), ("endColumn", fields.end_column)];
@@ -92,7 +92,7 @@ fn primary_region(fields: &FindingJson) -> Option<Value> {
     Some(region)
 }
 
-fn region(extent: &Extent) -> Value {
+fn region(extent: &RangeJson) -> Value {
     json!({
         "startLine": extent.line,
         "startColumn": extent.column,

@@ -1,6 +1,6 @@
 //! Converts a diff to diagnostics for the CI formats.
 
-use super::{Report, Section, cost, risk, sections, values};
+use super::{DeploymentSection, Report, cost, risk, sections, values};
 use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
 use crate::change::{Change, Subject};
 use crate::diagnostic::{Diagnostic, Level};
@@ -15,7 +15,7 @@ pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
     ci::render(format, "diff", suites, |rule, level| level == Level::Error || rule == NEEDS_RESTART)
 }
 
-fn suite(report: &Report<'_>, name: &str, section: Section<'_>) -> Suite {
+fn suite(report: &Report<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
     let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
     for part in section.parts {
         let nodes: Vec<String> = part.nodes.iter().map(|node| format!("{name}/{node}")).collect();

@@ -1,4 +1,4 @@
-//! For programs. `docs/diff.md` describes the document. Raise [`VERSION`] with every change that could break a reader.
+//! The diff as JSON. `docs/diff.md` describes the document. Raise [`VERSION`] with every change that could break a reader.
 
 use serde::Serialize;
 
@@ -22,22 +22,22 @@ pub(super) fn render(report: &Report<'_>) -> String {
         .deployments
         .iter()
         .map(|(name, shared)| DeploymentJson { deployment: name, change: change(shared, report.sources) });
-    json::text(&Document {
+    json::text(&DiffDocument {
         format: FORMAT,
         version: VERSION,
         nodes: report
             .diff
             .nodes
             .iter()
-            .map(|one| NodeJson {
-                deployment: one.node.group(),
-                node: one.node.id().to_string(),
-                restart: one.changes.iter().any(Change::needs_restart),
-                changes: one.changes.iter().map(|one| change(one, report.sources)).collect(),
+            .map(|changed| DiffNodeJson {
+                deployment: changed.node.group(),
+                node: changed.node.id().to_string(),
+                restart: changed.changes.iter().any(Change::needs_restart),
+                changes: changed.changes.iter().map(|item| change(item, report.sources)).collect(),
             })
             .collect(),
         deployments: diagnostics.chain(changes).collect(),
-        summary: SummaryJson {
+        summary: DiffSummaryJson {
             errors: summary.errors,
             restarted: summary.restarted,
             migrated: summary.migrated,
@@ -72,7 +72,7 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
         Side::Secret => Some("(secret)"),
         Side::Absent | Side::Unknown => None,
     };
-    let place = change.span.map(|span| sources.locate(span));
+    let location = change.span.map(|span| sources.locate(span));
     ChangeJson {
         kind: change.subject.kind(),
         name: change.subject.name(),
@@ -91,22 +91,22 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
             Some(Action::ByHand(text)) => Some(text.clone()),
             _ => None,
         }),
-        file: place.as_ref().map(|place| place.file),
-        line: place.as_ref().map(|place| place.at.line),
+        file: location.as_ref().map(|location| location.file),
+        line: location.as_ref().map(|location| location.at.line),
     }
 }
 
 #[derive(Serialize)]
-struct Document<'a> {
+struct DiffDocument<'a> {
     format: &'static str,
     version: u32,
-    nodes: Vec<NodeJson<'a>>,
+    nodes: Vec<DiffNodeJson<'a>>,
     deployments: Vec<DeploymentJson<'a>>,
-    summary: SummaryJson,
+    summary: DiffSummaryJson,
 }
 
 #[derive(Serialize)]
-struct NodeJson<'a> {
+struct DiffNodeJson<'a> {
     deployment: String,
     node: String,
     restart: bool,
@@ -134,7 +134,7 @@ struct ChangeJson<'a> {
 }
 
 #[derive(Serialize)]
-struct SummaryJson {
+struct DiffSummaryJson {
     errors: usize,
     restarted: usize,
     migrated: usize,

@@ -1,4 +1,4 @@
-//! For a comment on a pull request.
+//! The diff as Markdown, for a pull request comment.
 
 use std::fmt::Write as _;
 

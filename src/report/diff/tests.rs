@@ -70,7 +70,7 @@ const EDITS: [(&str, &str); 7] = [
     ("memory-limit = 512", "memory-limit = 1024"),
 ];
 
-fn shown(old: &str, new: &str, format: Format) -> String {
+fn report(old: &str, new: &str, format: Format) -> String {
     let specs = [old, new].map(|text| {
         let mut compiled = compile_example(text, &[]);
         let model = compiled.take_checked().unwrap_or_else(|| panic!("{:#?}", compiled.findings));
@@ -91,22 +91,22 @@ fn edited() -> String {
 
 #[test]
 fn for_people() {
-    insta::assert_snapshot!(shown(OLD, &edited(), Format::Human));
+    insta::assert_snapshot!(report(OLD, &edited(), Format::Human));
 }
 
 #[test]
 fn for_programs() {
-    insta::assert_snapshot!(shown(OLD, &edited(), Format::Json));
+    insta::assert_snapshot!(report(OLD, &edited(), Format::Json));
 }
 
 #[test]
 fn for_reviews_and_ci() {
-    let all = [Format::Markdown, Format::Github, Format::Junit].map(|format| shown(OLD, &edited(), format));
+    let all = [Format::Markdown, Format::Github, Format::Junit].map(|format| report(OLD, &edited(), format));
     insta::assert_snapshot!(all.join("\n----\n"));
 }
 
 #[test]
 fn equal_values_and_comments_change_nothing() {
     let same = OLD.replace("4gb", "4096mb").replace("[hosts]", "# The machines.\n[hosts]");
-    assert_eq!(shown(OLD, &same, Format::Human), "no server changes\n");
+    assert_eq!(report(OLD, &same, Format::Human), "no server changes\n");
 }

@@ -9,9 +9,9 @@ pub(in crate::report) fn advice(error: &Error, route: &Route) -> String {
 }
 
 fn next_step(error: &Error, route: &Route) -> String {
-    let fixed = match error {
+    let help = match error {
         Error::NeedsLogin | Error::WrongLogin(_) | Error::Forbidden(_) => {
-            return login(error, route.login.as_ref());
+            return login_advice(error, route.login.as_ref());
         }
         Error::NoConnection(_) | Error::Lost(_) => {
             "check that it is running and that this machine can reach its port. To connect through a tunnel, use `--via`"
@@ -19,7 +19,7 @@ fn next_step(error: &Error, route: &Route) -> String {
         Error::NoAnswer => {
             "it hangs, runs a long command, or the network drops its answers. To wait longer, use `--timeout`"
         }
-        Error::Tls(words) if words.contains("--") => {
+        Error::Tls(message) if message.contains("--") => {
             "without these options, cachewright uses the files that the spec names, if this machine has them"
         }
         Error::Tls(_) => {
@@ -31,18 +31,18 @@ fn next_step(error: &Error, route: &Route) -> String {
              your own authority"
         }
         Error::Occupied(_) => "try again when it is done",
-        Error::TurnedAway(words) if words.starts_with("DENIED") => {
+        Error::TurnedAway(message) if message.starts_with("DENIED") => {
             "in protected mode, it accepts only connections from its own machine: run this there, or use a tunnel"
         }
         Error::TurnedAway(_) => "all `maxclients` connections are in use: close some",
         Error::Unsupported(_) => "check it by hand; docs/drift.md lists what cachewright cannot see",
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
     };
-    fixed.to_owned()
+    help.to_owned()
 }
 
 /// Which user and password were tried, and what to try instead.
-fn login(error: &Error, login: Option<&LoginSource>) -> String {
+fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
     let Some(LoginSource { user, password }) = login else {
         return "the spec has no login for these sentinels. To use your own, select only sentinels, with the password in \
         REDISCLI_AUTH and the user in `--user`"
@@ -68,8 +68,10 @@ fn login(error: &Error, login: Option<&LoginSource>) -> String {
             );
         }
         PasswordSource::Spec(reference) => {
-            let place = place(reference);
-            format!("tried {user} with the password in {place}, as in the spec; it may not be rolled out yet")
+            let secret_location = secret_location(reference);
+            format!(
+                "tried {user} with the password in {secret_location}, as in the spec; it may not be rolled out yet"
+            )
         }
         PasswordSource::Missing(SecretRef::Env(name)) => format!(
             "the password of {user} is in the variable {name}, which is empty or not set here. Set it, or add it to the \
@@ -87,7 +89,7 @@ fn login(error: &Error, login: Option<&LoginSource>) -> String {
     )
 }
 
-fn place(reference: &SecretRef) -> String {
+fn secret_location(reference: &SecretRef) -> String {
     match reference {
         SecretRef::Env(name) => format!("the variable {name}"),
         SecretRef::File(path) => path.clone(),

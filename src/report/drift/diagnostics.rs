@@ -1,17 +1,17 @@
 //! Converts drift to diagnostics for the CI formats.
 
 use super::advice::advice;
-use super::fix::Fix;
-use super::same::{blocks, groups};
+use super::fix::DriftFix;
 use super::{Report, live, wanted};
 use crate::change::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE, NOT_CHECKED};
 use crate::change::{Change, Class, NodeReport};
 use crate::diagnostic::{Diagnostic, Help, Level, Rule};
 use crate::report::ci::{self, CiFormat, Suite};
+use crate::report::grouping::{by_deployment, shared_changes};
 
 pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
     let mut suites = Vec::new();
-    for (name, indexes) in groups(report.names()) {
+    for (name, indexes) in by_deployment(report.deployment_names()) {
         // GitHub shows only ten errors per step, so nodes share a diagnostic. A JUnit case needs its own node's fix.
         let nodes_per_diagnostic = if format == CiFormat::Junit { 1 } else { indexes.len() };
         let differences =
@@ -33,7 +33,7 @@ pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
 
 fn differences(report: &Report<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
     let mut diagnostics = Vec::new();
-    for block in blocks(|index| report.nodes[index].differences(), indexes, |_| true) {
+    for block in shared_changes(|index| report.nodes[index].differences(), indexes, |_| true) {
         for change in block.differences {
             let rule = match change.class {
                 Class::Changed | Class::NotInSpec | Class::AtRestart => DRIFTED,
@@ -44,7 +44,9 @@ fn differences(report: &Report<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
             if change.class.counts(report.deny_moved) {
                 diagnostic.level = Level::Error;
             }
-            diagnostic.help.extend(Fix::of(report, &block.nodes, change).map(|fix| Help::from(fix.text())));
+            diagnostic
+                .help
+                .extend(DriftFix::new(report, &block.nodes, change).map(|fix| Help::from(fix.text())));
             diagnostics
                 .push(diagnostic.on_nodes(block.nodes.iter().map(|index| report.nodes[*index].node.name())));
         }

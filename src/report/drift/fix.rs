@@ -1,4 +1,4 @@
-//! Fixes that an operator can use: complete lines for a shell, or what to do by hand.
+//! Turns the action for a difference into shell commands that are ready to paste, or into manual instructions.
 
 use crate::change::{Action, Change, Command, NodeReport, PasswordWord, Side, Subject};
 use crate::escape::visible_line;
@@ -13,55 +13,53 @@ use crate::spec::SecretRef;
 use super::Report;
 
 /// The user of a connection that has not logged in.
-const DEFAULT: &str = "default";
+const DEFAULT_USER: &str = "default";
 
 /// How to fix a difference.
-pub(super) struct Fix {
+pub(super) struct DriftFix {
     /// `command`, `restart` or `by-hand`, for programs.
     pub(super) kind: &'static str,
     /// What to read and what to run, in this order.
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<FixStep>,
 }
 
-/// A part of a fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Step {
-    /// Text for people.
-    Words(String),
+pub(super) enum FixStep {
+    Text(String),
     /// Lines for a shell, which must not be wrapped.
     Commands(Vec<String>),
 }
 
-impl Fix {
+impl DriftFix {
     /// The fix of a difference that some nodes of one deployment share.
-    pub(super) fn of(report: &Report<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
-        let or_restart = |why| vec![Step::Words(format!("{why}; or {}", restart(report, nodes)))];
+    pub(super) fn new(report: &Report<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
+        let or_restart = |reason| vec![FixStep::Text(format!("{reason}; or {}", restart(report, nodes)))];
         let (kind, steps) = match difference.action.as_ref()? {
-            Action::ByHand(text) => ("by-hand", vec![Step::Words(text.clone())]),
-            Action::Restart => ("restart", vec![Step::Words(restart(report, nodes))]),
+            Action::ByHand(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
+            Action::Restart => ("restart", vec![FixStep::Text(restart(report, nodes))]),
             Action::Commands(commands) => match lines(report, nodes, commands) {
-                Ok(lines) => ("command", vec![Step::Commands(lines)]),
-                Err(why) => ("by-hand", or_restart(why)),
+                Ok(lines) => ("command", vec![FixStep::Commands(lines)]),
+                Err(reason) => ("by-hand", or_restart(reason)),
             },
             Action::AfterCheck { risk, user: Some(user), commands } => {
                 let steps = after_check(report, nodes, risk, user, commands);
-                ("by-hand", steps.unwrap_or_else(|why| or_restart(format!("{risk}; then {why}"))))
+                ("by-hand", steps.unwrap_or_else(|reason| or_restart(format!("{risk}; then {reason}"))))
             }
             Action::AfterCheck { risk, user: None, commands } => {
                 let then = commands
                     .first()
-                    .map_or("restart the server".to_owned(), |one| format!("use {}", one.name()));
-                ("by-hand", vec![Step::Words(format!("check first, then {then}: {risk}"))])
+                    .map_or("restart the server".to_owned(), |command| format!("use {}", command.name()));
+                ("by-hand", vec![FixStep::Text(format!("check first, then {then}: {risk}"))])
             }
         };
-        Some(Fix { kind, steps })
+        Some(DriftFix { kind, steps })
     }
 
     /// All steps, line by line.
     pub(super) fn text(&self) -> String {
         let lines = self.steps.iter().flat_map(|step| match step {
-            Step::Words(text) => std::slice::from_ref(text),
-            Step::Commands(lines) => lines,
+            FixStep::Text(text) => std::slice::from_ref(text),
+            FixStep::Commands(lines) => lines,
         });
         lines.map(String::as_str).collect::<Vec<_>>().join("\n")
     }
@@ -74,23 +72,24 @@ fn after_check(
     check: &str,
     user: &str,
     commands: &[Command],
-) -> Result<Vec<Step>, String> {
+) -> Result<Vec<FixStep>, String> {
     let words = ["CLIENT", "LIST"].map(str::to_owned).to_vec();
     let without_login = commands.iter().any(|command| command.without_login);
     let list = Command { words, without_login, ..Command::default() };
     let clients = quote(&format!("user={user}")).map_err(|_| "use ACL SETUSER".to_owned())?.into_owned();
-    let look = lines(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
+    let list_clients =
+        lines(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
     Ok(vec![
-        Step::Words(format!("{check}:")),
-        Step::Commands(look.collect()),
-        Step::Words("then run:".to_owned()),
-        Step::Commands(lines(report, nodes, commands)?),
+        FixStep::Text(format!("{check}:")),
+        FixStep::Commands(list_clients.collect()),
+        FixStep::Text("then run:".to_owned()),
+        FixStep::Commands(lines(report, nodes, commands)?),
     ])
 }
 
 fn restart(report: &Report<'_>, nodes: &[usize]) -> String {
-    let Some(node) = nodes.first().map(|at| &report.nodes[*at].node) else { return String::new() };
-    let folder = match node {
+    let Some(node) = nodes.first().map(|index| &report.nodes[*index].node) else { return String::new() };
+    let dir = match node {
         AnyNode::Server(deployment, _) => &deployment.service.install_dir,
         AnyNode::Sentinel(set, _) => &set.service.install_dir,
         AnyNode::Memcached(..) => return "roll out the rendered files and restart the server".to_owned(),
@@ -100,17 +99,17 @@ fn restart(report: &Report<'_>, nodes: &[usize]) -> String {
         AnyNode::Server(..) => "restart the server as docs/rollout.md describes, so that no data is lost",
         _ => "restart it",
     };
-    format!("roll out the rendered files, run `{folder}/{id}/start.sh --renew` on the host, then {next}")
+    format!("roll out the rendered files, run `{dir}/{id}/start.sh --renew` on the host, then {next}")
 }
 
 /// All commands for each node, or why they cannot be written.
 fn lines(report: &Report<'_>, nodes: &[usize], commands: &[Command]) -> Result<Vec<String>, String> {
-    let of_node = |at: &usize| {
-        let at = *at;
-        let node = &report.nodes[at];
-        commands.iter().map(move |command| line(node, report.routes.get(at), command))
+    let node_lines = |index: &usize| {
+        let index = *index;
+        let node = &report.nodes[index];
+        commands.iter().map(move |command| line(node, report.routes.get(index), command))
     };
-    nodes.iter().flat_map(of_node).collect()
+    nodes.iter().flat_map(node_lines).collect()
 }
 
 fn line(report: &NodeReport<'_>, route: Option<&Route>, command: &Command) -> Result<String, String> {
@@ -134,7 +133,7 @@ fn line(report: &NodeReport<'_>, route: Option<&Route>, command: &Command) -> Re
     if is_visible { Ok(line) } else { Err(format!("use {name}: the value cannot be shown here")) }
 }
 
-/// For redis-cli or valkey-cli. Everyone on the machine can read its arguments, so they contain no password.
+/// Builds a redis-cli or valkey-cli command. Arguments are visible to all local users, so they contain no password.
 fn client_line(
     report: &NodeReport<'_>,
     users: &[User],
@@ -157,10 +156,10 @@ fn client_line(
     let words: Option<Vec<_>> = words.iter().map(|word| quote(word).ok()).collect();
     let mut line = words?.join(" ");
     if let Some(reference) = login.password.as_ref().filter(|_| !command.without_login) {
-        line = format!("REDISCLI_AUTH={} {line}", value(reference)?);
+        line = format!("REDISCLI_AUTH={} {line}", shell_expansion(reference)?);
     }
     if let Some(PasswordWord { prefix, reference }) = &command.password {
-        line = format!("printf '{prefix}%s' {} | {line}", value(reference)?);
+        line = format!("printf '{prefix}%s' {} | {line}", shell_expansion(reference)?);
         // Send nothing if the password is missing: an empty one would let anyone in.
         for reference in command.needs.iter().chain([reference]) {
             let is_set = match reference {
@@ -173,16 +172,15 @@ fn client_line(
     Some(line)
 }
 
-/// A secret as a word of sh.
-fn value(reference: &SecretRef) -> Option<String> {
+/// A shell expression that expands to the secret.
+fn shell_expansion(reference: &SecretRef) -> Option<String> {
     Some(match reference {
         SecretRef::Env(name) => format!("\"${name}\""),
         SecretRef::File(path) => format!("\"$(cat {})\"", quote(path).ok()?),
     })
 }
 
-/// The login for a command.
-struct Login {
+struct CommandLogin {
     /// The user, or `None` for the default user.
     user: Option<String>,
     /// Where the password is, unless it is in `REDISCLI_AUTH` already or not needed.
@@ -194,37 +192,37 @@ fn login(
     report: &NodeReport<'_>,
     users: &[User],
     target: &Target,
-    asked_as: Option<&LoginSource>,
+    current_login: Option<&LoginSource>,
     command: &Command,
-) -> Option<Login> {
-    if let Some(LoginSource { user, password: PasswordSource::Given }) = asked_as {
-        return Some(Login { user: user.clone(), password: None });
+) -> Option<CommandLogin> {
+    if let Some(LoginSource { user, password: PasswordSource::Given }) = current_login {
+        return Some(CommandLogin { user: user.clone(), password: None });
     }
     if users.is_empty() {
         let password = match report.node.setting("requirepass").map(|setting| &setting.value) {
             Some(Assigned::Secret(reference)) => Some(reference.clone()),
             _ => None,
         };
-        return Some(Login { user: None, password });
+        return Some(CommandLogin { user: None, password });
     }
-    let asked_as = asked_as.and_then(|login| login.user.as_deref());
+    let current_login = current_login.and_then(|login| login.user.as_deref());
     let rank = |user: &&User| {
         let name = user.name.value.as_str();
-        (Some(name) != asked_as, name != DEFAULT)
+        (Some(name) != current_login, name != DEFAULT_USER)
     };
     // A user that is missing, or does not accept its password in the spec, cannot log in.
     let is_rejected = |user: &User| {
-        report.differences().iter().any(|one| {
-            let is_it = one.subject == Subject::User(user.name.value.clone());
-            is_it && (one.live == Side::Absent || one.wanted == Side::Secret)
+        report.differences().iter().any(|change| {
+            let is_same_user = change.subject == Subject::User(user.name.value.clone());
+            is_same_user && (change.live == Side::Absent || change.wanted == Side::Secret)
         })
     };
-    let can_log_in = |user: &&User| Some(user.name.value.as_str()) == asked_as || !is_rejected(user);
+    let can_log_in = |user: &&User| Some(user.name.value.as_str()) == current_login || !is_rejected(user);
     let is_allowed = |user: &&User| may_run(user, target, command);
     let user = users.iter().filter(can_log_in).filter(is_allowed).min_by_key(rank)?;
     let name = &user.name.value;
-    Some(Login {
-        user: Some(name.clone()).filter(|name| name != DEFAULT),
+    Some(CommandLogin {
+        user: Some(name.clone()).filter(|name| name != DEFAULT_USER),
         password: user.plain_password().cloned(),
     })
 }
@@ -232,14 +230,15 @@ fn login(
 fn may_run(user: &User, target: &Target, command: &Command) -> bool {
     let rules = user.rules.iter().map(|rule| &rule.value);
     let rights = rights(rules, target, target.versions.first, true);
-    let word = |at: usize| command.words.get(at).map(|word| word.to_ascii_lowercase()).unwrap_or_default();
-    let can_log_in = user.plain_password().is_some() || (rights.free && user.name.value == DEFAULT);
-    // The catalogue has no commands of sentinels.
-    let may = rights.root.has_all_commands() || rights.may(&word(0), Some(&word(1)));
-    rights.enabled && can_log_in && may
+    let word =
+        |index: usize| command.words.get(index).map(|word| word.to_ascii_lowercase()).unwrap_or_default();
+    let can_log_in = user.plain_password().is_some() || (rights.free && user.name.value == DEFAULT_USER);
+    // The catalog does not list Sentinel commands.
+    let is_permitted = rights.root.has_all_commands() || rights.may(&word(0), Some(&word(1)));
+    rights.enabled && can_log_in && is_permitted
 }
 
-/// For netcat.
+/// Builds a netcat command.
 fn memcached_line(route: &Route, command: &Command) -> Option<String> {
     let address = route.asked();
     let host = quote(&address.host).ok()?.into_owned();

@@ -5,37 +5,35 @@ use serde::Serialize;
 
 use super::Report;
 use super::advice::advice;
-use super::fix::Fix;
+use super::fix::DriftFix;
 use crate::change::{Accepted, Change, NodeReport, Side, Standing};
 use crate::diagnostic::{Sources, Span};
 use crate::report::json;
 
-/// The name of the format, in the field `format`.
 const FORMAT: &str = "cachewright.drift";
-/// The version of the format, in the field `version`.
 const VERSION: u32 = 2;
 
 pub(super) fn render(report: &Report<'_>) -> String {
     let tally = report.tally();
-    let document = Document {
+    let document = DriftDocument {
         format: FORMAT,
         version: VERSION,
         spec: &report.model.name,
         asked_at: report.asked_at,
-        nodes: (0..report.nodes.len()).map(|at| node(report, at)).collect(),
+        nodes: (0..report.nodes.len()).map(|index| node(report, index)).collect(),
         baseline: report.baseline.map(|baseline| BaselineJson {
             file: baseline.name,
             remarks: baseline
                 .diagnostics
                 .iter()
-                .map(|diagnostic| RemarkJson {
+                .map(|diagnostic| BaselineWarningJson {
                     problem: diagnostic.rule.name.trim_start_matches("baseline-"),
                     message: &diagnostic.title,
-                    place: diagnostic.span().map(|span| place(baseline.sources, span)),
+                    place: diagnostic.span().map(|span| location(baseline.sources, span)),
                 })
                 .collect(),
         }),
-        summary: SummaryJson {
+        summary: DriftSummaryJson {
             nodes: tally.nodes,
             unobserved: tally.unobserved,
             drifted: tally.drifted,
@@ -48,15 +46,15 @@ pub(super) fn render(report: &Report<'_>) -> String {
     json::text(&document)
 }
 
-fn node<'a>(report: &Report<'a>, at: usize) -> NodeJson<'a> {
-    let NodeReport { node, outcome, accepted: known } = &report.nodes[at];
-    let route = report.routes.get(at);
+fn node<'a>(report: &Report<'a>, index: usize) -> DriftNodeJson<'a> {
+    let NodeReport { node, outcome, accepted: accepted_changes } = &report.nodes[index];
+    let route = report.routes.get(index);
     let error = outcome.as_ref().err().map(|error| ErrorJson {
         kind: error.kind().name(),
         message: error.to_string(),
         help: route.map(|route| advice(error, route)),
     });
-    NodeJson {
+    DriftNodeJson {
         deployment: node.group(),
         node: node.id().to_string(),
         host: &report.model.host(node.host()).name.value,
@@ -64,30 +62,34 @@ fn node<'a>(report: &Report<'a>, at: usize) -> NodeJson<'a> {
         via: route.and_then(|route| route.via.as_ref()).map(ToString::to_string),
         observed: outcome.is_ok(),
         error,
-        differences: report.nodes[at].differences().iter().map(|one| difference(report, at, one)).collect(),
-        accepted: known.iter().map(|one| accepted(report, at, one)).collect(),
+        differences: report.nodes[index]
+            .differences()
+            .iter()
+            .map(|change| difference(report, index, change))
+            .collect(),
+        accepted: accepted_changes.iter().map(|change| accepted(report, index, change)).collect(),
     }
 }
 
-fn difference<'a>(report: &Report<'a>, at: usize, one: &'a Change) -> DifferenceJson<'a> {
+fn difference<'a>(report: &Report<'a>, index: usize, change: &'a Change) -> DifferenceJson<'a> {
     DifferenceJson {
-        subject: SubjectJson { kind: one.subject.kind(), name: one.subject.name() },
-        class: one.class.name(),
-        drift: one.class.counts(report.deny_moved),
-        wanted: side(&one.wanted),
-        live: side(&one.live),
-        fix: Fix::of(report, &[at], one).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
-        note: one.note.as_deref(),
-        standing: one.standing.map(Standing::name),
-        place: one.span.map(|span| place(report.sources, span)),
+        subject: SubjectJson { kind: change.subject.kind(), name: change.subject.name() },
+        class: change.class.name(),
+        drift: change.class.counts(report.deny_moved),
+        wanted: side(&change.wanted),
+        live: side(&change.live),
+        fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
+        note: change.note.as_deref(),
+        standing: change.standing.map(Standing::name),
+        place: change.span.map(|span| location(report.sources, span)),
     }
 }
 
-fn accepted<'a>(report: &Report<'a>, at: usize, one: &'a Accepted) -> AcceptedJson<'a> {
+fn accepted<'a>(report: &Report<'a>, index: usize, change: &'a Accepted) -> AcceptedJson<'a> {
     AcceptedJson {
-        difference: DifferenceJson { drift: false, ..difference(report, at, &one.difference) },
-        reason: &one.reason,
-        until: one.until.to_string(),
+        difference: DifferenceJson { drift: false, ..difference(report, index, &change.difference) },
+        reason: &change.reason,
+        until: change.until.to_string(),
     }
 }
 
@@ -100,24 +102,24 @@ fn side(side: &Side) -> SideJson<'_> {
     }
 }
 
-fn place(sources: &Sources, span: Span) -> PlaceJson<'_> {
-    let place = sources.locate(span);
-    PlaceJson { file: place.file, line: place.at.line, column: place.at.column }
+fn location(sources: &Sources, span: Span) -> LocationJson<'_> {
+    let location = sources.locate(span);
+    LocationJson { file: location.file, line: location.at.line, column: location.at.column }
 }
 
 #[derive(Serialize)]
-struct Document<'a> {
+struct DriftDocument<'a> {
     format: &'static str,
     version: u32,
     spec: &'a str,
     asked_at: u64,
-    nodes: Vec<NodeJson<'a>>,
+    nodes: Vec<DriftNodeJson<'a>>,
     baseline: Option<BaselineJson<'a>>,
-    summary: SummaryJson,
+    summary: DriftSummaryJson,
 }
 
 #[derive(Serialize)]
-struct NodeJson<'a> {
+struct DriftNodeJson<'a> {
     deployment: String,
     node: String,
     host: &'a str,
@@ -146,7 +148,7 @@ struct DifferenceJson<'a> {
     fix: Option<FixJson>,
     note: Option<&'a str>,
     standing: Option<&'static str>,
-    place: Option<PlaceJson<'a>>,
+    place: Option<LocationJson<'a>>,
 }
 
 #[derive(Serialize)]
@@ -175,7 +177,7 @@ struct FixJson {
 }
 
 #[derive(Serialize)]
-struct PlaceJson<'a> {
+struct LocationJson<'a> {
     file: &'a str,
     line: usize,
     column: usize,
@@ -184,18 +186,18 @@ struct PlaceJson<'a> {
 #[derive(Serialize)]
 struct BaselineJson<'a> {
     file: &'a str,
-    remarks: Vec<RemarkJson<'a>>,
+    remarks: Vec<BaselineWarningJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct RemarkJson<'a> {
+struct BaselineWarningJson<'a> {
     problem: &'static str,
     message: &'a str,
-    place: Option<PlaceJson<'a>>,
+    place: Option<LocationJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct SummaryJson {
+struct DriftSummaryJson {
     nodes: usize,
     unobserved: usize,
     drifted: usize,

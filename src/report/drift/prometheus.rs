@@ -15,37 +15,41 @@ const OBSERVED: &str = "cachewright_drift_node_observed";
 const LAST_RUN: &str = "cachewright_drift_last_run_timestamp_seconds";
 
 pub(super) fn render(report: &Report<'_>) -> String {
-    // Files of several specs are in one folder: without the name of the spec, two series could be the same.
+    // The collector merges the files of several specs, so the spec's name keeps their series distinct.
     let spec = label(&report.model.name);
     let mut out = String::new();
     let observed = || report.nodes.iter().filter(|node| node.outcome.is_ok());
-    head(&mut out, DIFFERENCES, "Differences between a running server and the spec, by class.");
+    gauge_header(&mut out, DIFFERENCES, "Differences between a running server and the spec, by class.");
     for node in observed() {
         for class in Class::ALL {
-            let count = node.differences().iter().filter(|one| one.class == class).count();
-            let of = of_node(&spec, node);
-            let _ = writeln!(out, "{DIFFERENCES}{{{of},class=\"{}\"}} {count}", class.name());
+            let count = node.differences().iter().filter(|change| change.class == class).count();
+            let labels = node_labels(&spec, node);
+            let _ = writeln!(out, "{DIFFERENCES}{{{labels},class=\"{}\"}} {count}", class.name());
         }
     }
-    head(&mut out, ACCEPTED, "Differences between a running server and the spec that a baseline accepts.");
+    gauge_header(
+        &mut out,
+        ACCEPTED,
+        "Differences between a running server and the spec that a baseline accepts.",
+    );
     for node in observed() {
-        let _ = writeln!(out, "{ACCEPTED}{{{}}} {}", of_node(&spec, node), node.accepted.len());
+        let _ = writeln!(out, "{ACCEPTED}{{{}}} {}", node_labels(&spec, node), node.accepted.len());
     }
-    head(&mut out, OBSERVED, "Whether the server could be checked: 1 if it could, else 0.");
+    gauge_header(&mut out, OBSERVED, "Whether the server could be checked: 1 if it could, else 0.");
     for node in report.nodes {
         let observed = u8::from(node.outcome.is_ok());
-        let _ = writeln!(out, "{OBSERVED}{{{}}} {observed}", of_node(&spec, node));
+        let _ = writeln!(out, "{OBSERVED}{{{}}} {observed}", node_labels(&spec, node));
     }
-    head(&mut out, LAST_RUN, "When the servers were asked, in seconds of the Unix epoch.");
+    gauge_header(&mut out, LAST_RUN, "When the servers were asked, in seconds of the Unix epoch.");
     let _ = writeln!(out, "{LAST_RUN}{{spec=\"{spec}\"}} {}", report.asked_at);
     out
 }
 
-pub(in crate::report) fn head(out: &mut String, name: &str, help: &str) {
+pub(in crate::report) fn gauge_header(out: &mut String, name: &str, help: &str) {
     let _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} gauge");
 }
 
-fn of_node(spec: &str, NodeReport { node, .. }: &NodeReport<'_>) -> String {
+fn node_labels(spec: &str, NodeReport { node, .. }: &NodeReport<'_>) -> String {
     let (deployment, node) = (label(&node.group()), label(&node.id().to_string()));
     format!("spec=\"{spec}\",deployment=\"{deployment}\",node=\"{node}\"")
 }

@@ -74,26 +74,26 @@ fn command(words: &str) -> Command {
 }
 
 /// A spec, and what was found on some of its nodes.
-struct Stage {
+struct Fixture {
     compiled: Compiled,
-    found: BTreeMap<&'static str, Result<Vec<Change>, Error>>,
+    outcomes: BTreeMap<&'static str, Result<Vec<Change>, Error>>,
     accepted: Vec<Accepted>,
 }
 
-impl Stage {
+impl Fixture {
     fn clean() -> Self {
-        Stage { compiled: compile_example(SPEC, &[]), found: BTreeMap::new(), accepted: Vec::new() }
+        Fixture { compiled: compile_example(SPEC, &[]), outcomes: BTreeMap::new(), accepted: Vec::new() }
     }
 
     fn everything() -> Self {
-        let mut stage = Stage::clean();
-        let at = |needle: &str| {
+        let mut fixture = Fixture::clean();
+        let span_of = |needle: &str| {
             let start = SPEC.find(needle).unwrap();
-            Some(Sources::span(stage.compiled.model.as_ref().unwrap().span.source, start..start + 1))
+            Some(Sources::span(fixture.compiled.model.as_ref().unwrap().span.source, start..start + 1))
         };
         let mut memory = setting("maxmemory", Class::Changed, "4gb", "2gb");
         memory.action = Some(Action::Commands(vec![command("CONFIG SET maxmemory 4gb")]));
-        memory.span = at("maxmemory =");
+        memory.span = span_of("maxmemory =");
         memory.standing = Some(Standing::RunningOnly);
         let mut databases = setting("databases", Class::NotInSpec, "16", "32");
         databases.action = Some(Action::Restart);
@@ -108,7 +108,7 @@ impl Stage {
                 user: Some("app".to_owned()),
                 commands: vec![command(&format!("ACL SETUSER app resetkeys -@all {rules}"))],
             }),
-            span: at("[redis.sessions.users.app]"),
+            span: span_of("[redis.sessions.users.app]"),
             note: Some("it may also run flushall".to_owned()),
             ..setting("", Class::Changed, rules, &format!("{rules} +flushall"))
         };
@@ -142,7 +142,7 @@ impl Stage {
             ..setting("", Class::Unreadable, "", "")
         };
         let wrong = "WRONGPASS invalid username-password pair or user is disabled.";
-        stage.found = BTreeMap::from([
+        fixture.outcomes = BTreeMap::from([
             ("sessions/cache-a1", Ok(vec![databases.clone(), io.clone(), memory.clone(), user])),
             ("sessions/cache-b1", Ok(vec![moved, memory.clone(), secret])),
             ("sessions/cache-c1", Ok(vec![memory, save, title])),
@@ -150,7 +150,7 @@ impl Stage {
             ("catalog/cache-a1", Err(Error::WrongLogin(wrong.to_owned()))),
             ("catalog/cache-b1", Err(Error::NoConnection("Connection refused".to_owned()))),
         ]);
-        stage
+        fixture
     }
 
     fn emit(&self, format: Format, options: HumanOptions, deny_moved: bool) -> String {
@@ -158,7 +158,7 @@ impl Stage {
         let reports: Vec<NodeReport<'_>> = AnyNode::all(model)
             .map(|node| NodeReport {
                 node,
-                outcome: self.found.get(node.name().as_str()).cloned().unwrap_or_else(|| Ok(Vec::new())),
+                outcome: self.outcomes.get(node.name().as_str()).cloned().unwrap_or_else(|| Ok(Vec::new())),
                 accepted: self.accepted.iter().filter(|_| node.group() == "queue").cloned().collect(),
             })
             .collect();
@@ -170,14 +170,15 @@ impl Stage {
             tls_options: Vec::new(),
         };
         let routes: Vec<Route> = reports.iter().map(|report| route(&report.node)).collect();
-        let mut texts = Sources::default();
-        let id = texts.add("baseline.toml", "format = 1\n[[accept]]\nnodes = [\"queue/cache-a1\"]\n");
+        let mut sources = Sources::default();
+        let id = sources.add("baseline.toml", "format = 1\n[[accept]]\nnodes = [\"queue/cache-a1\"]\n");
         let diagnostics = [Diagnostic::new(
             BASELINE_STALE,
             Sources::span(id, 31..47),
             "`hz` is no longer `20` on queue/cache-a1: remove the entry",
         )];
-        let baseline = AppliedBaseline { name: "baseline.toml", sources: &texts, diagnostics: &diagnostics };
+        let baseline =
+            AppliedBaseline { name: "baseline.toml", sources: &sources, diagnostics: &diagnostics };
         let report = Report {
             model,
             sources: &self.compiled.sources,
@@ -191,7 +192,7 @@ impl Stage {
         super::emit(&report, format, options)
     }
 
-    fn accepting(mut self) -> Self {
+    fn with_baseline(mut self) -> Self {
         self.accepted.push(Accepted {
             difference: setting("hz", Class::Changed, "10", "20"),
             reason: "a <test> & more".to_owned(),
@@ -201,40 +202,40 @@ impl Stage {
     }
 }
 
-fn wide(width: usize) -> HumanOptions {
+fn with_width(width: usize) -> HumanOptions {
     HumanOptions { color: false, width: Some(width), verbose: true }
 }
 
 #[test]
 fn clean_is_one_line() {
     let options = HumanOptions::default();
-    assert_eq!(Stage::clean().emit(Format::Human, options, false), "no drift: 6 nodes compared\n");
+    assert_eq!(Fixture::clean().emit(Format::Human, options, false), "no drift: 6 nodes compared\n");
     assert_eq!(
-        Stage::clean().accepting().emit(Format::Human, options, false),
+        Fixture::clean().with_baseline().emit(Format::Human, options, false),
         "no drift: 6 nodes compared; 1 difference accepted in baseline.toml\n"
     );
 }
 
 #[test]
 fn unchecked_nodes_are_not_reported_as_clean() {
-    let mut stage = Stage::clean();
+    let mut fixture = Fixture::clean();
     let nodes =
         ["catalog/cache-a1", "catalog/cache-b1", "queue/cache-a1", "sessions/cache-a1", "sessions/cache-b1"];
-    stage.found = nodes.into_iter().map(|node| (node, Err(Error::NoAnswer))).collect();
-    let last = |stage: &Stage| {
-        let text = stage.emit(Format::Human, HumanOptions::default(), false);
+    fixture.outcomes = nodes.into_iter().map(|node| (node, Err(Error::NoAnswer))).collect();
+    let last = |fixture: &Fixture| {
+        let text = fixture.emit(Format::Human, HumanOptions::default(), false);
         (text.lines().last().unwrap().to_owned(), text.matches("use `--timeout`").count())
     };
     let line = "no drift on 1 node, could not check 5 of 6 nodes".to_owned();
     // The advice is the same for all of them, and printed once.
-    assert_eq!(last(&stage), (line, 1));
-    stage.found.insert("sessions/cache-c1", Err(Error::NoAnswer));
-    assert_eq!(last(&stage).0, "could not check 6 of 6 nodes");
+    assert_eq!(last(&fixture), (line, 1));
+    fixture.outcomes.insert("sessions/cache-c1", Err(Error::NoAnswer));
+    assert_eq!(last(&fixture).0, "could not check 6 of 6 nodes");
 }
 
 #[test]
 fn human_at_80_columns() {
-    let report = Stage::everything().emit(Format::Human, wide(80), false);
+    let report = Fixture::everything().emit(Format::Human, with_width(80), false);
     insta::assert_snapshot!(report);
     for line in report.lines().filter(|line| !line.contains("redis-cli")) {
         assert!(unicode_width::UnicodeWidthStr::width(line) <= 80, "{line}");
@@ -243,33 +244,42 @@ fn human_at_80_columns() {
 
 #[test]
 fn human_at_120_columns() {
-    insta::assert_snapshot!(Stage::everything().accepting().emit(Format::Human, wide(120), true));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(Format::Human, with_width(120), true));
 }
 
 #[test]
 fn human_in_colours_is_the_same_text() {
-    let plain = Stage::everything().emit(Format::Human, wide(80), false);
-    let colored = Stage::everything().emit(Format::Human, HumanOptions { color: true, ..wide(80) }, false);
+    let plain = Fixture::everything().emit(Format::Human, with_width(80), false);
+    let colored =
+        Fixture::everything().emit(Format::Human, HumanOptions { color: true, ..with_width(80) }, false);
     assert_ne!(plain, colored);
     assert_eq!(anstream::adapter::strip_str(&colored).to_string(), plain);
 }
 
 #[test]
 fn json() {
-    insta::assert_snapshot!(Stage::everything().accepting().emit(Format::Json, wide(80), false));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(Format::Json, with_width(80), false));
 }
 
 #[test]
 fn junit() {
-    insta::assert_snapshot!(Stage::everything().accepting().emit(Format::Junit, wide(80), false));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(Format::Junit, with_width(80), false));
 }
 
 #[test]
 fn github() {
-    insta::assert_snapshot!(Stage::everything().accepting().emit(Format::Github, wide(80), false));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
+        Format::Github,
+        with_width(80),
+        false
+    ));
 }
 
 #[test]
 fn prometheus() {
-    insta::assert_snapshot!(Stage::everything().accepting().emit(Format::Prometheus, wide(80), false));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
+        Format::Prometheus,
+        with_width(80),
+        false
+    ));
 }
