@@ -129,8 +129,8 @@ fn memcached_wastes_and_evicts() {
         is_silent(&one);
         assert_eq!(super::analyze(&[&url(&one)]).1["metrics"]["hitRate"], 75);
         send(&one, 15_000, &set(800));
-        fires(&one, "wasted-slabs", "slab-growth-factor");
-        fires(&one, "evicted-unread", "memory-limit 24");
+        fires(&one, "wasted-slabs", "`-f 1.15`");
+        fires(&one, "evicted-unread", "`-m 24`");
         send(&one, 15_000, "delete 800-# noreply\r\n");
         under_load(
             || send(&one, 1000, &set(2900)),
