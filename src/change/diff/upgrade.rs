@@ -23,7 +23,14 @@ pub(super) fn version_change(
         return None;
     }
     let side = |target: &Target| Side::Text(format!("{} {}", target.engine, target.versions));
-    let change = Change::new(Subject::Version, Class::Changed, side(new), side(old)).action(Action::Restart);
+    let span = match new_node {
+        AnyNode::Server(deployment, _) => deployment.version_span,
+        AnyNode::Sentinel(set, _) => set.version_span,
+        AnyNode::Memcached(deployment, _) => deployment.version_span,
+    };
+    let change = Change::new(Subject::Version, Class::Changed, side(new), side(old))
+        .action(Action::Restart)
+        .at(Some(span));
     let facts = |target: &Target| minor(target, target.versions.first);
     let (Some(before), Some(after)) = (facts(old), facts(new)) else { return Some(change) };
     if (old.engine, before.range) == (new.engine, after.range) || !matches!(new_node, AnyNode::Server(..)) {

@@ -21,7 +21,7 @@ fn suite(report: &Report<'_>, name: &str, section: DeploymentSection<'_>) -> Sui
         let nodes: Vec<String> = part.nodes.iter().map(|node| format!("{name}/{node}")).collect();
         // The list of changed files would only repeat the other annotations.
         let changes = part.changes.iter().filter(|change| change.subject != Subject::Files);
-        diagnostics.extend(changes.map(|change| describe(report, change).on_nodes(nodes.clone())));
+        diagnostics.extend(changes.map(|change| describe(report, name, &nodes, change)));
         all_nodes.extend(nodes);
     }
     let mut suite = Suite { nodes: all_nodes, ..Suite::new(name, diagnostics, report.sources) };
@@ -29,7 +29,7 @@ fn suite(report: &Report<'_>, name: &str, section: DeploymentSection<'_>) -> Sui
     suite
 }
 
-fn describe(report: &Report<'_>, change: &Change) -> Diagnostic {
+fn describe(report: &Report<'_>, deployment: &str, nodes: &[String], change: &Change) -> Diagnostic {
     let rule = match risk(change) {
         _ if change.needs_restart() => NEEDS_RESTART,
         Some(_) => RISKY_CHANGE,
@@ -38,6 +38,8 @@ fn describe(report: &Report<'_>, change: &Change) -> Diagnostic {
     let details: Vec<String> =
         [values(change), cost(change)].into_iter().filter(|text| !text.is_empty()).collect();
     let title = format!("{}: {}", change.subject, details.join("; "));
-    let diagnostic = Diagnostic::new(rule, change.span.unwrap_or(report.model.span), title);
+    let title = if nodes.is_empty() { format!("{deployment}: {title}") } else { title };
+    let diagnostic =
+        Diagnostic::new(rule, change.span.unwrap_or(report.model.span), title).on_nodes(nodes.to_vec());
     risk(change).into_iter().chain(change.note.as_deref()).fold(diagnostic, Diagnostic::note)
 }
