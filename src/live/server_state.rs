@@ -91,7 +91,7 @@ pub(super) fn identify(info: Result<Fields, Refusal>) -> Result<(Identity, Field
             Some(identity) => Ok((identity, fields)),
             None => Err(Error::UnknownServer("its INFO names no version of Redis or Valkey".to_owned())),
         },
-        Err(Refusal::Said(words)) if words.starts_with("NOPERM") => Err(Error::Forbidden(words)),
+        Err(Refusal::Said(message)) if message.starts_with("NOPERM") => Err(Error::Forbidden(message)),
         Err(refusal) => Err(Error::UnknownServer(format!("INFO: {refusal}"))),
     }
 }

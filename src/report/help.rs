@@ -9,7 +9,7 @@ pub(crate) fn render(help: &Help, syntax: Syntax) -> String {
         return help.text.clone();
     }
     let settings: Vec<String> =
-        help.suggestions.iter().map(|one| format!("`{}`", setting(one, syntax))).collect();
+        help.suggestions.iter().map(|suggestion| format!("`{}`", setting(suggestion, syntax))).collect();
     format!("{}: {}", help.text, settings.join(" and "))
 }
 

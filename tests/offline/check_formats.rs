@@ -86,7 +86,7 @@ fn every_command_has_every_ci_format() {
         (
             "upgrade redis.conf --version 7.2 --to 7.0",
             1,
-            "unknown-directive",
+            "unavailable-directive",
             "error",
             Some(("redis.conf", 3)),
         ),

@@ -229,13 +229,13 @@ fn login(
 
 fn may_run(user: &User, target: &Target, command: &Command) -> bool {
     let rules = user.rules.iter().map(|rule| &rule.value);
-    let rights = rights(rules, target, target.versions.first, true);
+    let permissions = rights(rules, target, target.versions.first, true);
     let word =
         |index: usize| command.words.get(index).map(|word| word.to_ascii_lowercase()).unwrap_or_default();
-    let can_log_in = user.plain_password().is_some() || (rights.free && user.name.value == DEFAULT_USER);
+    let can_log_in = user.plain_password().is_some() || (permissions.free && user.name.value == DEFAULT_USER);
     // The catalog does not list Sentinel commands.
-    let is_permitted = rights.root.has_all_commands() || rights.may(&word(0), Some(&word(1)));
-    rights.enabled && can_log_in && is_permitted
+    let is_permitted = permissions.root.has_all_commands() || permissions.may(&word(0), Some(&word(1)));
+    permissions.enabled && can_log_in && is_permitted
 }
 
 /// Builds a netcat command.
