@@ -7,7 +7,7 @@ use similar::{ChangeTag, TextDiff};
 use super::hazards::{DATA_SETTINGS, restart_hazard};
 use crate::diagnostic::MASK;
 use crate::model::Model;
-use crate::render::tree::{ExistingFile, OutputComparison, Provenance};
+use crate::render::tree::{ExistingFile, FileOrigin, OutputComparison};
 use crate::render::{Artifact, conf_file};
 use crate::servers::catalog::{self, Engine};
 use crate::servers::text::conf::ConfDoc;
@@ -100,7 +100,7 @@ fn diff_lines(old: &ExistingFile, new: &Artifact) -> (Vec<(ChangeTag, String)>, 
         lines.push(DiffLine::HunkHeader(hunk.header().to_string()));
         for change in hunk.iter_changes() {
             let (tag, line) = (change.tag(), change.value().trim_end_matches('\n'));
-            let text = if tag == ChangeTag::Delete && old.provenance != Provenance::Rendered {
+            let text = if tag == ChangeTag::Delete && old.origin != FileOrigin::Rendered {
                 redact_handwritten(line)
             } else if has_directives {
                 redact_rendered(line)

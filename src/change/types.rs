@@ -107,6 +107,7 @@ pub enum Class {
     /// The server matches the spec, but a file on its host does not, so the next start would change the server.
     AtRestart,
     /// An expected change, such as a failover or a limit of the machine. It counts as drift only if asked for.
+    #[strum(serialize = "moved")]
     Moved,
     /// It could not be read or compared.
     Unreadable,

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use super::args::ReadingArgs;
+pub(super) use crate::diagnostic::io_message as reason;
 pub(super) use crate::files::write_atomic as write_whole;
 use crate::pipeline::Compiled;
 use crate::pipeline::input::Input;
-pub(super) use crate::render::tree::reason;
 use crate::spec::Date;
 
 /// Compiles the spec at a path, `-` for standard input.

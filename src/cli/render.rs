@@ -77,14 +77,14 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     };
     let secrets = secrets.as_ref().map(|secrets| secrets as &dyn SecretSource);
     let options = RenderOptions { secrets, layout: args.layout.into() };
-    let render_all = || emit(&model, &options);
+    let all_files = || emit(&model, &options);
     let result = match (&args.file, &args.out) {
         (Some(path), _) => emit_one(&model, &options, path).and_then(|file| match file {
             Some(file) => Ok(output.file(&file.bytes)),
-            None => Ok(output.usage(&report::render::unknown_file(path, &render_all()?))),
+            None => Ok(output.usage(&report::render::unknown_file(path, &all_files()?))),
         }),
-        (None, Some(dir)) if args.check => render_all().map(|files| check(dir, &model, &files, output)),
-        (None, Some(dir)) => render_all().map(|files| write(dir, &model, &files, output)),
+        (None, Some(dir)) if args.check => all_files().map(|files| check(dir, &model, &files, output)),
+        (None, Some(dir)) => all_files().map(|files| write(dir, &model, &files, output)),
         (None, None) => {
             Ok(output.usage("pass `-o DIR` to write all files, or the path of one file to print it"))
         }

@@ -15,7 +15,7 @@ pub(crate) use redact::{MASK, Redaction, clamp};
 pub(crate) use rule::declare_rule;
 pub use rule::{Enabled, Needs, Rule, RuleGroup};
 pub use source::{At, LineColumn, Location, Source, SourceId, Sources, Span};
-pub(crate) use wording::{counted, listed, nearest};
+pub(crate) use wording::{counted, io_message, listed, nearest};
 
 /// The severity of a diagnostic, most severe first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]

@@ -39,3 +39,8 @@ pub(crate) fn listed(words: &[&str]) -> String {
 pub(crate) fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
+
+/// The message of an I/O error, without Rust's `(os error 2)`.
+pub(crate) fn io_message(error: &std::io::Error) -> String {
+    error.to_string().split(" (os error").next().unwrap_or_default().to_owned()
+}

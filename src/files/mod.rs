@@ -50,7 +50,7 @@ pub(crate) enum FileError {
     UnexpectedContent(&'static str),
     #[error("{0}")]
     Git(String),
-    #[error("{}", .0.to_string().split(" (os error").next().unwrap_or_default())]
+    #[error("{}", crate::diagnostic::io_message(.0))]
     Io(#[from] io::Error),
 }
 

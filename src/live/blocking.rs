@@ -22,7 +22,7 @@ pub(super) struct BlockingConnection {
 impl BlockingConnection {
     pub(super) fn open(server: &Server) -> Result<Self, Failure> {
         let limits = Limits { connect: TIMEOUT, answer: TIMEOUT, retries: 0 };
-        let runtime = runtime().map_err(|error| Failure::Lost(crate::render::tree::reason(&error)))?;
+        let runtime = runtime().map_err(|error| Failure::Lost(crate::diagnostic::io_message(&error)))?;
         let connection = runtime.block_on(Connection::open(server, limits))?;
         Ok(BlockingConnection { runtime, connection })
     }

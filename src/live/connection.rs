@@ -68,7 +68,7 @@ impl Connection {
                     retries -= 1;
                     sleep(RETRY_DELAY).await;
                 }
-                Err(error) => return Err(Error::NoConnection(crate::render::tree::reason(&error))),
+                Err(error) => return Err(Error::NoConnection(crate::diagnostic::io_message(&error))),
             }
         };
         // Requests are written in one piece, so Nagle's algorithm would only add delay.
@@ -202,7 +202,7 @@ async fn handshake(
     let name = client.server_name(&address.host)?;
     let connector = TlsConnector::from(Arc::clone(&client.config));
     connector.connect(name, stream).await.map_err(|error| {
-        let reason = crate::render::tree::reason(&error);
+        let reason = crate::diagnostic::io_message(&error);
         tls_error(&error).unwrap_or_else(|| Error::Tls(format!("{reason}: does it speak TLS there?")))
     })
 }
@@ -215,7 +215,7 @@ fn tls_error(error: &io::Error) -> Option<Error> {
 impl From<io::Error> for Error {
     /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
     fn from(error: io::Error) -> Self {
-        tls_error(&error).unwrap_or_else(|| Error::Lost(crate::render::tree::reason(&error)))
+        tls_error(&error).unwrap_or_else(|| Error::Lost(crate::diagnostic::io_message(&error)))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::model::hidden;
 
 /// Detects the kind of server, then reads its full state.
 pub fn observe_unknown(server: &Server, without_napi_ids: bool, limits: Limits) -> Result<State, Error> {
-    let runtime = runtime().map_err(|error| Error::NoConnection(crate::render::tree::reason(&error)))?;
+    let runtime = runtime().map_err(|error| Error::NoConnection(crate::diagnostic::io_message(&error)))?;
     let state = runtime.block_on(async {
         if server.address.protocol == Protocol::Memcached {
             let state = observe_memcached(server, without_napi_ids, limits).await?;

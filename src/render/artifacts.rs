@@ -7,7 +7,7 @@ use crate::model::{Model, OwnArtifact};
 use crate::spec::{ArtifactEngine, Per};
 
 use super::artifact::Install;
-use super::data::{Architecture, FORMAT, GroupData, Host, PerArchitecture, PerDeployment, PerNode};
+use super::data::{Architecture, FORMAT, GroupData, HostData, PerArchitecture, PerDeployment, PerNode};
 use super::renderer::{FileLocation, Renderer};
 
 /// `wanted` selects deployments by directory, and global artifacts by the first component of their path.
@@ -54,7 +54,7 @@ fn for_architecture(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, archite
     let data = PerArchitecture {
         format: FORMAT,
         spec: &renderer.model.name,
-        hosts: renderer.model.hosts.iter().map(Host::from).collect(),
+        hosts: renderer.model.hosts.iter().map(HostData::from).collect(),
         deployments: records(&architecture.deployments),
         sentinels: records(&architecture.sentinels),
     };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-pub(super) use crate::escape::one_line;
+use crate::escape::one_line;
 use crate::servers::catalog::Group;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::conf::push_directive;

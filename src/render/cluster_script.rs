@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Deployment, Derivation, Shard, Slots};
 use crate::servers::catalog::acl;
 
-use super::block::one_line;
 use super::bootstrap::{case_arm, client, shell_word, tls_only};
 use super::endpoint::meeting;
 use super::error::Problem;

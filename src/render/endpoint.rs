@@ -23,14 +23,9 @@ pub(super) fn text(value: &Assigned) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// The port that replicas and sentinels connect to. This is the TLS port if replication uses TLS.
-pub(crate) fn link_port(deployment: &Deployment, node: &Node) -> u16 {
-    deployment.replication_port(node)
-}
-
 /// On a node with a plaintext and a TLS port, the one that replication does not use.
 pub(super) fn other_port(deployment: &Deployment, node: &Node) -> Option<u16> {
-    let link = link_port(deployment, node);
+    let link = deployment.replication_port(node);
     let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
     ports.into_iter().flatten().find(|port| *port != link)
 }

@@ -2,20 +2,20 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Memcached, Node};
 use crate::servers::catalog::memcached::{self as catalog, OptionValue, Spelling};
 use crate::servers::text::argv::{write_lines, write_option, write_sub_options};
 use crate::servers::text::memcached_conf::write_line;
 
 use super::artifact::{Install, PUBLIC_MODE};
-use super::block::one_line;
 use super::error::Problem;
 use super::renderer::{FileLocation, Renderer};
 use super::{memcached_unit, sysconfig};
 
 /// The context of `memcached.conf.j2`.
 #[derive(Debug, Clone, Serialize)]
-struct MemcachedConf<'a> {
+struct MemcachedConfContext<'a> {
     spec: &'a str,
     deployment: &'a str,
     node: &'a str,
@@ -44,7 +44,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
             Err(cause) => renderer.fail(argv, Problem::unrepresentable("the arguments", cause)),
         }
         let text = debian_lines(&args).and_then(|options| {
-            let data = MemcachedConf {
+            let data = MemcachedConfContext {
                 spec: &spec,
                 deployment: &name,
                 node: &one_line(&node.id.0),

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Memcached, Node, Service};
 use crate::servers::text::systemd::{escape_value, quote_exec};
 
-use super::block::one_line;
 use super::error::Problem;
 use super::memcached::value;
 use super::renderer::Renderer;

@@ -12,7 +12,7 @@ use super::secret::SecretResolver;
 use super::templates::{BuiltInTemplates, CustomRenderer};
 use super::{Layout, RenderOptions, conflicts};
 
-/// The state that all renderers share.
+/// Collects the output while the files of a model are rendered.
 pub(super) struct Renderer<'a> {
     pub(super) model: &'a Model,
     pub(super) templates: BuiltInTemplates,

@@ -2,11 +2,10 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::Deployment;
 
-use super::block::one_line;
 use super::bootstrap::{case_arm, client, shell_word, tls_only};
-use super::endpoint::link_port;
 use super::error::Problem;
 use super::renderer::Renderer;
 
@@ -44,7 +43,7 @@ pub(super) fn script(
                 ("name", &node.id.0),
                 ("host", address),
                 ("port", &node.port.to_string()),
-                ("link_port", &link_port(deployment, node).to_string()),
+                ("link_port", &deployment.replication_port(node).to_string()),
             ],
         )?);
     }

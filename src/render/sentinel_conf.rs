@@ -2,11 +2,10 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Deployment, Sentinel, SentinelSet, Topology, Watch};
 
 use super::artifact::{GROUP_MODE, Install, SecretSlot};
-use super::block::one_line;
-use super::endpoint::link_port;
 use super::error::Problem;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_lines::SentinelLines;
@@ -132,7 +131,7 @@ fn monitor_section(
     // `monitor` comes first, because Redis 6.0 rejects options for a name that it does not monitor yet.
     if let Some(node) = deployment.nodes.get(primary) {
         let address = renderer.model.host(node.host).address.value.as_str();
-        let (port, quorum) = (link_port(deployment, node).to_string(), watch.quorum.value.to_string());
+        let (port, quorum) = (deployment.replication_port(node).to_string(), watch.quorum.value.to_string());
         lines.words(&["monitor", name, address, &port, &quorum])?;
     }
     for setting in watch.settings.list() {

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Assigned, Deployment, Origin, Setting, Settings};
 use crate::servers::catalog::{Engine, Owner, Target, Version};
 use crate::servers::text::Unrepresentable;
@@ -11,7 +12,7 @@ use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
 use super::artifact::{GROUP_MODE, Install, SecretPlace, SecretSlot};
-use super::block::{ConfBlock, ConfSection, one_line, push_comment, push_line};
+use super::block::{ConfBlock, ConfSection, push_comment, push_line};
 use super::error::Problem;
 use super::renderer::{FileLocation, Renderer};
 use super::secret::{Secret, SecretResolver};
@@ -31,7 +32,7 @@ struct ServerConf<'a> {
 /// Adds the configuration file of every node of a deployment.
 pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) {
     let engine = deployment.target.engine;
-    let file = file_name(engine);
+    let file = conf_file(engine);
     let dir = deployment.name.value.as_str();
     let rewrite = RewriteQuoting::for_target(&deployment.target);
     let options = WriteOptions { resolver: renderer.resolver, rewrite };
@@ -63,7 +64,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
 }
 
 /// The name of an engine's configuration file.
-pub(crate) fn file_name(engine: Engine) -> &'static str {
+pub(crate) fn conf_file(engine: Engine) -> &'static str {
     if engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" }
 }
 

@@ -4,17 +4,17 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
 use crate::servers::catalog::{Engine, directive};
 
 use super::artifact::{Install, SCRIPT_MODE, SecretPlace, SecretSlot};
-use super::block::one_line;
 use super::bootstrap::{client, shell_word};
-use super::endpoint::{link_port, other_port, text, text_setting};
+use super::endpoint::{other_port, text, text_setting};
 use super::error::Problem;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
-use super::server_conf::{RewriteQuoting, file_name};
+use super::server_conf::{RewriteQuoting, conf_file};
 use super::start_secrets::StartSecrets;
 
 const FILE: &str = "start.sh";
@@ -105,7 +105,7 @@ fn initial_primary(deployment: &Deployment) -> Option<&Node> {
 
 /// Where a node's replicas reach it.
 fn link_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
-    format!("{} {}", renderer.model.host(node.host).address.value, link_port(deployment, node))
+    format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
 }
 
 /// The other nodes that may hold the same data, a line each: all others, and in a cluster those of the same shard.
@@ -149,7 +149,7 @@ fn server_script(
 ) -> Result<StartScript, Problem> {
     let engine = deployment.target.engine;
     let other = if engine == Engine::Valkey { Engine::Redis } else { Engine::Valkey };
-    let file = file_name(engine);
+    let file = conf_file(engine);
     let data = text_setting(deployment, node, "dir").unwrap_or_default();
     let users = text_setting(deployment, node, "aclfile").unwrap_or_default();
     // The address of its primary; empty for the initial primary itself.
@@ -166,7 +166,7 @@ fn server_script(
         .is_some_and(|directive| directive.at(deployment.target.versions.first).is_some());
     let mut facts = vec![
         ("file", file),
-        ("other_file", file_name(other)),
+        ("other_file", conf_file(other)),
         ("data", data.as_str()),
         ("aof_is_one_file", if has_aof_dir { "" } else { "yes" }),
     ];
@@ -215,7 +215,7 @@ fn port_changes<'d>(
             let announced = text_setting(deployment, node, "replica-announce-ip");
             let announced = announced.as_deref().filter(|address| *address != host);
             for address in std::iter::once(host).chain(announced) {
-                let (old, new) = (other_port(deployment, node), link_port(deployment, node));
+                let (old, new) = (other_port(deployment, node), deployment.replication_port(node));
                 known.push((address.to_owned(), new));
                 changes.extend(old.map(|old| PortChange { address: address.to_owned(), old, new }));
             }

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Memcached, Node};
 use crate::servers::text::env_file::{write_split_variable, write_variable};
 
-use super::block::one_line;
 use super::error::Problem;
 use super::memcached::value;
 use super::renderer::Renderer;

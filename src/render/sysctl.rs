@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{Host, HostId, Model, Node, NodeId, Running};
 use crate::servers::text::sysctl::{dotted, write_setting};
 
 use super::artifact::{Install, PUBLIC_MODE};
-use super::block::one_line;
 use super::error::Problem;
 use super::memcached::value;
 use super::renderer::{FileLocation, Renderer};
@@ -26,7 +26,7 @@ const MEMCACHED_BACKLOG: u64 = 1024;
 
 /// The context of `sysctl.conf.j2`.
 #[derive(Debug, Clone, Serialize)]
-struct Sysctl<'a> {
+struct SysctlContext<'a> {
     spec: &'a str,
     host: &'a str,
     /// The settings, each with its reason above it.
@@ -168,6 +168,6 @@ fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result
         lines.extend(["\n# ", &one_line(reason), ".\n", &line, "\n"]);
     }
     let (spec, name) = (one_line(&renderer.model.name), one_line(&host.name));
-    let data = Sysctl { spec: &spec, host: &name, settings: &lines, huge_pages: needs.huge_pages };
+    let data = SysctlContext { spec: &spec, host: &name, settings: &lines, huge_pages: needs.huge_pages };
     renderer.templates.render("sysctl.conf.j2", data)
 }

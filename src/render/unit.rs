@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::escape::one_line;
 use crate::model::{
     Assigned, Deployment, Model, NodeId, Running, Sentinel, SentinelSet, Service, Setting, Topology,
 };
@@ -11,7 +12,6 @@ use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
 use super::artifact::{Install, PUBLIC_MODE};
-use super::block::one_line;
 use super::error::Problem;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
@@ -92,7 +92,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
             dir: &deployment.name,
             what: one_line(&deployment.name),
             unit: unit_name(engine.name(), &deployment.name, node.port),
-            file: server_conf::file_name(engine),
+            file: server_conf::conf_file(engine),
             id: &node.id,
             port: node.port,
             service: &deployment.service,

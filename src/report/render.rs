@@ -9,7 +9,7 @@ use similar::ChangeTag;
 use crate::change::output::{DiffLine, FileChange, data_hazards};
 use crate::diagnostic::{counted, nearest};
 use crate::escape::visible_line;
-use crate::render::tree::{OutputComparison, Provenance, VersionChange};
+use crate::render::tree::{FileOrigin, OutputComparison, VersionChange};
 use crate::render::{Artifact, MANIFEST};
 
 // These limits keep the output readable for a large fleet.
@@ -97,7 +97,7 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
         );
     }
     // An emergency fix must not get lost unnoticed.
-    let edited: Vec<&str> = comparison.overwritten(Provenance::Edited).collect();
+    let edited: Vec<&str> = comparison.overwritten(FileOrigin::Edited).collect();
     if !edited.is_empty() {
         let (files, paths) = (counted(edited.len(), "file"), join_first(&edited, MAX_PATHS_PER_CHANGE));
         let _ = writeln!(

@@ -12,7 +12,7 @@ use crate::change::NodeReport;
 use crate::change::types::{Action, Change, Class, Side, Subject};
 
 /// A node that answered, and its view of the cluster.
-struct ClusterMember<'s> {
+struct ObservedMember<'s> {
     server: ObservedServer<'s>,
     /// Its entry for itself.
     myself: ClusterNode,
@@ -43,7 +43,7 @@ pub(in crate::change) fn compare(
     out
 }
 
-fn member(server: ObservedServer<'_>) -> Result<ClusterMember<'_>, String> {
+fn member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
     let answer = match &server.reported.cluster_nodes {
         Some(Ok(text)) => text,
         Some(Err(refusal)) => return Err(format!("CLUSTER NODES: {refusal}")),
@@ -52,14 +52,14 @@ fn member(server: ObservedServer<'_>) -> Result<ClusterMember<'_>, String> {
     let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
     let known = cluster_nodes(answer).ok_or_else(unreadable)?;
     let myself = known.iter().find(|node| node.is("myself")).cloned().ok_or_else(unreadable)?;
-    Ok(ClusterMember { server, myself, known })
+    Ok(ObservedMember { server, myself, known })
 }
 
 struct ClusterComparison<'s> {
     model: &'s Model,
     deployment: &'s Deployment,
     shards: &'s [Shard],
-    members: Vec<ClusterMember<'s>>,
+    members: Vec<ObservedMember<'s>>,
     /// Declared nodes that could not be checked.
     unobserved: Vec<&'s Node>,
     /// The differences of each server.
@@ -78,7 +78,7 @@ impl<'s> ClusterComparison<'s> {
                 out.push((member.server.index, difference.action(self.script("bootstrap.sh", reason))));
             }
         }
-        let joined: Vec<&ClusterMember<'s>> =
+        let joined: Vec<&ObservedMember<'s>> =
             self.members.iter().filter(|member| joined.contains(member.myself.id.as_str())).collect();
         let primaries = self.primaries(&joined);
         self.compare_shards(&joined, &primaries, out);
@@ -127,7 +127,7 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// The ID of each shard's primary: the one that most of the shard's nodes replicate from.
-    fn primaries(&self, joined: &[&ClusterMember<'s>]) -> Vec<Option<String>> {
+    fn primaries(&self, joined: &[&ObservedMember<'s>]) -> Vec<Option<String>> {
         let primary = |shard: &Shard| {
             let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
             // A primary with slots counts more than an empty one.
@@ -156,7 +156,7 @@ impl<'s> ClusterComparison<'s> {
     /// Reports nodes that are in another shard than declared.
     fn compare_shards(
         &self,
-        joined: &[&ClusterMember<'s>],
+        joined: &[&ObservedMember<'s>],
         primaries: &[Option<String>],
         out: &mut Vec<(usize, Change)>,
     ) {
@@ -201,7 +201,7 @@ impl<'s> ClusterComparison<'s> {
     /// served at all.
     fn compare_slots(
         &self,
-        joined: &[&ClusterMember<'s>],
+        joined: &[&ObservedMember<'s>],
         primaries: &[Option<String>],
         out: &mut Vec<(usize, Change)>,
     ) -> bool {
@@ -261,7 +261,7 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// Reports nodes that are not in the spec, once each.
-    fn unknown_nodes(&self, joined: &[&ClusterMember<'s>], out: &mut Vec<(usize, Change)>) {
+    fn unknown_nodes(&self, joined: &[&ObservedMember<'s>], out: &mut Vec<(usize, Change)>) {
         let declared_ids: BTreeSet<&str> =
             self.members.iter().map(|member| member.myself.id.as_str()).collect();
         let mut reported = BTreeSet::new();
@@ -312,7 +312,7 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// Reports a replica whose link to its primary is down although the primary is reachable.
-    fn link(&self, member: &ClusterMember<'s>, joined: &[&ClusterMember<'s>]) -> Option<(usize, Change)> {
+    fn link(&self, member: &ObservedMember<'s>, joined: &[&ObservedMember<'s>]) -> Option<(usize, Change)> {
         let info = &member.server.reported.info;
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
         let id = member.myself.follows.as_deref()?;
@@ -334,7 +334,7 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// Reports slots whose move was not finished.
-    fn open_slots(&self, member: &ClusterMember<'s>, out: &mut Vec<(usize, Change)>) {
+    fn open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
         // From Valkey 8.0, replicas repeat the open slots of their primary.
         for open in member.myself.open.iter().filter(|_| member.myself.follows.is_none()) {
             let other = self.name_of(&open.other);
@@ -346,7 +346,7 @@ impl<'s> ClusterComparison<'s> {
         }
     }
 
-    fn state(&self, member: &ClusterMember<'s>) -> Option<(usize, Change)> {
+    fn state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
         let index = member.server.index;
         match member.server.reported.cluster_state.as_ref()? {
             Err(refusal) => {
@@ -378,7 +378,7 @@ impl<'s> ClusterComparison<'s> {
 }
 
 /// Whether replicas may migrate to other shards (on by default; always before 7.0).
-fn allows_migration(member: &ClusterMember<'_>) -> bool {
+fn allows_migration(member: &ObservedMember<'_>) -> bool {
     let settings = member.server.reported.settings.as_ref();
     !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
 }

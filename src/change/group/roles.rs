@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use crate::live::{Fields, ServerState};
 use crate::model::{Deployment, Model, Node, Topology};
-use crate::render::{link_port, port_setting, text_setting};
+use crate::render::{port_setting, text_setting};
 
 use crate::change::NodeReport;
 use crate::change::types::{Action, Change, Class, Side, Subject};
@@ -233,7 +233,7 @@ impl ReplicationComparison<'_> {
         let announced = text_setting(self.deployment, node, "replica-announce-ip");
         let host = announced.unwrap_or_else(|| self.model.host(node.host).address.value.clone());
         let port = port_setting(self.deployment, node, "replica-announce-port");
-        format!("{host} {}", port.unwrap_or_else(|| link_port(self.deployment, node)))
+        format!("{host} {}", port.unwrap_or_else(|| self.deployment.replication_port(node)))
     }
 
     /// Whether a server replicates from a node. If its address is not that of any node (a host name, another network),
@@ -337,7 +337,7 @@ pub(in crate::change) fn monitored_address(
     deployment: &Deployment,
     node: &Node,
 ) -> (String, u16) {
-    (model.host(node.host).address.value.clone(), link_port(deployment, node))
+    (model.host(node.host).address.value.clone(), deployment.replication_port(node))
 }
 
 /// The hosts that others may know a server by.

@@ -56,7 +56,7 @@ struct WatchComparison<'s> {
 }
 
 /// The node that a sentinel considers to be the primary.
-enum MonitoredPrimary<'s> {
+enum PrimaryMatch<'s> {
     Node(&'s Node),
     /// Probably one of the nodes, but host names cannot be compared with addresses.
     Unclear,
@@ -75,7 +75,7 @@ impl<'s> WatchComparison<'s> {
         out.extend(self.address(fields, &primary));
         out.extend(self.state(fields));
         let Some(peers) = self.reported.around.get(&self.watch.master_name) else { return };
-        if let MonitoredPrimary::Node(primary) = primary {
+        if let PrimaryMatch::Node(primary) = primary {
             self.replicas(primary, peers, out);
         }
         self.sentinels(peers, out);
@@ -194,16 +194,14 @@ impl<'s> WatchComparison<'s> {
         settings.iter().any(|setting| setting.name == "deny-scripts-reconfig" && setting.text() == Some("no"))
     }
 
-    fn known_primary(&self, fields: &Fields) -> MonitoredPrimary<'s> {
-        let Some(primary) = KnownInstance::from_fields(fields) else { return MonitoredPrimary::NotInSpec };
+    fn known_primary(&self, fields: &Fields) -> PrimaryMatch<'s> {
+        let Some(primary) = KnownInstance::from_fields(fields) else { return PrimaryMatch::NotInSpec };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().collect();
         let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
         match declared.iter().position(|addresses| addresses.matches(&primary)) {
-            Some(index) => MonitoredPrimary::Node(nodes[index]),
-            None if declared.iter().any(|addresses| addresses.may_match(&primary)) => {
-                MonitoredPrimary::Unclear
-            }
-            None => MonitoredPrimary::NotInSpec,
+            Some(index) => PrimaryMatch::Node(nodes[index]),
+            None if declared.iter().any(|addresses| addresses.may_match(&primary)) => PrimaryMatch::Unclear,
+            None => PrimaryMatch::NotInSpec,
         }
     }
 
@@ -227,7 +225,7 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Compares the address of the primary. Another primary than the initial one is an expected change.
-    fn address(&self, fields: &Fields, primary: &MonitoredPrimary<'_>) -> Option<Change> {
+    fn address(&self, fields: &Fields, primary: &PrimaryMatch<'_>) -> Option<Change> {
         let address_of = |node: &Node| {
             let (host, port) = monitored_address(self.model, self.deployment, node);
             format!("{host} {port}")
@@ -236,14 +234,14 @@ impl<'s> WatchComparison<'s> {
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
         let live = format!("{} {}", field("ip"), field("port"));
         match primary {
-            MonitoredPrimary::Unclear => None,
-            MonitoredPrimary::NotInSpec => {
+            PrimaryMatch::Unclear => None,
+            PrimaryMatch::NotInSpec => {
                 let difference = self.changed("address", address_of(self.initial_primary), live);
                 Some(
                     difference.action(self.monitor(&[remove])).note("the spec has no server at this address"),
                 )
             }
-            MonitoredPrimary::Node(node) => {
+            PrimaryMatch::Node(node) => {
                 let others = self.deployment.nodes.iter().filter(|other| other.id != node.id);
                 let primaries: Vec<&Node> =
                     others.filter(|other| self.is_primary(other) == Some(true)).collect();

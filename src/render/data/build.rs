@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use crate::model::{
-    Assigned, Deployment as ModelDeployment, Host as ModelHost, HostId, Memcached, Model, Node as ModelNode,
-    NodeId, SentinelSet, Setting, Topology, Watch as ModelWatch,
+    Assigned, Deployment, Host, HostId, Memcached, Model, Node, NodeId, SentinelSet, Setting, Topology, Watch,
 };
 use crate::servers::catalog::Engine;
 use crate::spec::ArtifactEngine;
 
 use super::super::sentinel_conf;
 use super::super::server_conf::is_server_managed;
-use super::{Deployment, Host, Node, SharedValue, Tls, Watch};
+use super::{DeploymentData, HostData, NodeData, SharedValue, TlsData, WatchData};
 
 /// The template data of all deployments and Sentinel sets.
 #[derive(Debug, Default)]
@@ -29,8 +28,8 @@ pub(in crate::render) struct GroupData {
     pub(in crate::render) name: String,
     pub(in crate::render) folder: String,
     /// The record, with all nodes.
-    pub(in crate::render) record: SharedValue<Deployment>,
-    pub(in crate::render) nodes: Vec<(NodeId, SharedValue<Node>)>,
+    pub(in crate::render) record: SharedValue<DeploymentData>,
+    pub(in crate::render) nodes: Vec<(NodeId, SharedValue<NodeData>)>,
 }
 
 impl Architecture {
@@ -50,16 +49,16 @@ impl Architecture {
 }
 
 /// The kind of a deployment's servers.
-pub(in crate::render) fn engine_of(deployment: &ModelDeployment) -> ArtifactEngine {
+pub(in crate::render) fn engine_of(deployment: &Deployment) -> ArtifactEngine {
     match deployment.target.engine {
         Engine::Valkey => ArtifactEngine::Valkey,
         Engine::Redis | Engine::Memcached => ArtifactEngine::Redis,
     }
 }
 
-impl From<&ModelHost> for Host {
-    fn from(host: &ModelHost) -> Self {
-        Host {
+impl From<&Host> for HostData {
+    fn from(host: &Host) -> Self {
+        HostData {
             name: host.name.value.clone(),
             address: host.address.value.clone(),
             zone: host.zone().map(str::to_owned),
@@ -67,17 +66,17 @@ impl From<&ModelHost> for Host {
     }
 }
 
-fn group_data(kind: ArtifactEngine, mut record: Deployment, nodes: Vec<Node>) -> GroupData {
-    let shared = |node: Node| (NodeId(node.name.clone()), SharedValue::new(&node));
-    let nodes: Vec<(NodeId, SharedValue<Node>)> = nodes.into_iter().map(shared).collect();
+fn group_data(kind: ArtifactEngine, mut record: DeploymentData, nodes: Vec<NodeData>) -> GroupData {
+    let shared = |node: NodeData| (NodeId(node.name.clone()), SharedValue::new(&node));
+    let nodes: Vec<(NodeId, SharedValue<NodeData>)> = nodes.into_iter().map(shared).collect();
     record.nodes = nodes.iter().map(|(_, node)| node.clone()).collect();
     let (name, folder) = (record.name.clone(), record.folder.clone());
     GroupData { kind, name, folder, record: SharedValue::new(&record), nodes }
 }
 
-fn from_deployment(model: &Model, deployment: &ModelDeployment) -> GroupData {
+fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
     let kind = engine_of(deployment);
-    let record = Deployment {
+    let record = DeploymentData {
         name: deployment.name.value.clone(),
         folder: deployment.name.value.clone(),
         kind: kind.name(),
@@ -101,7 +100,7 @@ fn from_deployment(model: &Model, deployment: &ModelDeployment) -> GroupData {
         let settings = deployment.settings(node);
         fill_settings(&mut data, settings, deployment);
         let tls_port = setting_port(&data, "tls-port");
-        data.tls = deployment.tls.map(|tls| Tls {
+        data.tls = deployment.tls.map(|tls| TlsData {
             port: tls_port.unwrap_or(node.port),
             plain_too: tls.plain_too,
             replication: tls.replication,
@@ -119,8 +118,8 @@ fn from_deployment(model: &Model, deployment: &ModelDeployment) -> GroupData {
     group_data(kind, record, nodes)
 }
 
-fn watch_data(deployment: &ModelDeployment, watch: &ModelWatch) -> Watch {
-    Watch {
+fn watch_data(deployment: &Deployment, watch: &Watch) -> WatchData {
+    WatchData {
         set: watch.set.value.clone(),
         deployment: deployment.name.value.clone(),
         master_name: watch.master_name.clone(),
@@ -129,12 +128,12 @@ fn watch_data(deployment: &ModelDeployment, watch: &ModelWatch) -> Watch {
 }
 
 /// A node with the fields that all engines share.
-fn server(model: &Model, deployment: &Deployment, node: &ModelNode) -> Node {
+fn server(model: &Model, deployment: &DeploymentData, node: &Node) -> NodeData {
     base_node(model, deployment, &node.id, node.host, node.port)
 }
 
-fn base_node(model: &Model, deployment: &Deployment, id: &NodeId, host: HostId, port: u16) -> Node {
-    Node {
+fn base_node(model: &Model, deployment: &DeploymentData, id: &NodeId, host: HostId, port: u16) -> NodeData {
+    NodeData {
         name: id.0.clone(),
         deployment: deployment.name.clone(),
         folder: deployment.folder.clone(),
@@ -142,7 +141,7 @@ fn base_node(model: &Model, deployment: &Deployment, id: &NodeId, host: HostId, 
         engine: deployment.engine,
         version: deployment.version.clone(),
         topology: deployment.topology,
-        host: Host::from(model.host(host)),
+        host: HostData::from(model.host(host)),
         port,
         tls: None,
         role: None,
@@ -155,15 +154,15 @@ fn base_node(model: &Model, deployment: &Deployment, id: &NodeId, host: HostId, 
     }
 }
 
-fn setting_port(node: &Node, name: &str) -> Option<u16> {
+fn setting_port(node: &NodeData, name: &str) -> Option<u16> {
     node.settings.get(name)?.parse().ok().filter(|port| *port != 0)
 }
 
 /// Puts settings into a node, secrets as references.
 fn fill_settings<'s>(
-    node: &mut Node,
+    node: &mut NodeData,
     settings: impl Iterator<Item = &'s Setting>,
-    deployment: &ModelDeployment,
+    deployment: &Deployment,
 ) {
     for setting in settings.filter(|setting| !is_server_managed(setting)) {
         fill_setting(node, setting, deployment.target.versions.last);
@@ -171,7 +170,7 @@ fn fill_settings<'s>(
     node.data_dir = node.settings.get("dir").cloned();
 }
 
-fn fill_setting(node: &mut Node, setting: &Setting, version: crate::servers::catalog::Version) {
+fn fill_setting(node: &mut NodeData, setting: &Setting, version: crate::servers::catalog::Version) {
     let printed = |value: &crate::servers::value::Value| match setting.directive {
         Some(directive) => value.printed(directive, version),
         None => value.to_string().into_bytes(),
@@ -195,7 +194,7 @@ fn fill_setting(node: &mut Node, setting: &Setting, version: crate::servers::cat
 }
 
 fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
-    let record = Deployment {
+    let record = DeploymentData {
         name: deployment.name.value.clone(),
         folder: deployment.name.value.clone(),
         kind: ArtifactEngine::Memcached.name(),
@@ -226,7 +225,7 @@ fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
         }
         _ => None,
     });
-    let record = Deployment {
+    let record = DeploymentData {
         name: set.name.value.clone(),
         folder: sentinel_conf::dir_name(set),
         kind: ArtifactEngine::Sentinel.name(),
@@ -246,7 +245,7 @@ fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
         }
         data.data_dir = data.settings.get("dir").cloned();
         let tls_port = setting_port(&data, "tls-port");
-        data.tls = set.tls.map(|tls| Tls {
+        data.tls = set.tls.map(|tls| TlsData {
             port: tls_port.unwrap_or(node.port),
             plain_too: tls.plain_too,
             replication: tls.replication,

@@ -15,37 +15,37 @@ record! {
         /// The user's name.
         pub(in crate::render) user: String,
         /// One for each deployment in which it has keyspaces.
-        pub(in crate::render) connections: Vec<Connection>,
+        pub(in crate::render) connections: Vec<ConnectionData>,
     }
 }
 
 record! {
     /// A user's connection to a deployment, and its keyspaces there.
-    pub(in crate::render) struct Connection {
+    pub(in crate::render) struct ConnectionData {
         /// The deployment's name.
         pub(in crate::render) deployment: String,
         /// `standalone`, `replicated`, `sentinel` or `cluster`.
         pub(in crate::render) topology: &'static str,
         /// Its servers, the initial primary first.
-        pub(in crate::render) servers: Endpoint,
+        pub(in crate::render) servers: EndpointData,
         /// The sentinels that know its primary.
-        pub(in crate::render) sentinels: Option<Endpoint>,
+        pub(in crate::render) sentinels: Option<EndpointData>,
         /// Its name in Sentinel.
         pub(in crate::render) master_name: Option<String>,
         /// How many connections a process may open to a server.
         pub(in crate::render) pool_size: i64,
         /// The user's keyspaces.
-        pub(in crate::render) keyspaces: Vec<Keyspace>,
+        pub(in crate::render) keyspaces: Vec<KeyspaceData>,
         /// Their tags.
-        pub(in crate::render) tags: Vec<Tag>,
+        pub(in crate::render) tags: Vec<TagData>,
     }
 }
 
 record! {
     /// Servers that share credentials.
-    pub(in crate::render) struct Endpoint {
+    pub(in crate::render) struct EndpointData {
         /// Where they listen.
-        pub(in crate::render) addresses: Vec<Address>,
+        pub(in crate::render) addresses: Vec<AddressData>,
         /// Where the password is found: `env:NAME` or `file:PATH`.
         pub(in crate::render) password: Option<String>,
         /// Whether they use TLS.
@@ -59,7 +59,7 @@ record! {
 
 record! {
     /// Where a server listens.
-    pub(in crate::render) struct Address {
+    pub(in crate::render) struct AddressData {
         /// An IP address or a host name.
         pub(in crate::render) host: String,
         /// The TLS port if there is one, otherwise the plaintext port.
@@ -69,11 +69,11 @@ record! {
 
 record! {
     /// A keyspace of a user.
-    pub(in crate::render) struct Keyspace {
+    pub(in crate::render) struct KeyspaceData {
         /// Its name as an identifier: `user_profile`.
         pub(in crate::render) name: String,
         /// The parts of its keys.
-        pub(in crate::render) key: Vec<Part>,
+        pub(in crate::render) key: Vec<KeyPartData>,
         /// Its `type`.
         pub(in crate::render) kind: &'static str,
         /// Its `strategy`.
@@ -93,11 +93,11 @@ record! {
 
 record! {
     /// A group of entries that are invalidated together.
-    pub(in crate::render) struct Tag {
+    pub(in crate::render) struct TagData {
         /// Its name as an identifier.
         pub(in crate::render) name: String,
         /// The parts of the keys that hold its versions.
-        pub(in crate::render) key: Vec<Part>,
+        pub(in crate::render) key: Vec<KeyPartData>,
         /// The longest `ttl` of its keyspaces, in seconds.
         pub(in crate::render) ttl: Option<u64>,
         /// Whether the user may invalidate it.
@@ -109,7 +109,7 @@ record! {
 
 record! {
     /// A part of a key.
-    pub(in crate::render) struct Part {
+    pub(in crate::render) struct KeyPartData {
         /// `text`, or the type of a parameter: `int` or `str`.
         pub(in crate::render) kind: &'static str,
         /// The fixed text, or the name of the parameter.
@@ -129,7 +129,10 @@ impl PerUser {
     }
 }
 
-fn connection(model: &Model, Application { deployment, user, spec, grants }: &Application<'_>) -> Connection {
+fn connection(
+    model: &Model,
+    Application { deployment, user, spec, grants }: &Application<'_>,
+) -> ConnectionData {
     let watch = if let Topology::Sentinel { watch, .. } = &deployment.topology { Some(watch) } else { None };
     let set = watch.and_then(|watch| model.sentinels.iter().find(|set| set.name.value == watch.set.value));
     let sentinels = set.map(|set| {
@@ -140,11 +143,11 @@ fn connection(model: &Model, Application { deployment, user, spec, grants }: &Ap
     nodes.rotate_left(deployment.topology.place(0).0);
     // The spec may only know the hash of the password.
     let fallback = SecretRef::Env("CACHE_PASSWORD".to_owned());
-    let mut tags: Vec<Tag> =
+    let mut tags: Vec<TagData> =
         grants.iter().flat_map(|grant| &grant.keyspace.tags).map(|used| tag(model, used, grants)).collect();
     tags.sort_by(|a, b| a.name.cmp(&b.name));
     tags.dedup_by(|a, b| a.name == b.name);
-    Connection {
+    ConnectionData {
         deployment: deployment.name.value.clone(),
         topology: deployment.topology.name(),
         servers: endpoint(
@@ -160,14 +163,14 @@ fn connection(model: &Model, Application { deployment, user, spec, grants }: &Ap
     }
 }
 
-fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) -> Endpoint {
+fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) -> EndpointData {
     let tls = nodes.first().and_then(AnyNode::tls);
     let text = |text: &At<String>| text.value.clone();
-    let address = |node: &AnyNode<'_>| Address {
+    let address = |node: &AnyNode<'_>| AddressData {
         host: text(&model.host(node.host()).address),
         port: node.client_port(),
     };
-    Endpoint {
+    EndpointData {
         addresses: nodes.iter().map(address).collect(),
         password: password.map(ToString::to_string),
         tls: tls.is_some(),
@@ -176,8 +179,8 @@ fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) 
     }
 }
 
-fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> Keyspace {
-    Keyspace {
+fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> KeyspaceData {
+    KeyspaceData {
         name: identifier(&keyspace.name),
         key: parts(&keyspace.key).collect(),
         kind: keyspace.kind.name(),
@@ -190,22 +193,24 @@ fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> Keyspace {
     }
 }
 
-fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> Tag {
+fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> TagData {
     let has_tag = |keyspace: &&model::Keyspace| keyspace.tags.iter().any(|other| other.name == tag.name);
     let written = || grants.iter().filter(|grant| grant.writes).map(|grant| grant.keyspace).filter(has_tag);
     let ttls = model.keyspaces.iter().filter(has_tag).map(|keyspace| Some(keyspace.spec.ttl?.value.0));
-    Tag {
+    TagData {
         name: tag.name.clone(),
-        key: parts(&tag.key).chain([Part { kind: "text", text: tag.suffix() }]).collect(),
+        key: parts(&tag.key).chain([KeyPartData { kind: "text", text: tag.suffix() }]).collect(),
         ttl: ttls.reduce(|a, b| Some(a?.max(b?))).flatten(),
         writes: written().next().is_some(),
         waits: written().any(model::Keyspace::waits),
     }
 }
 
-fn parts(key: &KeyTemplate) -> impl Iterator<Item = Part> {
+fn parts(key: &KeyTemplate) -> impl Iterator<Item = KeyPartData> {
     key.0.iter().cloned().map(|part| match part {
-        KeyPart::Text(text) => Part { kind: "text", text },
-        KeyPart::Parameter { name, is_int } => Part { kind: if is_int { "int" } else { "str" }, text: name },
+        KeyPart::Text(text) => KeyPartData { kind: "text", text },
+        KeyPart::Parameter { name, is_int } => {
+            KeyPartData { kind: if is_int { "int" } else { "str" }, text: name }
+        }
     })
 }

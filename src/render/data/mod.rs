@@ -12,7 +12,9 @@ pub(super) use build::{Architecture, GroupData, engine_of};
 pub(super) use client::PerUser;
 pub(super) use kind::{DocumentedType, SharedValue, record};
 pub use kind::{FieldDoc, RecordDoc};
-pub(super) use records::{Deployment, Host, Node, PerArchitecture, PerDeployment, PerNode, Tls, Watch};
+pub(super) use records::{
+    DeploymentData, HostData, NodeData, PerArchitecture, PerDeployment, PerNode, TlsData, WatchData,
+};
 
 /// The version of the template data.
 pub(super) const FORMAT: u32 = 1;
@@ -22,16 +24,16 @@ pub const RECORDS: &[RecordDoc] = &[
     PerNode::RECORD,
     PerDeployment::RECORD,
     PerArchitecture::RECORD,
-    Node::RECORD,
-    Deployment::RECORD,
-    Host::RECORD,
-    Tls::RECORD,
-    Watch::RECORD,
+    NodeData::RECORD,
+    DeploymentData::RECORD,
+    HostData::RECORD,
+    TlsData::RECORD,
+    WatchData::RECORD,
     PerUser::RECORD,
-    client::Connection::RECORD,
-    client::Endpoint::RECORD,
-    client::Address::RECORD,
-    client::Keyspace::RECORD,
-    client::Tag::RECORD,
-    client::Part::RECORD,
+    client::ConnectionData::RECORD,
+    client::EndpointData::RECORD,
+    client::AddressData::RECORD,
+    client::KeyspaceData::RECORD,
+    client::TagData::RECORD,
+    client::KeyPartData::RECORD,
 ];

@@ -12,9 +12,9 @@ record! {
         /// The spec's name.
         pub(in crate::render) spec: &'a str,
         /// The node.
-        pub(in crate::render) node: SharedValue<Node>,
+        pub(in crate::render) node: SharedValue<NodeData>,
         /// Its deployment or set of sentinels, with all nodes.
-        pub(in crate::render) deployment: SharedValue<Deployment>,
+        pub(in crate::render) deployment: SharedValue<DeploymentData>,
     }
 }
 
@@ -26,7 +26,7 @@ record! {
         /// The spec's name.
         pub(in crate::render) spec: &'a str,
         /// The deployment or set of sentinels, with its nodes.
-        pub(in crate::render) deployment: SharedValue<Deployment>,
+        pub(in crate::render) deployment: SharedValue<DeploymentData>,
     }
 }
 
@@ -38,17 +38,17 @@ record! {
         /// The spec's name.
         pub(in crate::render) spec: &'a str,
         /// The machines, by name.
-        pub(in crate::render) hosts: Vec<Host>,
+        pub(in crate::render) hosts: Vec<HostData>,
         /// The deployments of Redis, Valkey and memcached, by name.
-        pub(in crate::render) deployments: Vec<SharedValue<Deployment>>,
+        pub(in crate::render) deployments: Vec<SharedValue<DeploymentData>>,
         /// The sets of sentinels, by name.
-        pub(in crate::render) sentinels: Vec<SharedValue<Deployment>>,
+        pub(in crate::render) sentinels: Vec<SharedValue<DeploymentData>>,
     }
 }
 
 record! {
     /// A Redis, Valkey, memcached or Sentinel server.
-    pub(in crate::render) struct Node {
+    pub(in crate::render) struct NodeData {
         /// The host name, or `HOST-PORT` in clusters and if several nodes of a deployment share a host.
         pub(in crate::render) name: String,
         /// The name of its deployment or set of sentinels.
@@ -64,11 +64,11 @@ record! {
         /// `standalone`, `replicated`, `sentinel` or `cluster`; `standalone` for memcached and sentinels.
         pub(in crate::render) topology: &'static str,
         /// Its machine.
-        pub(in crate::render) host: Host,
+        pub(in crate::render) host: HostData,
         /// The port for clients. This is the TLS port if the plaintext port is closed.
         pub(in crate::render) port: u16,
         /// How it uses TLS; none if it does not.
-        pub(in crate::render) tls: Option<Tls>,
+        pub(in crate::render) tls: Option<TlsData>,
         /// The initial role: `primary` or `replica`. None for memcached and sentinels.
         pub(in crate::render) role: Option<&'static str>,
         /// The name of its initial primary; none for primaries.
@@ -89,7 +89,7 @@ record! {
 
 record! {
     /// A deployment of Redis, Valkey or memcached, or a set of sentinels.
-    pub(in crate::render) struct Deployment {
+    pub(in crate::render) struct DeploymentData {
         /// Its name.
         pub(in crate::render) name: String,
         /// Its directory in the output: its name, and `sentinels-NAME` for sentinels.
@@ -107,17 +107,17 @@ record! {
         /// How many shards a cluster has; 0 for others.
         pub(in crate::render) shards: usize,
         /// A deployment has at most one entry. A set of sentinels has one for each deployment that it monitors.
-        pub(in crate::render) watches: Vec<Watch>,
+        pub(in crate::render) watches: Vec<WatchData>,
         /// The names of its ACL users.
         pub(in crate::render) users: Vec<String>,
         /// Its nodes, in the order of the spec's hosts; a cluster's by shard.
-        pub(in crate::render) nodes: Vec<SharedValue<Node>>,
+        pub(in crate::render) nodes: Vec<SharedValue<NodeData>>,
     }
 }
 
 record! {
     /// A machine.
-    pub(in crate::render) struct Host {
+    pub(in crate::render) struct HostData {
         /// Its name in the spec.
         pub(in crate::render) name: String,
         /// The address that others reach it by: IP or host name.
@@ -129,7 +129,7 @@ record! {
 
 record! {
     /// How a server uses TLS.
-    pub(in crate::render) struct Tls {
+    pub(in crate::render) struct TlsData {
         /// The port that uses TLS.
         pub(in crate::render) port: u16,
         /// Whether a plaintext port is open too.
@@ -143,7 +143,7 @@ record! {
 
 record! {
     /// How a set of sentinels watches a deployment.
-    pub(in crate::render) struct Watch {
+    pub(in crate::render) struct WatchData {
         /// The name of the set of sentinels.
         pub(in crate::render) set: String,
         /// The name of the deployment.

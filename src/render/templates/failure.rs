@@ -75,11 +75,11 @@ fn describe(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>
     let name = &file.name;
     let detail = cause.detail().unwrap_or_default();
     let new = |title: String| Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
-    // The engine quotes what it does not understand.
+    // The messages of minijinja quote the template.
     if !is_forbidden_use(detail) && !is_none(detail) && secrets::mentions_secret(&file.text) {
-        return new(format!("`{name}` cannot be used, because of a line that names a secret"))
-            .help("correct the line; it takes no secret, for those come from the spec's references")
-            .note(format!("what is wrong with it is not quoted here: {}", cause.kind()));
+        return new(format!("`{name}` is invalid: {}", cause.kind()))
+            .help("keep secrets out of templates: `node.secrets` has their references")
+            .note("details are hidden, because the template mentions a secret");
     }
     match cause.kind() {
         _ if is_forbidden_use(detail) => with_escaping_help(new(detail.to_owned())),

@@ -40,14 +40,14 @@ pub struct ChangedFile<'a> {
 pub struct ExistingFile {
     pub bytes: Bytes,
     pub mode: u32,
-    pub provenance: Provenance,
+    pub origin: FileOrigin,
     /// Whether a manifest says that it was rendered with secrets.
     pub has_secrets: bool,
 }
 
 /// Who wrote the content of an existing file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Provenance {
+pub enum FileOrigin {
     /// A manifest lists it with this checksum.
     Rendered,
     /// A manifest lists it with another checksum.
@@ -65,11 +65,11 @@ pub struct VersionChange {
 }
 
 impl OutputComparison<'_> {
-    /// The paths of the changed files that exist with this provenance.
-    pub fn overwritten(&self, provenance: Provenance) -> impl Iterator<Item = &str> {
+    /// The paths of the changed files that exist with this origin.
+    pub fn overwritten(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
         self.changed
             .iter()
-            .filter(move |file| file.old.as_ref().is_some_and(|old| old.provenance == provenance))
+            .filter(move |file| file.old.as_ref().is_some_and(|old| old.origin == origin))
             .map(|file| file.new.path.as_str())
     }
 
@@ -108,7 +108,7 @@ pub(super) fn compare_dir<'a>(
         comparison.obsolete_dirs.extend(parents(path).map(str::to_owned));
         match dir.read(path) {
             Ok(None) => {}
-            Ok(Some((bytes, _))) if previous.provenance(path, &bytes) == Provenance::Rendered => {
+            Ok(Some((bytes, _))) if previous.origin(path, &bytes) == FileOrigin::Rendered => {
                 comparison.obsolete.insert(path.to_owned());
             }
             Ok(Some(_)) | Err(OutputError::WrongFileType { .. }) => {
@@ -130,9 +130,8 @@ pub(super) fn compare_dir<'a>(
                 comparison.new_manifest = old.is_none_or(|(bytes, _)| bytes != new.bytes)
             }
             Some((bytes, mode)) if bytes != new.bytes => {
-                let provenance = previous.provenance(&new.path, &bytes);
-                let old =
-                    ExistingFile { bytes, mode, provenance, has_secrets: previous.has_secrets(&new.path) };
+                let origin = previous.origin(&new.path, &bytes);
+                let old = ExistingFile { bytes, mode, origin, has_secrets: previous.has_secrets(&new.path) };
                 comparison.changed.push(ChangedFile { old: Some(old), new });
             }
             Some((_, mode)) if mode != new.mode => comparison.wrong_mode.push((new, mode)),

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 /// Why an output directory could not be read or written. The second line of a message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum OutputError {
-    #[error("cannot {action} {path}: {}", reason(.cause))]
+    #[error("cannot {action} {path}: {}", crate::diagnostic::io_message(.cause))]
     Io { action: &'static str, path: PathBuf, cause: io::Error },
     #[error("{0}\nsome files are new, some are still old, but none is damaged; render again to finish")]
     Incomplete(Box<OutputError>),
@@ -31,13 +31,4 @@ pub enum OutputError {
          restore it from version control, or remove the folder and render again"
     )]
     InvalidManifest { path: PathBuf, detail: String },
-}
-
-/// The message of an I/O error, without Rust's `(os error 2)`.
-pub(crate) fn reason(error: &io::Error) -> String {
-    let text = error.to_string();
-    match text.find(" (os error") {
-        Some(end) => text[..end].to_owned(),
-        None => text,
-    }
 }

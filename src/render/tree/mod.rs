@@ -9,9 +9,8 @@ mod error;
 mod previous;
 mod write;
 
-pub use compare::{ChangedFile, ExistingFile, OutputComparison, Provenance, VersionChange, compare};
+pub use compare::{ChangedFile, ExistingFile, FileOrigin, OutputComparison, VersionChange, compare};
 pub use error::OutputError;
-pub(crate) use error::reason;
 pub use write::write;
 
 /// Holds staged files and pending manifests. It is inside the output directory, so that renames are atomic.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::dir::OutputDir;
-use super::{OutputError, Provenance, WORK_DIR};
+use super::{FileOrigin, OutputError, WORK_DIR};
 use crate::render::manifest::{FORMAT, Versions};
 use crate::render::{MANIFEST, sha256_hex};
 
@@ -63,13 +63,13 @@ impl PreviousRuns {
         self.files.keys().map(String::as_str)
     }
 
-    pub(super) fn provenance(&self, path: &str, content: &[u8]) -> Provenance {
-        let Some(entries) = self.files.get(path) else { return Provenance::Unmanaged };
+    pub(super) fn origin(&self, path: &str, content: &[u8]) -> FileOrigin {
+        let Some(entries) = self.files.get(path) else { return FileOrigin::Unmanaged };
         let sha256 = sha256_hex(content);
         if entries.iter().any(|entry| entry.sha256 == sha256) {
-            Provenance::Rendered
+            FileOrigin::Rendered
         } else {
-            Provenance::Edited
+            FileOrigin::Edited
         }
     }
 

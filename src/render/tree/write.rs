@@ -18,7 +18,7 @@ use rustix::fs::{Access, AtFlags, accessat};
 use super::compare::compare_dir;
 use super::dir::{OutputDir, optional};
 use super::previous::pending_manifests;
-use super::{OutputComparison, OutputError, Provenance, WORK_DIR};
+use super::{FileOrigin, OutputComparison, OutputError, WORK_DIR};
 use crate::model::Model;
 use crate::render::{Artifact, MANIFEST};
 
@@ -65,7 +65,7 @@ fn update<'a>(
 ) -> Result<OutputComparison<'a>, OutputError> {
     prepare_work_dir(dir).map_err(dir.error("write to", ""))?;
     let comparison = compare_dir(dir, model, files)?;
-    if let Some(path) = comparison.overwritten(Provenance::Unmanaged).next() {
+    if let Some(path) = comparison.overwritten(FileOrigin::Unmanaged).next() {
         return Err(OutputError::Unmanaged { path: dir.path.join(path) });
     }
     for file in &comparison.changed {

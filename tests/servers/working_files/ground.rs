@@ -52,8 +52,8 @@ fn an_unchanged_start_does_not_touch_the_root() {
         let (before, others) = (contents(&script.data), contents(&root));
         let file = script.rendered.join("start.sh");
         let text = std::fs::read_to_string(&file).unwrap();
-        assert!(text.contains("\"$aside/"));
-        write(&file, text.replace("\"$aside/", &format!("\"{}$aside/", root.display())).as_bytes(), 0o755);
+        assert!(text.contains("\"$staging/"));
+        write(&file, text.replace("\"$staging/", &format!("\"{}$staging/", root.display())).as_bytes(), 0o755);
         script.prepare();
         assert_eq!(contents(&script.data), before, "{shell:?}");
         assert_eq!(contents(&root), others, "{shell:?}");
