@@ -172,6 +172,10 @@ impl Sources {
         &self.sources[id.0 as usize]
     }
 
+    pub(crate) fn rename(&mut self, id: SourceId, name: String) {
+        self.sources[id.0 as usize].name = name;
+    }
+
     /// Sets the syntax of all files.
     #[must_use]
     pub fn with_syntax(mut self, syntax: Syntax) -> Self {

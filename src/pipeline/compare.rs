@@ -98,12 +98,13 @@ impl UpgradeRequest<'_> {
             input.servers.iter().flat_map(|server| self.new_server_diagnostics(server, today)).collect()
         };
         let new = edited.without_refused.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
-        Ok(UpgradePreview {
-            old: Some(RenderedSpec::ignoring_rules(edited.old)?),
-            new: RenderedSpec::ignoring_rules(new)?,
-            diagnostics,
-            edited_files: edited.new.texts,
-        })
+        let old = RenderedSpec::ignoring_rules(edited.old)?;
+        let mut new = RenderedSpec::ignoring_rules(new)?;
+        if let Some(server) = input.servers.first() {
+            // The imported spec is not a file, so annotations go to the top of the configuration file.
+            new.sources.rename(new.model.span.source, server.sources.get(server.start().source).name.clone());
+        }
+        Ok(UpgradePreview { old: Some(old), new, diagnostics, edited_files: edited.new.texts })
     }
 
     /// Checks the server's own files rather than the imported spec, so that diagnostics point into them.

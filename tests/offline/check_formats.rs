@@ -90,6 +90,7 @@ fn every_command_has_every_ci_format() {
             "error",
             Some(("redis.conf", 3)),
         ),
+        ("upgrade redis.conf --version 7.2 --to 7.0", 1, "needs-restart", "warning", Some(("redis.conf", 1))),
         ("drift old.toml", 3, "not-checked", "error", Some(("old.toml", 4))),
         ("analyze old.toml --for 100ms", 3, "not-checked", "error", Some(("old.toml", 4))),
         ("analyze --url 127.0.0.1:1 --for 100ms", 3, "not-checked", "error", None),
