@@ -172,10 +172,10 @@ impl Files {
         for path in expand_glob(&pattern, reader) {
             match reader.read(&path) {
                 Ok(text) => self.add(&path, text, reader, depth + 1),
-                Err(why) => {
+                Err(reason) => {
                     let access_help =
                         reader.access_help(&path).map(|help| format!("; {help}")).unwrap_or_default();
-                    self.missing.push((span, why + &access_help));
+                    self.missing.push((span, reason + &access_help));
                 }
             }
         }

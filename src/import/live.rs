@@ -91,7 +91,7 @@ fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
 }
 
 fn server_conf(state: &ServerState) -> Result<String, String> {
-    let settings = state.settings.as_ref().map_err(|why| format!("CONFIG GET: {why}"))?;
+    let settings = state.settings.as_ref().map_err(|error| format!("CONFIG GET: {error}"))?;
     let users = state.users.as_ref().map(|users| users.0.as_slice()).unwrap_or_default();
     let identity = &state.identity;
     let target = identity.target();
@@ -152,7 +152,7 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
 }
 
 fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, String> {
-    let watched = state.watched.as_ref().map_err(|why| format!("SENTINEL MASTERS: {why}"))?;
+    let watched = state.watched.as_ref().map_err(|error| format!("SENTINEL MASTERS: {error}"))?;
     let identity = &state.identity;
     let target = identity.target();
     let mut text = format!("port {}\n", address.port);

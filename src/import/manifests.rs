@@ -64,7 +64,7 @@ pub fn contained(path: &Path, text: &str, reader: &dyn ReadText) -> Result<Vec<C
     }
     let documents: Vec<Value> = serde_saphyr::from_multiple(text).map_err(|error| {
         // The parser's message quotes the text, which may have passwords.
-        let line = error.location().map(|at| format!(" at line {}", at.line()));
+        let line = error.location().map(|location| format!(" at line {}", location.line()));
         format!("it is not valid YAML{}", line.unwrap_or_default())
     })?;
     let mut servers = Vec::new();

@@ -48,7 +48,7 @@ pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Ve
     }
     let lines: Vec<_> = files.lines().collect();
     for (source, line) in &lines {
-        hide(*source, line, secrets);
+        record_secret_spans(*source, line, secrets);
     }
     match files.kind {
         Kind::Server | Kind::Users => {
@@ -103,11 +103,11 @@ pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Ve
     (root, problems)
 }
 
-/// Notes the places of what may be a password, also on lines that servers refuse or that a later one replaces.
-fn hide(source: SourceId, line: &Directive, secrets: &mut Secrets) {
+/// Records every possible password, even on lines that the server rejects or that a later line overrides.
+fn record_secret_spans(source: SourceId, line: &Directive, secrets: &mut Secrets) {
     // `sentinel auth-pass NAME PASSWORD`
     let (name, args) = match line.args.split_first() {
-        Some((own, args)) if line.is("sentinel") => (own.lossy(), args),
+        Some((subcommand, args)) if line.is("sentinel") => (subcommand.lossy(), args),
         _ => (line.key(), line.args.as_slice()),
     };
     let args = if name == "masteruser" { args.get(1..).unwrap_or_default() } else { args };

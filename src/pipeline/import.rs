@@ -41,22 +41,24 @@ pub fn import(
 ) -> Result<Imported, String> {
     let mut sources = Sources::default();
     for files in servers {
-        let known = sources.iter().len();
-        for source in files.sources.iter().skip(known) {
+        let copied = sources.iter().len();
+        for source in files.sources.iter().skip(copied) {
             sources.add(source.name.clone(), source.text.clone());
         }
     }
     let mut secrets = Secrets::default();
     let mut errors = Vec::new();
     let target = |files: &Files| {
-        let known = match &files.running {
+        let checked = match &files.running {
             Some(running) => return Ok(running.target),
             None => check_existing(files, release, today),
         };
-        let hard = known.findings.iter().filter(|finding| !finding.rule.is_lint());
-        errors.extend(hard.filter_map(|finding| Some((finding.rule, finding.span()?))));
-        let why = || known.findings.iter().next().map(|finding| finding.title.clone()).unwrap_or_default();
-        first_target(&known).ok_or_else(|| format!("cannot import {}: {}", files.path().display(), why()))
+        let hard_errors = checked.findings.iter().filter(|finding| !finding.rule.is_lint());
+        errors.extend(hard_errors.filter_map(|finding| Some((finding.rule, finding.span()?))));
+        let first_error =
+            || checked.findings.iter().next().map(|finding| finding.title.clone()).unwrap_or_default();
+        first_target(&checked)
+            .ok_or_else(|| format!("cannot import {}: {}", files.path().display(), first_error()))
     };
     let targets: Vec<Target> = servers.iter().map(target).collect::<Result<_, _>>()?;
     let instances: Vec<Instance<'_>> = servers

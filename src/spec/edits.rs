@@ -117,8 +117,12 @@ impl ElementFinder<'_> {
             (Some(comma), _) => {
                 range.start..self.text.len() - self.text[comma + 1..].trim_start_matches([' ', '\t']).len()
             }
-            // Other lines may have comments, so leave the previous comma as a trailing comma.
-            _ if self.text[delimiter..brackets.end].contains('\n') => range.clone(),
+            // Leave the previous comma as a trailing comma, to keep comments and one-per-line layouts intact.
+            _ if self.text[delimiter..range.start].contains('#')
+                || self.text[range.end..brackets.end].contains('\n') =>
+            {
+                range.clone()
+            }
             (None, Some(comma)) => comma..range.end,
             (None, None) => brackets.start + 1..brackets.end - 1,
         };

@@ -68,8 +68,8 @@ impl Decode for DataDir {
 impl Describe for DataDir {
     fn shape() -> Shape {
         const DIR: &Scalar = &Scalar {
-            name: "data folder",
-            doc: "An absolute path without `..` to a folder that only this server uses, not `/`, `/etc`, `/var` or another system folder.",
+            name: "data directory",
+            doc: "An absolute path without `..` to a directory that only this server uses, not `/`, `/etc`, `/var` or another system directory.",
             forms: &[Form::Text(Some("^/.*[^/.]"))],
         };
         Shape::Scalar(DIR)

@@ -11,7 +11,6 @@ use crate::diagnostic::{At, Diagnostic, Diagnostics, SourceId, Span, builtin};
 /// The extension of templates. Other files in the directory are ignored.
 const EXTENSION: &str = ".j2";
 
-/// A directory of templates.
 #[derive(Debug, Clone, Default)]
 pub struct TemplateFolder {
     /// The directory as written in the spec, if it has one.

@@ -61,8 +61,8 @@ pub(super) struct LineClassifier<'a> {
 impl LineClassifier<'_> {
     pub(super) fn report(&self, files: &Files) -> Vec<LineReport> {
         let line_report = |source, span: TextSpan, name: String, outcome| {
-            let place = files.sources.locate(Span { source, start: span.start, end: span.end });
-            LineReport { place: format!("{}:{}", place.file, place.at.line), name, outcome }
+            let location = files.sources.locate(Span { source, start: span.start, end: span.end });
+            LineReport { place: format!("{}:{}", location.file, location.at.line), name, outcome }
         };
         let lines: Vec<_> = files.lines().collect();
         let mut reports = Vec::new();

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minijinja::{Environment, ErrorKind, Value, context};
 
-use crate::diagnostic::{Diagnostic, Diagnostics, Sources, builtin, nearest};
+use crate::diagnostic::{Diagnostic, Diagnostics, MASK, Sources, builtin, nearest};
 use crate::model::{Model, OwnTemplates};
 use crate::spec::TemplateFolder;
+use crate::spec::secrets::mentions_secret;
 
 use super::uses::{MAX_ELIF, MAX_TOKENS_PER_TAG, TemplateUses};
 use super::{BUILT_IN, Problem, failure, filters, forbidden};
@@ -94,7 +95,9 @@ fn check_files<'m>(
             findings.push(finding.help("split it, or loop over a list with `{% for %}`"));
         } else {
             match environment.add_template(&file.name, &file.text) {
-                Ok(()) => findings.extend(unknown_filters(&environment, &file_uses)),
+                Ok(()) => {
+                    findings.extend(unknown_filters(&environment, &file_uses, mentions_secret(&file.text)))
+                }
                 Err(error) => findings.extend(failure::finding(dir, &error, None)),
             }
         }
@@ -106,6 +109,7 @@ fn check_files<'m>(
 fn unknown_filters<'f>(
     environment: &'f Environment<'_>,
     uses: &'f TemplateUses<'_>,
+    hide_names: bool,
 ) -> impl Iterator<Item = Diagnostic> + 'f {
     let is_filter = environment.compile_expression("name is filter").ok();
     uses.filters.iter().filter_map(move |used| {
@@ -113,7 +117,7 @@ fn unknown_filters<'f>(
         if exists.is_true() {
             return None;
         }
-        let title = format!("there is no filter `{}`", used.value);
+        let title = format!("there is no filter `{}`", if hide_names { MASK } else { used.value });
         let finding = Diagnostic::new(builtin::INVALID_TEMPLATE, used.span, title);
         let built_in = super::filters::FILTERS.iter().map(|filter| filter.name);
         Some(match nearest(used.value, built_in) {

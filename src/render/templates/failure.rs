@@ -75,16 +75,19 @@ fn describe(file: &TemplateFile, span: Span, cause: &Error, data: Option<&Value>
     let name = &file.name;
     let detail = cause.detail().unwrap_or_default();
     let new = |title: String| Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
-    // The messages of minijinja quote the template.
-    if !is_forbidden_use(detail) && !is_none(detail) && secrets::mentions_secret(&file.text) {
-        return new(format!("`{name}` is invalid: {}", cause.kind()))
-            .help("keep secrets out of templates: `node.secrets` has their references")
+    if cause.kind() == ErrorKind::SyntaxError {
+        // These messages only name token types. Others, such as "unknown statement", quote the template.
+        let reason = if detail.starts_with("unexpected") { detail } else { "invalid tag or expression" };
+        return Diagnostic::new(builtin::SYNTAX, span, format!("`{name}` has a syntax error: {reason}"))
+            .help("templates use Jinja syntax");
+    }
+    if !is_forbidden_use(detail) && secrets::mentions_secret(&file.text) {
+        let reason = if is_none(detail) { detail.to_owned() } else { cause.kind().to_string() };
+        return new(format!("cannot render `{name}`: {reason}"))
             .note("details are hidden, because the template mentions a secret");
     }
     match cause.kind() {
         _ if is_forbidden_use(detail) => with_escaping_help(new(detail.to_owned())),
-        ErrorKind::SyntaxError => new(format!("`{name}` has a syntax error: {}", detail_or_kind(cause)))
-            .help("templates use Jinja syntax"),
         ErrorKind::UndefinedError => undefined(file, span, detail, data),
         ErrorKind::OutOfFuel => new(format!("`{name}` exceeds the limit of instructions"))
             .help("look for very long or nested loops"),

@@ -27,7 +27,11 @@ fn help_for(message: &str) -> Option<&'static str> {
     if message.contains("duplicate key") {
         Some("keep one of them: a key can appear only once in a table")
     } else if message.contains("must be quoted") {
-        Some("put strings in quotes; booleans are `true` and `false`")
+        Some("write text in quotes; booleans are `true` and `false`")
+    } else if message.contains("invalid boolean") {
+        Some("write `true` or `false`, or the word in quotes")
+    } else if message.contains("missing comma") {
+        Some("add the comma, or close a `[` or `{` that an earlier line left open")
     } else if message.contains("string") && message.contains("expected `") {
         Some("end the string with the same quote that it begins with")
     } else {

@@ -165,6 +165,19 @@ fn in_every_form() {
     }
 }
 
+/// Not even under a key that looks harmless.
+#[test]
+fn in_files_that_do_not_parse() {
+    for form in ["note = @", "note = '@'\n!", "@", "'@' = 1\n'@' = 2", "{\"@\": 1, \"@\": 2}"] {
+        let text = form.replace('@', &CANARY.value());
+        look_at(&compile(&text), form);
+        for (key, file) in [("extends", "a.toml"), ("extends", "a.json"), ("facts", "a.toml")] {
+            let spec = format!("format = 1\nname = 'x'\n{key} = ['{file}']\n");
+            look_at(&pipeline::example::compile_example(&spec, &[(file, &text)]), form);
+        }
+    }
+}
+
 /// Typos in a key.
 fn misspelled(key: &str) -> Vec<String> {
     let middle = key.len() / 2;
@@ -403,6 +416,11 @@ fn in_templates() {
             "requirepass {{ nothing['@'] }}",
             "requirepass {{ \"@\" + 1 }}",
             "requirepass {{ @ }}",
+            "requirepass {{ 1 | @ }}",
+            "requirepass {{ ['@', none][1] }}",
+            "user app on >@ {{ nope }}",
+            "TOKEN=@ {{",
+            "{% @ %}",
             "requirepass {{ \"@",
             "requirepass {{\n  \"@\" | nope\n}}",
             "requirepass {% @ %}",
@@ -417,7 +435,7 @@ fn in_templates() {
     }
 }
 
-/// The exception in docs/secrets.md: lines without the name of a secret or directive.
+/// The exception in docs/secrets.md: a template that parses and mentions no secret.
 #[test]
 fn secrets_that_cannot_be_detected() {
     let planted = Planted::newest().next().unwrap();

@@ -80,7 +80,12 @@ fn complaint(mutation: &Mutation, compiled: &Compiled) -> Option<&'static str> {
 fn covers(finding: &Diagnostic, mutation: &Mutation, compiled: &Compiled) -> bool {
     let touches = |span: Span| {
         let source = compiled.sources.get(span.source);
-        let lines = source.line_column(span.start).line..=source.line_column(span.end).line;
+        // A parser only notices an unbalanced bracket further down. The JSON parser also lets strings span lines.
+        let delimiters = if mutation.text.starts_with('{') { "[]{}\"" } else { "[]{}" };
+        let is_unbalanced =
+            finding.rule.name == "syntax" && mutation.what.contains(|c| delimiters.contains(c));
+        let first_line = if is_unbalanced { 1 } else { source.line_column(span.start).line };
+        let lines = first_line..=source.line_column(span.end).line;
         mutation.places.get(&source.name).is_some_and(|places| places.iter().any(|line| lines.contains(line)))
     };
     finding.span().is_some_and(touches) || finding.related.iter().any(|related| touches(related.span))
