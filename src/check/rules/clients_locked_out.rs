@@ -12,7 +12,7 @@ rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault,
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         // The servers are clients of each other: one cause, one finding.
-        if peers_locked_out::refusing(model, deployment).is_none() {
+        if peers_locked_out::first_protected_node(model, deployment).is_none() {
             findings.extend(check_deployment(model, deployment));
         }
     }

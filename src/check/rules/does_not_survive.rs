@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::too_few_masters::FEWEST;
+use super::too_few_masters::MIN_PRIMARIES;
 use crate::check::failover::{
     FailureDomain, GroupsByHost, can_be_primary, can_be_promoted, failure_domains, majority,
     replicas_to_write,
@@ -43,7 +43,7 @@ fn simulate_failures(model: &Model, deployment: &Deployment, survives: At<Surviv
     let no_failover = match &deployment.topology {
         Topology::Standalone => Some("standalone servers have no replicas"),
         Topology::Replicated { .. } => Some("without Sentinel, failover is manual"),
-        Topology::Cluster { shards } if shards.len() < FEWEST => return None,
+        Topology::Cluster { shards } if shards.len() < MIN_PRIMARIES => return None,
         Topology::Sentinel { .. } | Topology::Cluster { .. } => None,
     };
     if let Some(reason) = no_failover {

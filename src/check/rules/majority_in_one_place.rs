@@ -1,4 +1,5 @@
-//! The rule `majority-in-one-place`.
+//! Detects a host or zone that holds so many sentinels or cluster primaries that its failure leaves no majority for a
+//! failover.
 
 use crate::check::access::{Reach, address_reach};
 use crate::check::failover::{
@@ -15,54 +16,54 @@ rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefau
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        findings.extend(in_one_place(model, deployment));
+        findings.extend(check_deployment(model, deployment));
     }
 }
 
 /// Hosts are checked before zones, because they are more specific.
-fn in_one_place(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let promise = fault_tolerance(deployment);
     if promise == FaultTolerance::Nothing {
         return None;
     }
     let groups = GroupsByHost::new(deployment);
-    let found = |kind: Survives| {
+    let check_domains = |kind: Survives| {
         failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
             Topology::Sentinel { watch, .. } => {
-                sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, promise)
+                check_sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, promise)
             }
             // `does-not-survive` checks what a deployment promises to survive.
             Topology::Cluster { shards } if promise == FaultTolerance::Undeclared => {
-                whole_cluster(model, deployment, domain, kind)
-                    .or_else(|| primaries(deployment, shards, &groups, domain, kind))
+                check_single_machine(model, deployment, domain, kind)
+                    .or_else(|| check_primaries(deployment, shards, &groups, domain, kind))
             }
             _ => None,
         })
     };
     let zones = (promise == FaultTolerance::Undeclared).then_some(Survives::Zone);
-    [Some(Survives::Host), zones].into_iter().flatten().find_map(found)
+    [Some(Survives::Host), zones].into_iter().flatten().find_map(check_domains)
 }
 
-fn sentinels(
+fn check_sentinels(
     deployment: &Deployment,
     set: &SentinelSet,
     domain: &FailureDomain<'_>,
     kind: Survives,
     promise: FaultTolerance,
 ) -> Option<Diagnostic> {
-    let all = set.nodes.len();
+    let total = set.nodes.len();
     let inside = set.nodes.iter().filter(|sentinel| domain.contains(sentinel)).count();
-    if all < MIN_SENTINELS || all - inside >= majority(all) {
+    if total < MIN_SENTINELS || total - inside >= majority(total) {
         return None;
     }
-    let mut leaders = deployment.nodes.iter().filter(|node| can_be_primary(deployment, node));
-    let inside_node = leaders.clone().find(|node| domain.contains(node));
-    let elsewhere = leaders.any(|node| !domain.contains(node));
+    let mut candidates = deployment.nodes.iter().filter(|node| can_be_primary(deployment, node));
+    let inside_node = candidates.clone().find(|node| domain.contains(node));
+    let elsewhere = candidates.any(|node| !domain.contains(node));
     let name = &deployment.name.value;
     let (title, note) = match inside_node {
         Some(node) if elsewhere && promise == FaultTolerance::Undeclared => (
             format!(
-                "{} takes down {inside} of {all} sentinels and `{}` of `{name}`, so there is no failover",
+                "{} takes down {inside} of {total} sentinels and `{}` of `{name}`, so there is no failover",
                 domain.failure(),
                 node.id
             ),
@@ -70,7 +71,7 @@ fn sentinels(
         ),
         None => (
             format!(
-                "{} takes down {inside} of {all} sentinels, so `{name}` has no failover until they are back",
+                "{} takes down {inside} of {total} sentinels, so `{name}` has no failover until they are back",
                 domain.failure()
             ),
             "the primary keeps working unless it fails too",
@@ -79,67 +80,67 @@ fn sentinels(
     };
     let finding = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
         .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
-        .note(format!("a failover needs {} of {all} votes; {note}", majority(all)));
-    Some(or_survive_less(finding, kind).of(name))
+        .note(format!("a failover needs {} of {total} votes; {note}", majority(total)));
+    Some(suggest_lower_survives(finding, kind).of(name))
 }
 
-/// A cluster on one machine. With a loopback address it is on a laptop or in a test, and intended.
-fn whole_cluster(
+/// Reports a cluster on a single machine, unless its loopback address marks it as a development or test setup.
+fn check_single_machine(
     model: &Model,
     deployment: &Deployment,
     domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
     let host = deployment.nodes.first()?.host;
-    let whole = kind == Survives::Host && deployment.nodes.iter().all(|node| domain.contains(node));
-    if !whole || address_reach(model.machine(host)) == Reach::Host {
+    let is_single_machine =
+        kind == Survives::Host && deployment.nodes.iter().all(|node| domain.contains(node));
+    if !is_single_machine || address_reach(model.machine(host)) == Reach::Host {
         return None;
     }
     let (name, host) = (&deployment.name.value, &model.host(host).name.value);
     let title = format!("the whole cluster `{name}` is on `{host}` and fails with it");
-    let finding = Diagnostic::new(RULE, hosts(deployment), title)
+    let finding = Diagnostic::new(RULE, hosts_span(deployment), title)
         .help("list three or more hosts, so that no failure takes down half of the primaries");
-    Some(or_survive_less(finding, kind).of(name))
+    Some(suggest_lower_survives(finding, kind).of(name))
 }
 
-/// Where the hosts of a cluster are listed.
-fn hosts(deployment: &Deployment) -> Span {
+fn hosts_span(deployment: &Deployment) -> Span {
     deployment.spec.hosts.as_ref().map_or(deployment.name.span, |hosts| hosts.span)
 }
 
-fn primaries(
+fn check_primaries(
     deployment: &Deployment,
     shards: &[Shard],
     groups: &GroupsByHost<'_>,
     domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
-    let (all, inside) = (shards.len(), groups.primaries_in(domain));
-    if all < super::too_few_masters::FEWEST || all - inside >= majority(all) {
+    let (total, inside) = (shards.len(), groups.primaries_in(domain));
+    if total < super::too_few_masters::MIN_PRIMARIES || total - inside >= majority(total) {
         return None;
     }
-    let node = |at: &usize| deployment.nodes.get(*at);
+    let node = |index: &usize| deployment.nodes.get(*index);
     let failed = |shard: &&Shard| node(&shard.primary).is_some_and(|primary| domain.contains(primary));
-    let waits = |shard: &Shard| {
+    let has_surviving_replica = |shard: &Shard| {
         let mut replicas = shard.replicas.iter().filter_map(node);
         replicas.any(|replica| !domain.contains(replica) && can_be_promoted(deployment, replica))
     };
-    shards.iter().filter(failed).find(|shard| waits(shard))?;
+    shards.iter().filter(failed).find(|shard| has_surviving_replica(shard))?;
     let name = &deployment.name.value;
     let title = format!(
-        "{} takes down {inside} of {all} primaries of `{name}`, so no replica elsewhere is promoted",
+        "{} takes down {inside} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
         domain.failure()
     );
-    let finding = Diagnostic::new(RULE, hosts(deployment), title)
+    let finding = Diagnostic::new(RULE, hosts_span(deployment), title)
         .help(format!(
             "list three or more {}s, so that no failure takes down half of the primaries",
             kind.name()
         ))
-        .note(format!("a replica needs the votes of {} of {all} primaries", majority(all)));
-    Some(or_survive_less(finding, kind).of(name))
+        .note(format!("a replica needs the votes of {} of {total} primaries", majority(total)));
+    Some(suggest_lower_survives(finding, kind).of(name))
 }
 
-fn or_survive_less(finding: Diagnostic, kind: Survives) -> Diagnostic {
+fn suggest_lower_survives(finding: Diagnostic, kind: Survives) -> Diagnostic {
     finding.help(match kind {
         Survives::Zone => {
             "or write `survives = \"host\"` if it does not need to survive the failure of a zone"
@@ -166,39 +167,39 @@ mod tests {
         titles(&spec.replace("quorum = 2 }", &format!("quorum = 2 }}{more}")))
     }
 
-    const THREE: &str = "[\"cache-a\", \"cache-b\", \"cache-c\"]";
-    const BESIDE: &str = "[\"cache-a\", \"cache-a\", \"cache-b\"]";
+    const THREE_HOSTS: &str = "[\"cache-a\", \"cache-b\", \"cache-c\"]";
+    const TWO_ON_ONE_HOST: &str = "[\"cache-a\", \"cache-a\", \"cache-b\"]";
     const NONE: [&str; 0] = [];
 
     #[test]
     fn the_title_names_the_host_and_what_fails_with_it() {
         assert_eq!(
-            sentinels(BESIDE, ["a", "b", "c"], ""),
+            sentinels(TWO_ON_ONE_HOST, ["a", "b", "c"], ""),
             [
                 "majority-in-one-place: the failure of the host `cache-a` takes down 2 of 3 sentinels and `cache-a` of \
               `sessions`, so there is no failover"
             ]
         );
-        assert_eq!(sentinels(BESIDE, ["a", "b", "c"], "\nsurvives = \"nothing\""), NONE);
-        let proven = sentinels(BESIDE, ["a", "b", "c"], "\nsurvives = \"host\"");
-        assert_eq!(proven.len(), 1, "{proven:?}");
-        assert!(proven[0].starts_with("does-not-survive"), "{proven:?}");
+        assert_eq!(sentinels(TWO_ON_ONE_HOST, ["a", "b", "c"], "\nsurvives = \"nothing\""), NONE);
+        let with_survives = sentinels(TWO_ON_ONE_HOST, ["a", "b", "c"], "\nsurvives = \"host\"");
+        assert_eq!(with_survives.len(), 1, "{with_survives:?}");
+        assert!(with_survives[0].starts_with("does-not-survive"), "{with_survives:?}");
     }
 
     #[test]
     fn zones_count_if_they_are_declared_and_must_survive() {
         let zones = ["x", "x", "z"];
-        let found = sentinels(THREE, zones, "");
+        let found = sentinels(THREE_HOSTS, zones, "");
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("the failure of the zone `x` takes down 2 of 3 sentinels"), "{found:?}");
-        assert_eq!(sentinels(THREE, zones, "\nsurvives = \"host\""), NONE);
+        assert_eq!(sentinels(THREE_HOSTS, zones, "\nsurvives = \"host\""), NONE);
         // All in one zone: nothing elsewhere could take over.
-        assert_eq!(sentinels(THREE, ["x", "x", "x"], ""), NONE);
+        assert_eq!(sentinels(THREE_HOSTS, ["x", "x", "x"], ""), NONE);
     }
 
     #[test]
     fn sentinels_on_a_host_of_their_own_count_too() {
-        let spec = super::RULE.passing().spec.replace(THREE, "[\"watch\", \"watch\", \"watch\"]");
+        let spec = super::RULE.passing().spec.replace(THREE_HOSTS, "[\"watch\", \"watch\", \"watch\"]");
         let spec = spec.replace("[hosts]", "[hosts]\nwatch = { address = \"10.0.9.1\", zone = \"a\" }");
         let found = titles(&spec);
         assert_eq!(found.len(), 1, "{found:?}");
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_hosts_one_holds_most_primaries() {
+    fn with_two_hosts_one_has_a_majority_of_primaries() {
         let cluster = |hosts: &str, replicas: u8| {
             titles(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\

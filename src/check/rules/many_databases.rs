@@ -1,4 +1,5 @@
-//! The rule `many-databases`.
+//! Detects a `databases` or `cluster-databases` count so high that the empty databases waste memory, CPU or startup
+//! time.
 
 use crate::check::nodes::group_by_span;
 use crate::check::rule;
@@ -9,33 +10,38 @@ use crate::servers::value::{Value, runtime_value};
 
 rule!("many-databases", group: Settings, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// The number from which a directive's databases are reported, and the note about their cost.
-struct Cost {
+/// This many empty databases take 50 to 400 MB, or delay startup by seconds.
+const THRESHOLD: i128 = 100_000;
+/// With lazy allocation, scanning this many takes a tenth of a CPU.
+const LAZY_THRESHOLD: i128 = 10_000_000;
+
+/// The count from which a directive is reported, and the measured cost behind it.
+struct DatabaseLimit {
     name: &'static str,
-    from: i128,
+    threshold: i128,
     note: &'static str,
 }
 
-fn costs(servers: &Servers<'_>) -> [Cost; 2] {
+fn limits(servers: &Servers<'_>) -> [DatabaseLimit; 2] {
     // Valkey 9 creates a database when it is first used.
-    let at_first_use =
+    let allocates_lazily =
         servers.target.engine == Engine::Valkey && servers.target.versions.first >= Version::new(9, 0, 0);
-    let databases = if at_first_use {
-        Cost {
+    let databases = if allocates_lazily {
+        DatabaseLimit {
             name: "databases",
-            from: 10_000_000,
+            threshold: LAZY_THRESHOLD,
             note: "each empty one takes 8 bytes, and the server keeps scanning all of them: ten million take a tenth of a CPU on an idle Valkey 9.1",
         }
     } else {
-        Cost {
+        DatabaseLimit {
             name: "databases",
-            from: 100_000,
+            threshold: THRESHOLD,
             note: "each empty one takes 0.5 to 4 kB: a million take 0.5 GB on Redis 7.0, and 3.7 GB and a startup time of 12 seconds on Redis 8.0",
         }
     };
-    let in_cluster = Cost {
+    let in_cluster = DatabaseLimit {
         name: "cluster-databases",
-        from: 100_000,
+        threshold: THRESHOLD,
         note: "the server scans all of them before it responds: a million take 26 seconds on Valkey 9.1",
     };
     [databases, in_cluster]
@@ -43,8 +49,8 @@ fn costs(servers: &Servers<'_>) -> [Cost; 2] {
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        for cost in costs(&servers) {
-            findings.append(too_many(&servers, &cost));
+        for limit in limits(&servers) {
+            findings.append(too_many(&servers, &limit));
         }
     }
 }
@@ -52,26 +58,27 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 /// Whether this rule reports a number of databases.
 pub(super) fn is_reported(servers: &Servers<'_>, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and `databases` is 1 in some.
-    let taken = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
+    let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
     let ignored = name == "cluster-databases" && !servers.in_cluster();
-    let from = costs(servers).into_iter().find(|cost| cost.name == name).map(|cost| cost.from);
-    !ignored && taken == Value::Integer(number) && from.is_some_and(|from| number >= from)
+    let threshold = limits(servers).into_iter().find(|limit| limit.name == name).map(|limit| limit.threshold);
+    !ignored && effective == Value::Integer(number) && threshold.is_some_and(|threshold| number >= threshold)
 }
 
-/// One finding for each place where the number is set.
-fn too_many(servers: &Servers<'_>, cost: &Cost) -> Diagnostics {
+/// Reports each spec line that sets the count once.
+fn too_many(servers: &Servers<'_>, limit: &DatabaseLimit) -> Diagnostics {
     let mut findings = Diagnostics::default();
-    let many = |running: &Running<'_>| {
-        let number = running.integer(cost.name)?;
-        is_reported(servers, cost.name, number).then(|| running.place_or_node(cost.name))
+    let offending_span = |running: &Running<'_>| {
+        let number = running.integer(limit.name)?;
+        is_reported(servers, limit.name, number).then(|| running.place_or_node(limit.name))
     };
-    for (place, nodes) in group_by_span(*servers, many) {
-        let Some(number) = nodes.first().and_then(|running| running.integer(cost.name)) else { continue };
-        let title = format!("`{}` of {servers} is {number}, and even empty databases have a cost", cost.name);
+    for (span, nodes) in group_by_span(*servers, offending_span) {
+        let Some(number) = nodes.first().and_then(|running| running.integer(limit.name)) else { continue };
+        let title =
+            format!("`{}` of {servers} is {number}, and even empty databases have a cost", limit.name);
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help("write as many as you use")
-                .note(cost.note)
+                .note(limit.note)
                 .of(servers.owner()),
         );
     }
@@ -82,32 +89,38 @@ fn too_many(servers: &Servers<'_>, cost: &Cost) -> Diagnostics {
 mod tests {
     use crate::testing::rule_names;
 
-    fn codes(engine: &str, version: &str, topology: &str, config: &str) -> Vec<&'static str> {
+    fn check_topology(engine: &str, version: &str, topology: &str, config: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.s]\nversion = \"{version}\"\n{topology}\nhosts = [\"a\"]\n[{engine}.s.config]\n{config}\n"
         ))
     }
 
-    const ALONE: &str = "topology = \"standalone\"";
+    const STANDALONE: &str = "topology = \"standalone\"";
     const CLUSTER: &str = "topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"";
 
     #[test]
     fn cheap_numbers_are_not_reported() {
         let none: [&str; 0] = [];
-        assert_eq!(codes("redis", "7.0", ALONE, "databases = 99_999"), none);
-        assert_eq!(codes("redis", "7.0", ALONE, "databases = 100_000"), ["many-databases"]);
-        assert_eq!(codes("valkey", "8.1", ALONE, "databases = 100_000"), ["many-databases"]);
-        assert_eq!(codes("valkey", "9.1", ALONE, "databases = 1_000_000"), none);
-        assert_eq!(codes("valkey", "9.1", ALONE, "databases = 2_147_483_647"), ["many-databases"]);
+        assert_eq!(check_topology("redis", "7.0", STANDALONE, "databases = 99_999"), none);
+        assert_eq!(check_topology("redis", "7.0", STANDALONE, "databases = 100_000"), ["many-databases"]);
+        assert_eq!(check_topology("valkey", "8.1", STANDALONE, "databases = 100_000"), ["many-databases"]);
+        assert_eq!(check_topology("valkey", "9.1", STANDALONE, "databases = 1_000_000"), none);
+        assert_eq!(
+            check_topology("valkey", "9.1", STANDALONE, "databases = 2_147_483_647"),
+            ["many-databases"]
+        );
     }
 
     #[test]
     fn clusters_have_their_own_number() {
-        assert_eq!(codes("valkey", "9.1", CLUSTER, "cluster-databases = 100_000"), ["many-databases"]);
+        assert_eq!(
+            check_topology("valkey", "9.1", CLUSTER, "cluster-databases = 100_000"),
+            ["many-databases"]
+        );
         let no_effect = ["ineffective-setting"];
-        assert_eq!(codes("valkey", "9.1", ALONE, "cluster-databases = 100_000"), no_effect);
+        assert_eq!(check_topology("valkey", "9.1", STANDALONE, "cluster-databases = 100_000"), no_effect);
         // In a cluster it is always 1.
-        assert_eq!(codes("redis", "8.0", CLUSTER, "databases = 1_000_000"), no_effect);
+        assert_eq!(check_topology("redis", "8.0", CLUSTER, "databases = 1_000_000"), no_effect);
     }
 }

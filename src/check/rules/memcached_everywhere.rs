@@ -1,4 +1,4 @@
-//! The rule `memcached-everywhere`.
+//! Detects a memcached that listens on all interfaces without authentication.
 
 use crate::check::access::Reach;
 use crate::check::memcached::MemcachedServer;
@@ -29,7 +29,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 mod tests {
     use crate::testing::rule_names;
 
-    fn codes(address: &str, config: &str) -> Vec<&'static str> {
+    fn check_on_address(address: &str, config: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
              version = \"1.6.38\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n[memcached.m.config]\n{config}\n"
@@ -37,13 +37,17 @@ mod tests {
     }
 
     #[test]
-    fn all_addresses_without_a_login() {
+    fn wildcard_addresses_need_authentication() {
         for everywhere in ["0.0.0.0", "[::]", "0.0.0.0:11211", "10.0.0.1,0.0.0.0"] {
             let listen = format!("listen = {{ override = \"{everywhere}\" }}");
-            assert_eq!(codes("10.0.0.1", &listen), ["memcached-everywhere"], "{everywhere}");
-            assert_eq!(codes("8.8.4.4", &listen), ["plain-text-in-public"], "{everywhere}");
-            assert_eq!(codes("10.0.0.1", &format!("{listen}\nauth-file = \"/a\"")), [""; 0], "{everywhere}");
+            assert_eq!(check_on_address("10.0.0.1", &listen), ["memcached-everywhere"], "{everywhere}");
+            assert_eq!(check_on_address("8.8.4.4", &listen), ["plain-text-in-public"], "{everywhere}");
+            assert_eq!(
+                check_on_address("10.0.0.1", &format!("{listen}\nauth-file = \"/a\"")),
+                [""; 0],
+                "{everywhere}"
+            );
         }
-        assert_eq!(codes("10.0.0.1", "listen = { override = \"10.0.0.2\" }"), [""; 0]);
+        assert_eq!(check_on_address("10.0.0.1", "listen = { override = \"10.0.0.2\" }"), [""; 0]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `memory-below-slab-classes`.
+//! Detects a memcached `memory-limit` too small to give each slab class its first 1 MB page.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
@@ -8,14 +8,15 @@ use crate::model::Model;
 rule!("memory-below-slab-classes", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The bytes that an item takes besides its key and value (`sizeof(item)`).
-const HEADER: f64 = 48.0;
+const ITEM_HEADER_BYTES: f64 = 48.0;
 /// The maximum number of classes, with the one for the largest chunks (`MAX_NUMBER_OF_SLAB_CLASSES` - 1).
-const MOST: i64 = 63;
+const MAX_SLAB_CLASSES: i64 = 63;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((megabytes, place)) = server.explicit_number("memory-limit") else { continue };
-        let Some(classes) = classes(&server).filter(|classes| (1..*classes).contains(&megabytes)) else {
+        let Some((megabytes, span)) = server.explicit_number("memory-limit") else { continue };
+        let Some(classes) = slab_class_count(&server).filter(|classes| (1..*classes).contains(&megabytes))
+        else {
             continue;
         };
         let title = format!(
@@ -23,7 +24,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             server.name()
         );
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help(format!("write more than {classes} megabytes; 64 is the default"))
                 .note(format!("each class gets a first page of 1 MB regardless of the limit, up to {classes} MB in total, but then no second one"))
                 .of(server.name()),
@@ -31,8 +32,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-/// How many classes a server creates when it starts.
-fn classes(server: &MemcachedServer<'_>) -> Option<i64> {
+/// The number of slab classes that memcached creates at startup (`slabs_init` in slabs.c).
+fn slab_class_count(server: &MemcachedServer<'_>) -> Option<i64> {
     if server.option("slab_sizes").is_some() || server.option("slab_chunk_max").is_some() {
         return None;
     }
@@ -40,10 +41,10 @@ fn classes(server: &MemcachedServer<'_>) -> Option<i64> {
         Some(option) => option.text()?.parse().ok()?,
         None => server.facts("slab-growth-factor")?.default?.parse().ok()?,
     };
-    let least = i32::try_from(server.number("slab-min-size")?).ok()?;
-    let largest = if server.option("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
-    let (mut size, mut classes) = (HEADER + f64::from(least), 1);
-    while classes < MOST && size < largest / factor {
+    let min_size = i32::try_from(server.number("slab-min-size")?).ok()?;
+    let max_chunk_size = if server.option("no_modern").is_some() { 1024.0 * 1024.0 } else { 512.0 * 1024.0 };
+    let (mut size, mut classes) = (ITEM_HEADER_BYTES + f64::from(min_size), 1);
+    while classes < MAX_SLAB_CLASSES && size < max_chunk_size / factor {
         size = (size / 8.0).ceil() * 8.0 * factor;
         classes += 1;
     }

@@ -1,4 +1,4 @@
-//! The rule `memory-overcommitted`, and what it shares with `peak-above-memory`.
+//! Detects a machine whose servers' memory limits add up to more than its memory.
 
 use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
@@ -8,33 +8,31 @@ use crate::servers::value::rounded;
 
 rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Runtime);
 
-/// The most related places that a message shows: the table below lists all.
-const MOST_PLACES: usize = 3;
+/// Keeps the message short; the table in its note lists every limit.
+const MAX_RELATED_SPANS: usize = 3;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let over = footprints(model).into_iter().filter(is_overcommitted).collect();
-    for (footprint, others) in group_identical(over) {
+    let exceeded = footprints(model).into_iter().filter(is_overcommitted).collect();
+    for (footprint, others) in group_identical(exceeded) {
         let host = &model.host(footprint.host).name.value;
-        let (has, takes) = (footprint.memory.value, footprint.sum(MemoryUse::is_declared));
+        let (available, needed) = (footprint.memory.value, footprint.sum(MemoryUse::is_declared));
         let title = format!(
             "`{host}` has {} of memory, but the limits of its servers add up to {}",
-            rounded(has),
-            rounded(takes)
+            rounded(available),
+            rounded(needed)
         );
-        let mut finding = about(model, RULE, &footprint, &others, title);
+        let mut finding = machine_diagnostic(model, RULE, &footprint, &others, title);
         let limits = footprint.items.iter().filter(|item| item.kind.is_declared());
-        for (item, place) in limits.filter_map(|item| Some((item, item.span?))).take(MOST_PLACES) {
+        for (item, span) in limits.filter_map(|item| Some((item, item.span?))).take(MAX_RELATED_SPANS) {
             let each = if item.count == 1 { String::new() } else { format!(" each, {} of them", item.count) };
-            finding = finding.related(
-                place,
-                format!("`{}` may take {}{each}", item.owner, rounded(item.bytes_per_server)),
-            );
+            finding = finding
+                .related(span, format!("`{}` may take {}{each}", item.owner, rounded(item.bytes_per_server)));
         }
         findings.push(
             finding
                 .help(format!(
                     "lower these limits by {} in total, or move a server to another machine",
-                    rounded(takes - has)
+                    rounded(needed - available)
                 ))
                 .note(format!("what counts:\n{}", footprint.table(MemoryUse::is_declared))),
         );
@@ -46,23 +44,23 @@ pub(super) fn is_overcommitted(footprint: &Footprint<'_>) -> bool {
     footprint.sum(MemoryUse::is_declared) > footprint.memory.value
 }
 
-/// Groups identical machines: the first of each kind, and the others.
+/// Groups machines with the same memory and servers, as (first, others).
 pub(super) fn group_identical(footprints: Vec<Footprint<'_>>) -> Vec<(Footprint<'_>, Vec<Footprint<'_>>)> {
-    let mut kinds: Vec<(Footprint<'_>, Vec<Footprint<'_>>)> = Vec::new();
+    let mut groups: Vec<(Footprint<'_>, Vec<Footprint<'_>>)> = Vec::new();
     for footprint in footprints {
         let same = |first: &Footprint<'_>| {
             (first.memory.value, &first.items) == (footprint.memory.value, &footprint.items)
         };
-        match kinds.iter_mut().find(|(first, _)| same(first)) {
+        match groups.iter_mut().find(|(first, _)| same(first)) {
             Some((_, others)) => others.push(footprint),
-            None => kinds.push((footprint, Vec::new())),
+            None => groups.push((footprint, Vec::new())),
         }
     }
-    kinds
+    groups
 }
 
 /// A finding about the memory of a machine, which also names the identical ones.
-pub(super) fn about(
+pub(super) fn machine_diagnostic(
     model: &Model,
     code: &'static Rule,
     footprint: &Footprint<'_>,
@@ -87,7 +85,7 @@ mod tests {
 
     const NONE: [&str; 0] = [];
 
-    fn alone(memory: &str, more: &str) -> String {
+    fn spec(memory: &str, more: &str) -> String {
         format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\"{memory} }}\n[redis.s]\nversion = \"7.2\"\n\
              topology = \"standalone\"\nhosts = [\"a\", \"a\"]\n{more}"
@@ -97,23 +95,23 @@ mod tests {
     #[test]
     fn limits_are_compared_with_what_is_declared() {
         let two = "config = { maxmemory = \"4gb\", save = [] }\n";
-        assert_eq!(rule_names(&alone(", memory = \"7gb\"", two)), ["memory-overcommitted"]);
+        assert_eq!(rule_names(&spec(", memory = \"7gb\"", two)), ["memory-overcommitted"]);
         // This rule only adds up the limits.
-        assert_eq!(rule_names(&alone(", memory = \"8gb\"", two)), ["peak-above-memory"]);
-        assert_eq!(rule_names(&alone(", memory = \"9gb\"", two)), NONE);
-        assert_eq!(rule_names(&alone("", two)), NONE);
+        assert_eq!(rule_names(&spec(", memory = \"8gb\"", two)), ["peak-above-memory"]);
+        assert_eq!(rule_names(&spec(", memory = \"9gb\"", two)), NONE);
+        assert_eq!(rule_names(&spec("", two)), NONE);
         assert_eq!(
-            rule_names(&alone(", memory = \"1gb\"", "config = { maxmemory = \"lots\" }\n")),
+            rule_names(&spec(", memory = \"1gb\"", "config = { maxmemory = \"lots\" }\n")),
             ["invalid-value"]
         );
-        assert_eq!(rule_names(&alone(", memory = \"1gb\"", "config = 3\n")), ["wrong-type"]);
-        assert_eq!(rule_names(&alone(", memory = \"1gb\"", "")), NONE, "nothing is known without a limit");
+        assert_eq!(rule_names(&spec(", memory = \"1gb\"", "config = 3\n")), ["wrong-type"]);
+        assert_eq!(rule_names(&spec(", memory = \"1gb\"", "")), NONE, "nothing is known without a limit");
     }
 
     #[test]
     fn identical_machines_are_one_finding() {
         let hosts: Vec<String> = (1..=6)
-            .map(|at| format!("h{at} = {{ address = \"10.0.0.{at}\", memory = \"3gb\" }}\n"))
+            .map(|index| format!("h{index} = {{ address = \"10.0.0.{index}\", memory = \"3gb\" }}\n"))
             .collect();
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\n{}[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nshards = 3\n\

@@ -1,4 +1,4 @@
-//! The rule `min-replicas-off`.
+//! Detects a `min-replicas-to-write` that `min-replicas-max-lag = 0` disables.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -8,20 +8,23 @@ rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, n
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(switched_off(&Servers::of_deployment(deployment)));
+        findings.extend(check_deployment(&Servers::of_deployment(deployment)));
     }
 }
 
-fn switched_off(servers: &Servers<'_>) -> Option<Diagnostic> {
-    const WANTED: &str = "min-replicas-to-write";
-    const LAG: &str = "min-replicas-max-lag";
-    let wants = |node| servers.on(node).integer(WANTED).is_some_and(|wanted| wanted > 0);
-    let node = servers.nodes.iter().find(|node| wants(*node) && servers.on(node).integer(LAG) == Some(0))?;
-    let title = format!("`{WANTED}` of {servers} has no effect: `{LAG}` is 0");
+fn check_deployment(servers: &Servers<'_>) -> Option<Diagnostic> {
+    const MIN_REPLICAS: &str = "min-replicas-to-write";
+    const MAX_LAG: &str = "min-replicas-max-lag";
+    let requires_replicas = |node| servers.on(node).integer(MIN_REPLICAS).is_some_and(|count| count > 0);
+    let node = servers
+        .nodes
+        .iter()
+        .find(|node| requires_replicas(*node) && servers.on(node).integer(MAX_LAG) == Some(0))?;
+    let title = format!("`{MIN_REPLICAS}` of {servers} has no effect: `{MAX_LAG}` is 0");
     Some(
-        Diagnostic::new(RULE, servers.on(node).place_or_node(LAG), title)
-            .related(servers.on(node).place_or_node(WANTED), "this has no effect")
-            .suggest(format!("remove `{WANTED}`, or use the default"), LAG, 10)
+        Diagnostic::new(RULE, servers.on(node).place_or_node(MAX_LAG), title)
+            .related(servers.on(node).place_or_node(MIN_REPLICAS), "this has no effect")
+            .suggest(format!("remove `{MIN_REPLICAS}`, or use the default"), MAX_LAG, 10)
             .note("a lag of 0 disables the check: the primary accepts writes without any replica")
             .of(servers.owner()),
     )

@@ -1,4 +1,4 @@
-//! The rule `mute-subscriber`.
+//! Detects an ACL user who may run Pub/Sub commands but has no channel to use them on.
 
 use crate::check::access::{format_acl_rule, has_invalid_auth_settings};
 use crate::check::rule;
@@ -9,7 +9,7 @@ use crate::servers::text::acl::AclRule;
 rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The commands that take a channel.
-const COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
+const CHANNEL_COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
@@ -17,27 +17,29 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             continue;
         }
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| mute(deployment, user)));
+        findings.extend(declared.filter_map(|user| check_user(deployment, user)));
     }
 }
 
-fn mute(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let rights = deployment.rights(user);
-    let channels = rights.all().any(|access| access.all_channels || !access.channels.is_empty());
+fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let permissions = deployment.rights(user);
+    let has_channels = permissions.all().any(|access| access.all_channels || !access.channels.is_empty());
     // `undone-rule` reports channels that a later rule revokes.
-    let had = user.rules.iter().any(|rule| matches!(rule.value, AclRule::Channel(_) | AclRule::AllChannels));
-    if channels || had || !COMMANDS.iter().any(|name| rights.may(name, None)) {
+    let had_channels =
+        user.rules.iter().any(|rule| matches!(rule.value, AclRule::Channel(_) | AclRule::AllChannels));
+    if has_channels || had_channels || !CHANNEL_COMMANDS.iter().any(|name| permissions.may(name, None)) {
         return None;
     }
     let granting = user.rules.iter().find(|rule| match &rule.value {
         AclRule::Category { allow: true, name } => name == "pubsub",
         AclRule::Command { allow: true, name, .. } => {
-            COMMANDS.contains(&name.as_str()) && rights.may(name, None)
+            CHANNEL_COMMANDS.contains(&name.as_str()) && permissions.may(name, None)
         }
         _ => false,
     })?;
-    let (name, word) = (&user.name.value, format_acl_rule(&granting.value));
-    let title = format!("`{name}` has `{word}` but cannot use any channel: its rules have no `&` pattern");
+    let (name, rule_text) = (&user.name.value, format_acl_rule(&granting.value));
+    let title =
+        format!("`{name}` has `{rule_text}` but cannot use any channel: its rules have no `&` pattern");
     Some(
         Diagnostic::new(RULE, granting.span, title)
             .help("add the channels it uses, such as `&orders:*`, or `&*` for all")
@@ -48,14 +50,11 @@ fn mute(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::check_standalone;
 
-    fn of(version: &str, config: &str, rules: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{config}\n\
-             [redis.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"\n"
-        ))
+    fn check_acl(version: &str, config: &str, rules: &str) -> Vec<&'static str> {
+        let user = format!("[redis.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"");
+        check_standalone("redis", version, &format!("{config}\n{user}"))
     }
 
     const NONE: [&str; 0] = [];
@@ -63,20 +62,20 @@ mod tests {
 
     #[test]
     fn channels_are_closed_from_7_0_on() {
-        assert_eq!(of("6.2", "", "+subscribe"), NONE);
-        assert_eq!(of("6.0", "", "+@pubsub"), NONE);
+        assert_eq!(check_acl("6.2", "", "+subscribe"), NONE);
+        assert_eq!(check_acl("6.0", "", "+@pubsub"), NONE);
         for version in ["7.0", "7.2", "8.0"] {
-            assert_eq!(of(version, "", "+subscribe"), MUTE);
-            assert_eq!(of(version, "", "~a +get +@pubsub"), MUTE);
-            assert_eq!(of(version, "", "&a +subscribe"), NONE);
-            assert_eq!(of(version, "", "allchannels +publish"), NONE);
-            assert_eq!(of(version, "", "~* +@all"), NONE);
+            assert_eq!(check_acl(version, "", "+subscribe"), MUTE);
+            assert_eq!(check_acl(version, "", "~a +get +@pubsub"), MUTE);
+            assert_eq!(check_acl(version, "", "&a +subscribe"), NONE);
+            assert_eq!(check_acl(version, "", "allchannels +publish"), NONE);
+            assert_eq!(check_acl(version, "", "~* +@all"), NONE);
         }
     }
 
     #[test]
     fn the_default_can_be_changed() {
-        assert_eq!(of("7.2", "config.acl-pubsub-default = \"allchannels\"", "+subscribe"), NONE);
-        assert_eq!(of("6.2", "config.acl-pubsub-default = \"resetchannels\"", "+subscribe"), MUTE);
+        assert_eq!(check_acl("7.2", "config.acl-pubsub-default = \"allchannels\"", "+subscribe"), NONE);
+        assert_eq!(check_acl("6.2", "config.acl-pubsub-default = \"resetchannels\"", "+subscribe"), MUTE);
     }
 }

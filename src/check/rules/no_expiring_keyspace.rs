@@ -1,4 +1,4 @@
-//! The rule `no-expiring-keyspace`.
+//! Detects a `volatile-*` eviction policy in a deployment where no keyspace has a TTL.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};

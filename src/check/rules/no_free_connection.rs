@@ -1,4 +1,4 @@
-//! The rule `no-free-connection`.
+//! Detects a memcached `conn-limit` too low for the server's own file descriptors, so that it does not start.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
@@ -7,16 +7,16 @@ use crate::model::Model;
 
 rule!("no-free-connection", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
 
-/// Files that each worker opens.
-const EACH: i64 = 5;
-/// The least that the server opens besides those of its workers.
-const OWN: i64 = 3;
+/// File descriptors that each worker thread opens at startup.
+const FDS_PER_WORKER: i64 = 5;
+/// A lower bound for the descriptors that the rest of the process opens.
+const BASE_FDS: i64 = 3;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let limit = server.explicit_number("conn-limit");
-        let (Some((limit, place)), Some(threads)) = (limit, server.number("threads")) else { continue };
-        let needed = threads.saturating_mul(EACH).saturating_add(OWN);
+        let (Some((limit, span)), Some(threads)) = (limit, server.number("threads")) else { continue };
+        let needed = threads.saturating_mul(FDS_PER_WORKER).saturating_add(BASE_FDS);
         if limit >= needed {
             continue;
         }
@@ -24,7 +24,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             "`conn-limit = {limit}` of `{}` is too low for its own files: {threads} workers need about {needed}",
             server.name()
         );
-        let mut finding = Diagnostic::new(RULE, place, title)
+        let mut finding = Diagnostic::new(RULE, span, title)
             .help("write that number plus the most clients you expect; 1024 is the default")
             .note("memcached does not start: \"Too many open files\"");
         if let Some(option) = server.option("threads") {
@@ -39,7 +39,7 @@ mod tests {
     use crate::testing::check_memcached;
 
     #[test]
-    fn workers_need_five_each() {
+    fn each_worker_needs_five_descriptors() {
         assert_eq!(check_memcached("1.6.38", "conn-limit = 22"), ["no-free-connection"]);
         assert_eq!(check_memcached("1.6.38", "conn-limit = 23"), [""; 0]);
         assert_eq!(check_memcached("1.6.38", "conn-limit = 23\nthreads = 2"), [""; 0]);

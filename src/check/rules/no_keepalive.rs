@@ -31,10 +31,10 @@ mod tests {
 
     #[test]
     fn an_idle_timeout_is_enough() {
-        let with =
+        let check_with =
             |config: &str| rule_names(&super::RULE.failing().spec.replace("tcp-keepalive = 0", config));
-        assert_eq!(with("tcp-keepalive = 0\ntimeout = 600"), [""; 0]);
-        assert_eq!(with("tcp-keepalive = 0\ntimeout = 0"), ["no-keepalive"]);
+        assert_eq!(check_with("tcp-keepalive = 0\ntimeout = 600"), [""; 0]);
+        assert_eq!(check_with("tcp-keepalive = 0\ntimeout = 0"), ["no-keepalive"]);
     }
 
     #[test]

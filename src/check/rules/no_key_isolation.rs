@@ -1,4 +1,4 @@
-//! The rule `no-key-isolation`.
+//! Detects several application users who can all write every key.
 
 use crate::check::access::{has_invalid_auth_settings, short_list};
 use crate::check::rule;
@@ -9,13 +9,14 @@ rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs:
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let everywhere = |user: &&User| {
-            let rights = deployment.rights(user);
-            let writes = rights.may("set", None) || rights.may("hset", None) || rights.may("del", None);
-            let application = user.derived.is_none() && user.complete && rights.enabled;
-            application && writes && rights.root.all_keys && !rights.root.has_all_commands()
+        let writes_all_keys = |user: &&User| {
+            let permissions = deployment.rights(user);
+            let writes =
+                permissions.may("set", None) || permissions.may("hset", None) || permissions.may("del", None);
+            let application = user.derived.is_none() && user.complete && permissions.enabled;
+            application && writes && permissions.root.all_keys && !permissions.root.has_all_commands()
         };
-        let users: Vec<&User> = deployment.users.iter().filter(everywhere).collect();
+        let users: Vec<&User> = deployment.users.iter().filter(writes_all_keys).collect();
         let [first, second, ..] = users.as_slice() else { continue };
         let names: Vec<String> = users.iter().map(|user| user.name.value.clone()).collect();
         let title = format!("{} can write each other's keys", short_list(&names));
@@ -34,8 +35,8 @@ mod tests {
 
     #[test]
     fn readers_and_admins_do_not_count() {
-        let asked = &super::RULE.failing().spec;
-        assert_eq!(rule_names(&asked.replacen(" +@write", "", 1)), [""; 0]);
-        assert_eq!(rule_names(&asked.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
+        let spec = &super::RULE.failing().spec;
+        assert_eq!(rule_names(&spec.replacen(" +@write", "", 1)), [""; 0]);
+        assert_eq!(rule_names(&spec.replacen("~* +@read +@write -@dangerous", "~* +@all", 1)), [""; 0]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `no-promotable-replica`.
+//! Detects Sentinel deployments and cluster shards in which no replica can be promoted automatically.
 
 use crate::check::failover::{FaultTolerance, can_be_promoted, fault_tolerance, replication_groups};
 use crate::check::rule;
@@ -10,41 +10,41 @@ rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefau
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
-        let unknown = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
+        let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
         // `does-not-survive` checks what a deployment promises to survive.
         let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if !deployment.complete || declared || servers.has_invalid(&unknown) {
+        if !deployment.complete || declared || servers.has_invalid(&inputs) {
             continue;
         }
         findings.extend(match &deployment.topology {
-            Topology::Sentinel { .. } => watched(deployment, &servers),
-            Topology::Cluster { .. } => cluster(deployment, &servers),
+            Topology::Sentinel { .. } => check_sentinel(deployment, &servers),
+            Topology::Cluster { .. } => check_cluster(deployment, &servers),
             Topology::Standalone | Topology::Replicated { .. } => None,
         });
     }
 }
 
-/// The replicas of each group in which none can be promoted.
-fn stuck(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
+/// The index and replicas of each replication group that has replicas, but none that can be promoted.
+fn unpromotable_groups(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
     let nodes = |replicas: Vec<usize>| -> Vec<&Node> {
         replicas.iter().filter_map(|replica| deployment.nodes.get(*replica)).collect()
     };
     let groups = replication_groups(deployment).into_iter().map(|(_, replicas)| nodes(replicas)).enumerate();
-    let stuck = |replicas: &[&Node]| !replicas.iter().any(|node| can_be_promoted(deployment, node));
-    groups.filter(|(_, replicas)| !replicas.is_empty() && stuck(replicas)).collect()
+    let none_promotable = |replicas: &[&Node]| !replicas.iter().any(|node| can_be_promoted(deployment, node));
+    groups.filter(|(_, replicas)| !replicas.is_empty() && none_promotable(replicas)).collect()
 }
 
-fn watched(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_sentinel(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     if deployment.nodes.len() == 1 {
-        let place = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
+        let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
         let title = format!("`{name}` has no replica that its sentinels could promote");
-        return Some(or_nothing(
-            Diagnostic::new(RULE, place, title).help("add `replicas = [ … ]` on other hosts").of(name),
+        return Some(suggest_survives_nothing(
+            Diagnostic::new(RULE, span, title).help("add `replicas = [ … ]` on other hosts").of(name),
         ));
     }
-    let stuck = stuck(deployment);
-    let (_, replicas) = stuck.first()?;
+    let unpromotable = unpromotable_groups(deployment);
+    let (_, replicas) = unpromotable.first()?;
     let first = replicas.first()?;
     let title = match replicas.as_slice() {
         [only] => format!(
@@ -53,7 +53,7 @@ fn watched(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic>
         ),
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
-    Some(or_nothing(
+    Some(suggest_survives_nothing(
         Diagnostic::new(RULE, servers.on(first).place_or_node("replica-priority"), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
@@ -61,21 +61,22 @@ fn watched(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic>
     ))
 }
 
-fn cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let stuck = stuck(deployment);
-    let first = stuck.first()?.1.first()?;
-    let title = if stuck.len() == replication_groups(deployment).len() {
+    let unpromotable = unpromotable_groups(deployment);
+    let first = unpromotable.first()?.1.first()?;
+    let title = if unpromotable.len() == replication_groups(deployment).len() {
         format!("no replica of `{name}` takes over automatically: `cluster-replica-no-failover` is on")
     } else {
-        let shards: Vec<String> = stuck.iter().map(|(at, _)| format!("shard {}", at + 1)).collect();
+        let shards: Vec<String> =
+            unpromotable.iter().map(|(index, _)| format!("shard {}", index + 1)).collect();
         let shards: Vec<&str> = shards.iter().map(String::as_str).collect();
         format!(
             "no replica takes over automatically in {} of `{name}`: `cluster-replica-no-failover` is on",
             listed(&shards)
         )
     };
-    Some(or_nothing(
+    Some(suggest_survives_nothing(
         Diagnostic::new(RULE, servers.on(first).place_or_node("cluster-replica-no-failover"), title)
             .help("remove it from a replica of each shard")
             .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
@@ -83,7 +84,7 @@ fn cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic>
     ))
 }
 
-fn or_nothing(finding: Diagnostic) -> Diagnostic {
+fn suggest_survives_nothing(finding: Diagnostic) -> Diagnostic {
     finding.help("or write `survives = \"nothing\"` if this is intended")
 }
 
@@ -91,7 +92,7 @@ fn or_nothing(finding: Diagnostic) -> Diagnostic {
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(spec: &str, more: &str) -> Vec<&'static str> {
+    fn check_extended(spec: &str, more: &str) -> Vec<&'static str> {
         rule_names(&format!("{spec}{more}"))
     }
 
@@ -104,12 +105,12 @@ mod tests {
         let without = passes.replace("replicas = [\"cache-b\", \"cache-c\"]\n", "");
         let (without, _) = without.split_once("\n[redis.sessions.nodes").unwrap();
         assert_eq!(rule_names(without), FOUND);
-        assert_eq!(of(without, "survives = \"nothing\"\n"), NONE);
-        assert_eq!(of(without, "survives = \"host\"\n"), ["does-not-survive"]);
+        assert_eq!(check_extended(without, "survives = \"nothing\"\n"), NONE);
+        assert_eq!(check_extended(without, "survives = \"host\"\n"), ["does-not-survive"]);
         assert_eq!(rule_names(&fails.replace("priority = 0", "priority = 1")), NONE);
         assert_eq!(rule_names(&fails.replace("priority = 0", "priority = \"none\"")), ["invalid-value"]);
-        let unread = without.replace("initial-primary", "replicas = 3\ninitial-primary");
-        assert_eq!(rule_names(&unread), ["wrong-type"]);
+        let invalid = without.replace("initial-primary", "replicas = 3\ninitial-primary");
+        assert_eq!(rule_names(&invalid), ["wrong-type"]);
     }
 
     #[test]
@@ -123,7 +124,7 @@ mod tests {
         };
         assert_eq!(cluster(""), NONE);
         assert_eq!(cluster("config.cluster-replica-no-failover = true\n"), FOUND);
-        // One node is a replica, another leads.
+        // `a-6379` is a primary, and `a-6380` a replica.
         assert_eq!(cluster("nodes.a-6379.config.cluster-replica-no-failover = true\n"), NONE);
         assert_eq!(cluster("nodes.a-6380.config.cluster-replica-no-failover = true\n"), FOUND);
     }

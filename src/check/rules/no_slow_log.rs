@@ -1,4 +1,4 @@
-//! The rule `no-slow-log`.
+//! Detects a slow log that is disabled, keeps no entries, or records every command.
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
@@ -13,32 +13,34 @@ const LENGTH: &str = "slowlog-max-len";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), useless) {
-            findings.extend(finding(place, &nodes).map(|finding| finding.of(&deployment.name)));
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), offending_span) {
+            findings.extend(finding(span, &nodes).map(|finding| finding.of(&deployment.name)));
         }
     }
 }
 
-/// The place of a setting that keeps slow commands out of the log, or buries them.
-fn useless(running: &Running<'_>) -> Option<Span> {
+/// The span of a setting that keeps slow commands out of the log, or buries them.
+fn offending_span(running: &Running<'_>) -> Option<Span> {
     let threshold =
-        running.place(THRESHOLD).filter(|_| running.number(THRESHOLD).is_some_and(|least| least <= 0));
+        running.place(THRESHOLD).filter(|_| running.number(THRESHOLD).is_some_and(|micros| micros <= 0));
     threshold.or_else(|| running.place(LENGTH).filter(|_| running.number(LENGTH) == Some(0)))
 }
 
-fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
+fn finding(span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
     let running = nodes.first()?;
-    let whose = describe_nodes(nodes);
-    let (name, title, usual) = match running.number(THRESHOLD)? {
-        0 => {
-            (THRESHOLD, format!("the slow log of {whose} records every command, not only slow ones"), 10_000)
-        }
-        least if least < 0 => (THRESHOLD, format!("the slow log of {whose} is off"), 10_000),
-        _ => (LENGTH, format!("the slow log of {whose} keeps no entries"), 128),
+    let subject = describe_nodes(nodes);
+    let (name, title, default) = match running.number(THRESHOLD)? {
+        0 => (
+            THRESHOLD,
+            format!("the slow log of {subject} records every command, not only slow ones"),
+            10_000,
+        ),
+        micros if micros < 0 => (THRESHOLD, format!("the slow log of {subject} is off"), 10_000),
+        _ => (LENGTH, format!("the slow log of {subject} keeps no entries"), 128),
     };
     let setting = running.setting(name)?;
-    let finding = Diagnostic::new(RULE, place, title)
-        .suggest_at(setting.value_span, "use the default", &setting.name, usual)
+    let finding = Diagnostic::new(RULE, span, title)
+        .suggest_at(setting.value_span, "use the default", &setting.name, default)
         .note("the slow log shows which commands block the server");
     Some(finding)
 }
@@ -47,7 +49,7 @@ fn finding(place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
 mod tests {
     use crate::testing::rule_names;
 
-    fn codes(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
+    fn check_config(engine: &str, version: &str, config: &str) -> Vec<&'static str> {
         let spec = super::RULE.failing().spec.replace("slowlog-log-slower-than = -1", config);
         rule_names(
             &spec.replace("redis.", &format!("{engine}.")).replace("\"7.2\"", &format!("\"{version}\"")),
@@ -55,17 +57,17 @@ mod tests {
     }
 
     #[test]
-    fn off_empty_and_everything() {
+    fn disabled_empty_and_unfiltered_logs_are_reported() {
         for config in ["slowlog-log-slower-than = -1", "slowlog-log-slower-than = 0", "slowlog-max-len = 0"] {
-            assert_eq!(codes("redis", "7.2", config), ["no-slow-log"], "{config}");
-            assert_eq!(codes("valkey", "8.0", config), ["no-slow-log"], "{config}");
+            assert_eq!(check_config("redis", "7.2", config), ["no-slow-log"], "{config}");
+            assert_eq!(check_config("valkey", "8.0", config), ["no-slow-log"], "{config}");
         }
-        assert_eq!(codes("redis", "6.0", "slowlog-log-slower-than = 1"), [""; 0]);
+        assert_eq!(check_config("redis", "6.0", "slowlog-log-slower-than = 1"), [""; 0]);
     }
 
     #[test]
     fn valkey_has_new_names() {
-        assert_eq!(codes("valkey", "8.1", "commandlog-execution-slower-than = -1"), ["no-slow-log"]);
-        assert_eq!(codes("valkey", "9.1", "commandlog-slow-execution-max-len = 0"), ["no-slow-log"]);
+        assert_eq!(check_config("valkey", "8.1", "commandlog-execution-slower-than = -1"), ["no-slow-log"]);
+        assert_eq!(check_config("valkey", "9.1", "commandlog-slow-execution-max-len = 0"), ["no-slow-log"]);
     }
 }

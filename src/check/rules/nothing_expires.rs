@@ -1,4 +1,4 @@
-//! The rule `nothing-expires`.
+//! Detects a `volatile-*` eviction policy when no ACL user is allowed to set a TTL.
 
 use crate::check::access::{default_user, has_invalid_auth_settings, has_unmanaged_users};
 use crate::check::nodes::{describe_nodes, group_by_span};
@@ -11,7 +11,7 @@ rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, need
 
 const POLICY: &str = "maxmemory-policy";
 /// Commands that set the TTL of a key.
-const GIVING: [&str; 10] = [
+const TTL_COMMANDS: [&str; 10] = [
     "set",
     "setex",
     "psetex",
@@ -27,10 +27,10 @@ const GIVING: [&str; 10] = [
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
-        if may_expire(deployment) {
+        if may_set_ttl(deployment) {
             continue;
         }
-        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), volatile) {
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), volatile_policy_span) {
             let Some(policy) = nodes.first().and_then(|running| running.word(POLICY)) else {
                 continue;
             };
@@ -39,7 +39,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 describe_nodes(&nodes)
             );
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .related(users, "the first of the users")
                     .help("add `+expire` to the users who write keys, or use an `allkeys-…` policy")
                     .note("once the server is full, every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
@@ -49,25 +49,25 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-/// The place of a policy that only evicts keys with a TTL, if the server has a limit.
-fn volatile(running: &Running<'_>) -> Option<Span> {
+/// The span of a policy that only evicts keys with a TTL, if the server has a limit.
+fn volatile_policy_span(running: &Running<'_>) -> Option<Span> {
     let limited = running.number("maxmemory").is_some_and(|bytes| bytes > 0);
     let policy = running.word(POLICY)?;
     running.place(POLICY).filter(|_| limited && policy.starts_with("volatile-"))
 }
 
-/// Whether any user can set a TTL, or could: the commands of modules and users set up by hand are not known.
-fn may_expire(deployment: &Deployment) -> bool {
+/// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.
+fn may_set_ttl(deployment: &Deployment) -> bool {
     let modules = deployment.target.build.modules != Modules::NONE;
-    let by_hand = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let unread = deployment.users.iter().any(|user| !user.complete);
-    let may = || {
+    let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
+    let incomplete = deployment.users.iter().any(|user| !user.complete);
+    let is_allowed = || {
         deployment.users.iter().any(|user| {
-            let rights = deployment.rights(user);
-            rights.enabled && GIVING.iter().any(|command| rights.may(command, None))
+            let permissions = deployment.rights(user);
+            permissions.enabled && TTL_COMMANDS.iter().any(|command| permissions.may(command, None))
         })
     };
-    modules || by_hand || unread || default_user(deployment).is_none() || may()
+    modules || unmanaged_users || incomplete || default_user(deployment).is_none() || is_allowed()
 }
 
 #[cfg(test)]
@@ -76,25 +76,25 @@ mod tests {
 
     const FOUND: [&str; 1] = ["nothing-expires"];
 
-    fn with(rules: &str, more: &str) -> Vec<&'static str> {
+    fn check_acl(rules: &str, more: &str) -> Vec<&'static str> {
         let spec = super::RULE.failing().spec.replace("~cart:* +@hash +@connection -@dangerous", rules);
         rule_names(&format!("{spec}{more}"))
     }
 
     #[test]
     fn any_command_that_sets_a_ttl_is_enough() {
-        assert_eq!(with("~* +@hash +@list", ""), FOUND);
-        assert_eq!(with("~* +@all -@string -@keyspace -@dangerous", ""), FOUND);
-        for giving in ["+set", "+@string", "+expire", "+@all", "+getex", "+@write"] {
-            assert_eq!(with(&format!("~* +@hash {giving} -@dangerous"), ""), [""; 0], "{giving}");
+        assert_eq!(check_acl("~* +@hash +@list", ""), FOUND);
+        assert_eq!(check_acl("~* +@all -@string -@keyspace -@dangerous", ""), FOUND);
+        for rule in ["+set", "+@string", "+expire", "+@all", "+getex", "+@write"] {
+            assert_eq!(check_acl(&format!("~* +@hash {rule} -@dangerous"), ""), [""; 0], "{rule}");
         }
     }
 
     #[test]
     fn one_user_is_enough_if_it_can_log_in() {
         let other = "[redis.carts.users.other]\npasswords = { env = \"P\" }\nrules = \"~* +set\"\n";
-        assert_eq!(with("~* +@hash", other), [""; 0]);
-        assert_eq!(with("~* +@hash", &format!("{other}enabled = false\n")), FOUND);
+        assert_eq!(check_acl("~* +@hash", other), [""; 0]);
+        assert_eq!(check_acl("~* +@hash", &format!("{other}enabled = false\n")), FOUND);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The rule `open-cluster-bus`.
+//! Detects cluster nodes that refuse to start because their bus port is in protected mode and has no TLS.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -18,10 +18,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 && servers.on(node).value(SETTING) == Some(&Value::Bool(true))
         };
         let Some(node) = deployment.nodes.iter().find(refuses) else { continue };
-        let place = servers.on(node).setting(SETTING).and_then(|setting| setting.origin.span());
+        let span = servers.on(node).setting(SETTING).and_then(|setting| setting.origin.span());
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
-        let finding = Diagnostic::new(RULE, place.unwrap_or(servers.version_span), title)
+        let finding = Diagnostic::new(RULE, span.unwrap_or(servers.version_span), title)
             .help(if model.has_spec {
                 "declare a `tls` table: nodes then use TLS among themselves"
             } else {

@@ -1,4 +1,4 @@
-//! The rule `open-memcached`.
+//! Detects a memcached that anyone on its network can use without authentication.
 
 use crate::check::access::Reach;
 use crate::check::memcached::MemcachedServer;
@@ -38,20 +38,20 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn once_for_all_servers_and_never_on_loopback() {
-        let of = |address: &str| {
+    fn reported_once_per_deployment_and_never_on_loopback() {
+        let check = |address: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
                  version = \"1.6.38\"\nhosts = [\"a\", \"a\"]\nlints.open-memcached = \"warn\"\n"
             ))
         };
-        assert_eq!(of("10.0.0.1"), ["open-memcached"]);
-        assert_eq!(of("127.0.0.1"), [""; 0]);
+        assert_eq!(check("10.0.0.1"), ["open-memcached"]);
+        assert_eq!(check("127.0.0.1"), [""; 0]);
     }
 
     #[test]
-    fn certificates_protect_no_address_without_tls() {
-        let of = |listen: &str| {
+    fn client_certificates_do_not_protect_notls_listeners() {
+        let check = |listen: &str| {
             let config = format!(
                 "listen = {{ override = \"10.0.1.11,{listen}\" }}\nenable-ssl = true\nssl_verify_mode = 2\n\
                  ssl_chain_cert = \"/c\"\nssl_key = \"/k\""
@@ -59,7 +59,7 @@ mod tests {
             let spec = super::RULE.passing().spec.replace("auth-file = \"/etc/memcached.auth\"", &config);
             rule_names(&spec.replace("hosts = [\"cache-a\"]", "hosts = [\"cache-a\"]\nbuild.tls = true"))
         };
-        assert_eq!(of("notls:127.0.0.1:11212"), [""; 0]);
-        assert_eq!(of("notls:10.0.1.11:11212"), ["open-memcached"]);
+        assert_eq!(check("notls:127.0.0.1:11212"), [""; 0]);
+        assert_eq!(check("notls:10.0.1.11:11212"), ["open-memcached"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `open-sentinels`.
+//! Detects sentinels that other hosts can reach and control without authentication.
 
 use crate::check::access::{Reach, reach};
 use crate::check::rule;
@@ -8,18 +8,21 @@ use crate::model::{Model, Origin};
 rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    const BY_HAND: [&str; 3] = ["requirepass", "user", "aclfile"];
+    const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
     for set in &model.sentinels {
-        if set.tls.is_some() || BY_HAND.iter().any(|name| set.invalid.contains(*name)) {
+        if set.tls.is_some() || AUTH_DIRECTIVES.iter().any(|name| set.invalid.contains(*name)) {
             continue;
         }
-        let asks = |node: &crate::model::Node| {
-            // With an observer, the sentinels still let in everyone else.
-            let by_hand = |setting: &&crate::model::Setting| !matches!(setting.origin, Origin::Derived(..));
-            set.settings(node).filter(by_hand).any(|setting| BY_HAND.contains(&setting.name.as_str()))
+        let requires_auth = |node: &crate::model::Node| {
+            // The ACL file derived for an observer leaves the default user open.
+            let is_explicit =
+                |setting: &&crate::model::Setting| !matches!(setting.origin, Origin::Derived(..));
+            set.settings(node)
+                .filter(is_explicit)
+                .any(|setting| AUTH_DIRECTIVES.contains(&setting.name.as_str()))
         };
         let open = set.nodes.iter().find(|node| {
-            reach(model, &set.shared, node).is_some_and(|reach| reach > Reach::Host) && !asks(node)
+            reach(model, &set.shared, node).is_some_and(|reach| reach > Reach::Host) && !requires_auth(node)
         });
         let Some(node) = open else { continue };
         let name = &set.name.value;
@@ -40,10 +43,10 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default_and_silent_on_one_host() {
-        let asked = &super::RULE.failing().spec;
-        assert_eq!(rule_names(&asked.replace("open-sentinels = \"warn\"", "")), [""; 0]);
-        assert_eq!(rule_names(&asked.replace("10.0.", "127.0.")), [""; 0]);
+        let spec = &super::RULE.failing().spec;
+        assert_eq!(rule_names(&spec.replace("open-sentinels = \"warn\"", "")), [""; 0]);
+        assert_eq!(rule_names(&spec.replace("10.0.", "127.0.")), [""; 0]);
         let observer = "[sentinels.main]\nobserver = { user = \"drift\", password = { env = \"O\" } }\n";
-        assert_eq!(rule_names(&asked.replace("[sentinels.main]\n", observer)), ["open-sentinels"]);
+        assert_eq!(rule_names(&spec.replace("[sentinels.main]\n", observer)), ["open-sentinels"]);
     }
 }

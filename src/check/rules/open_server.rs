@@ -1,4 +1,4 @@
-//! The rule `open-server`.
+//! Detects a Redis or Valkey server that other hosts can use without a password or client certificate.
 
 use crate::check::access::{
     Authentication, DEFAULT_USER, Reach, authentication, default_user, has_invalid_auth_settings,
@@ -12,17 +12,17 @@ rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs:
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(open(model, deployment));
+        findings.extend(check_deployment(model, deployment));
     }
 }
 
-fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let is_tls_known =
         !["port", "tls-port", "tls-auth-clients"].iter().any(|name| deployment.invalid.contains(*name));
     let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.rights(user)));
     // In a build with TLS, the server might require certificates.
-    let lost_tls = deployment.spec.tls.is_some() && deployment.tls.is_none();
-    if harmless || !is_tls_known || lost_tls {
+    let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
+    if harmless || !is_tls_known || tls_unsupported {
         return None;
     }
     let is_open = |node: &&Node| {
@@ -30,11 +30,11 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
             && !is_protected(deployment, node)
             && !requires_client_certificate(deployment, node)
     };
-    let reached = deployment.nodes.iter().filter(is_open).filter_map(|node| {
+    let reachable = deployment.nodes.iter().filter(is_open).filter_map(|node| {
         let reach = reach(model, &deployment.shared, node)?;
         (reach > Reach::Host).then_some((reach, node))
     });
-    let (reach, node) = reached.max_by_key(|(reach, _)| *reach)?;
+    let (reach, node) = reachable.max_by_key(|(reach, _)| *reach)?;
     let name = &deployment.name.value;
     let title = if reach == Reach::Internet {
         format!("`{name}` is open to the internet without a password")
@@ -42,11 +42,11 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         format!("anyone who can reach `{name}` can use it without a password")
     };
     let host = model.host(node.host);
-    let (place, label, note) = because(deployment, node);
-    let mut finding = Diagnostic::new(RULE, place, title)
+    let (span, label, note) = cause(deployment, node);
+    let mut finding = Diagnostic::new(RULE, span, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
-        .help(closing(model, deployment))
+        .help(auth_help(model, deployment))
         .note(note);
     if reach == Reach::Internet {
         finding.level = Level::Error;
@@ -55,7 +55,7 @@ fn open(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
 }
 
 /// How to require credentials.
-fn closing(model: &Model, deployment: &Deployment) -> &'static str {
+fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
     if !model.has_spec {
         "set `requirepass`, or let it listen only where trusted clients are (`bind`)"
     } else if deployment.spec.users.declares(DEFAULT_USER) {
@@ -67,11 +67,13 @@ fn closing(model: &Model, deployment: &Deployment) -> &'static str {
     }
 }
 
-/// Why protected mode does not help: the place, a label for it, and a note.
-fn because(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
+/// Why protected mode does not help: the span, a label for it, and a note.
+fn cause(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static str) {
     let protected = deployment.setting(node, "protected-mode");
-    let off = protected.filter(|_| off(deployment, node)).and_then(|setting| setting.origin.span());
-    match (off, default_user(deployment).filter(|_| deployment.spec.users.declares(DEFAULT_USER))) {
+    let disabled_span = protected
+        .filter(|_| protected_mode_disabled(deployment, node))
+        .and_then(|setting| setting.origin.span());
+    match (disabled_span, default_user(deployment).filter(|_| deployment.spec.users.declares(DEFAULT_USER))) {
         (_, Some(user)) => (
             user.name.span,
             "it needs no password, and can do more than show the server's state",
@@ -90,7 +92,7 @@ fn because(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'stati
     }
 }
 
-fn off(deployment: &Deployment, node: &Node) -> bool {
+fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
     use crate::model::Assigned;
     use crate::servers::value::Value;
 
@@ -114,27 +116,27 @@ mod tests {
         )
     }
 
-    fn of(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+    fn check_on_address(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
         rule_names(&spec(version, address, rest))
     }
 
     #[test]
     fn protected_mode_helps_from_7_0_on() {
         for version in ["6.0", "6.2"] {
-            assert_eq!(of(version, "10.0.0.1", ""), OPEN);
-            assert_eq!(of(version, "127.0.0.1", ""), NONE);
+            assert_eq!(check_on_address(version, "10.0.0.1", ""), OPEN);
+            assert_eq!(check_on_address(version, "127.0.0.1", ""), NONE);
         }
         for version in ["7.0", "7.2", "8.0"] {
-            assert_eq!(of(version, "10.0.0.1", ""), ["clients-locked-out"]);
-            assert_eq!(of(version, "10.0.0.1", OFF), OPEN);
-            assert_eq!(of(version, "cache.internal", OFF), OPEN);
-            assert_eq!(of(version, "127.0.0.1", OFF), NONE);
-            assert_eq!(of(version, "localhost", OFF), NONE);
+            assert_eq!(check_on_address(version, "10.0.0.1", ""), ["clients-locked-out"]);
+            assert_eq!(check_on_address(version, "10.0.0.1", OFF), OPEN);
+            assert_eq!(check_on_address(version, "cache.internal", OFF), OPEN);
+            assert_eq!(check_on_address(version, "127.0.0.1", OFF), NONE);
+            assert_eq!(check_on_address(version, "localhost", OFF), NONE);
         }
         let everywhere = format!("{OFF}config.bind = {{ override = \"*\" }}\n");
-        assert_eq!(of("7.2", "127.0.0.1", &everywhere), OPEN);
+        assert_eq!(check_on_address("7.2", "127.0.0.1", &everywhere), OPEN);
         let loopback = format!("{OFF}config.bind = {{ override = \"127.0.0.1 -::1\" }}\n");
-        assert_eq!(of("7.2", "10.0.0.1", &loopback), NONE);
+        assert_eq!(check_on_address("7.2", "10.0.0.1", &loopback), NONE);
     }
 
     #[test]
@@ -152,7 +154,7 @@ mod tests {
             "config.aclfile = \"/etc/users.acl\"\n",
             "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n",
         ] {
-            assert_eq!(of("7.2", "10.0.0.1", &format!("{OFF}{closed}")), NONE, "{closed}");
+            assert_eq!(check_on_address("7.2", "10.0.0.1", &format!("{OFF}{closed}")), NONE, "{closed}");
         }
         for open in [
             "users.default = { rules = \"nopass ~* +@read\" }\n",
@@ -160,7 +162,7 @@ mod tests {
             "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\", auth-clients = \"optional\" }\n",
             "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\", port = 6380 }\n",
         ] {
-            assert_eq!(of("7.2", "10.0.0.1", &format!("{OFF}{open}")), OPEN, "{open}");
+            assert_eq!(check_on_address("7.2", "10.0.0.1", &format!("{OFF}{open}")), OPEN, "{open}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `open-udp`.
+//! Detects a memcached UDP port that other hosts can reach, and abuse for amplification attacks.
 
 use crate::check::access::Reach;
 use crate::check::memcached::MemcachedServer;
@@ -10,18 +10,18 @@ rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: S
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((port, place)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
+        let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;
         };
         let Some(reach) = server.reach(model).filter(|reach| *reach > Reach::Host) else { continue };
-        // With these it does not start, which another rule reports.
-        let excluded = server.facts("udp-port").map_or(&[][..], |facts| facts.conflicts);
-        if excluded.iter().any(|other| server.option(other).is_some()) {
+        // With a conflicting option memcached does not start, which `contradictory-settings` reports.
+        let conflicts = server.facts("udp-port").map_or(&[][..], |facts| facts.conflicts);
+        if conflicts.iter().any(|other| server.option(other).is_some()) {
             continue;
         }
         let clients = if reach == Reach::Internet { "the internet" } else { "other hosts" };
         let title = format!("`{}` answers UDP requests from {clients} on port {port}", server.name());
-        let mut finding = Diagnostic::new(RULE, place, title)
+        let mut finding = Diagnostic::new(RULE, span, title)
             .help("remove `udp-port`")
             .note("attackers can direct answers ten thousand times as large as the request at a forged address, and UDP has no logins")
             .of(server.name());
@@ -37,7 +37,7 @@ mod tests {
     use crate::diagnostic::Level;
     use crate::testing::diagnose;
 
-    fn found(address: &str, config: &str) -> Vec<(&'static str, Level)> {
+    fn rules_and_levels(address: &str, config: &str) -> Vec<(&'static str, Level)> {
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
              version = \"1.6.38\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
@@ -47,17 +47,17 @@ mod tests {
 
     #[test]
     fn only_ports_that_other_hosts_reach_are_reported() {
-        assert_eq!(found("10.0.0.1", "udp-port = 1"), [("open-udp", Level::Warning)]);
-        assert_eq!(found("10.0.0.1", "udp-port = 0"), []);
-        assert_eq!(found("127.0.0.1", "udp-port = 1"), []);
-        assert_eq!(found("10.0.0.1", "udp-port = 1\nlisten = { override = \"127.0.0.1\" }"), []);
-        assert!(found("8.8.4.4", "udp-port = 1").contains(&("open-udp", Level::Error)));
+        assert_eq!(rules_and_levels("10.0.0.1", "udp-port = 1"), [("open-udp", Level::Warning)]);
+        assert_eq!(rules_and_levels("10.0.0.1", "udp-port = 0"), []);
+        assert_eq!(rules_and_levels("127.0.0.1", "udp-port = 1"), []);
+        assert_eq!(rules_and_levels("10.0.0.1", "udp-port = 1\nlisten = { override = \"127.0.0.1\" }"), []);
+        assert!(rules_and_levels("8.8.4.4", "udp-port = 1").contains(&("open-udp", Level::Error)));
     }
 
     #[test]
     fn logins_and_udp_exclude_each_other() {
         let both = "udp-port = 1\nauth-file = \"/etc/memcached.auth\"";
-        assert_eq!(found("10.0.0.1", both), [("contradictory-settings", Level::Error)]);
-        assert_eq!(found("10.0.0.1", &both.replace("= 1", "= 0")), []);
+        assert_eq!(rules_and_levels("10.0.0.1", both), [("contradictory-settings", Level::Error)]);
+        assert_eq!(rules_and_levels("10.0.0.1", &both.replace("= 1", "= 0")), []);
     }
 }

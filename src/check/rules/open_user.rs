@@ -1,4 +1,4 @@
-//! The rule `open-user`.
+//! Detects a `nopass` ACL user, other than `default`, that other hosts can log in as.
 
 use crate::check::access::{
     DEFAULT_USER, Reach, format_acl_rule, has_invalid_auth_settings, is_harmless, is_passwordless,
@@ -13,18 +13,18 @@ rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: S
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let reached = deployment.nodes.iter().any(|node| {
-            let beyond = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
-            beyond && !requires_client_certificate(deployment, node)
+        let reachable = deployment.nodes.iter().any(|node| {
+            let is_remote = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
+            is_remote && !requires_client_certificate(deployment, node)
         });
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        if reached {
-            findings.extend(declared.filter_map(|user| open(model, deployment, user)));
+        if reachable {
+            findings.extend(declared.filter_map(|user| check_user(model, deployment, user)));
         }
     }
 }
 
-fn open(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
     if name == DEFAULT_USER || !is_passwordless(deployment, user) || is_harmless(deployment.rights(user)) {
         return None;
@@ -44,7 +44,7 @@ fn open(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnosti
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(address: &str, rest: &str, rules: &str) -> Vec<&'static str> {
+    fn check_acl(address: &str, rest: &str, rules: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{rest}\n\
@@ -53,14 +53,14 @@ mod tests {
     }
 
     #[test]
-    fn rights_and_reach_decide() {
+    fn only_reachable_users_with_data_access_are_reported() {
         let none: [&str; 0] = [];
-        assert_eq!(of("10.0.0.1", "", "nopass ~* +get"), ["open-user"]);
-        assert_eq!(of("10.0.0.1", "", "nopass +publish &*"), ["open-user"]);
-        assert_eq!(of("10.0.0.1", "", "nopass +ping +info +cluster|info"), none);
-        assert_eq!(of("10.0.0.1", "", "off nopass ~* +get"), none);
-        assert_eq!(of("127.0.0.1", "", "nopass ~* +get"), none);
+        assert_eq!(check_acl("10.0.0.1", "", "nopass ~* +get"), ["open-user"]);
+        assert_eq!(check_acl("10.0.0.1", "", "nopass +publish &*"), ["open-user"]);
+        assert_eq!(check_acl("10.0.0.1", "", "nopass +ping +info +cluster|info"), none);
+        assert_eq!(check_acl("10.0.0.1", "", "off nopass ~* +get"), none);
+        assert_eq!(check_acl("127.0.0.1", "", "nopass ~* +get"), none);
         let tls = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }";
-        assert_eq!(of("10.0.0.1", tls, "nopass ~* +get"), none);
+        assert_eq!(check_acl("10.0.0.1", tls, "nopass ~* +get"), none);
     }
 }

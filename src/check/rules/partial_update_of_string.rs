@@ -1,4 +1,4 @@
-//! The rule `partial-update-of-string`.
+//! Detects a string keyspace with partial updates, each of which rewrites the whole value.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};

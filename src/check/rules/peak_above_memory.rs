@@ -1,8 +1,9 @@
-//! The rule `peak-above-memory`.
+//! Detects a machine whose servers fit by their limits, but not with allocator overhead, buffers and copy-on-write
+//! during a save.
 
 use std::collections::BTreeSet;
 
-use super::memory_overcommitted::{about, group_identical, is_overcommitted};
+use super::memory_overcommitted::{group_identical, is_overcommitted, machine_diagnostic};
 use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostics, listed};
@@ -13,25 +14,25 @@ rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, ne
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let all = |_: MemoryUse| true;
-    let over = footprints(model).into_iter().filter(|footprint| {
+    let exceeded = footprints(model).into_iter().filter(|footprint| {
         let peak = footprint.sum(all) > footprint.memory.value;
         peak && footprint.unlimited.is_empty() && !is_overcommitted(footprint)
     });
-    for (footprint, others) in group_identical(over.collect()) {
+    for (footprint, others) in group_identical(exceeded.collect()) {
         let host = &model.host(footprint.host).name.value;
-        let (has, takes) = (footprint.memory.value, footprint.sum(all));
+        let (available, needed) = (footprint.memory.value, footprint.sum(all));
         let title = format!(
             "`{host}` has {} of memory, but its servers may need {} when they are full and save",
-            rounded(has),
-            rounded(takes)
+            rounded(available),
+            rounded(needed)
         );
-        let mut finding = about(model, RULE, &footprint, &others, title)
+        let mut finding = machine_diagnostic(model, RULE, &footprint, &others, title)
             .help(format!(
                 "lower `maxmemory` by {} in total, or move a server to another machine",
-                rounded(takes - has)
+                rounded(needed - available)
             ))
             .note(format!("what counts:\n{}", footprint.table(all)));
-        let unknown = without_rate(&footprint);
+        let unknown = without_write_rate(&footprint);
         if !unknown.is_empty() {
             let note = format!(
                 "`write-rate` of {} is not declared, so this assumes that a save copies a quarter of the data",
@@ -44,7 +45,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// The deployments that do not declare their write rate.
-fn without_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
+fn without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str> {
     let guessed = footprint.items.iter().filter(|item| item.kind == MemoryUse::AssumedCopyOnWrite);
     let owners: BTreeSet<&str> = guessed.map(|item| item.owner).collect();
     owners.into_iter().collect()
@@ -56,7 +57,7 @@ mod tests {
 
     const NONE: [&str; 0] = [];
 
-    fn on(memory: &str, deployment: &str) -> String {
+    fn spec(memory: &str, deployment: &str) -> String {
         format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\", memory = \"{memory}\" }}\n[redis.s]\n\
              version = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{deployment}"
@@ -65,25 +66,28 @@ mod tests {
 
     #[test]
     fn a_server_that_never_forks_needs_no_room_for_copies() {
-        let pure = "config = { maxmemory = \"7gb\", save = [] }\n";
+        let never_saves = "config = { maxmemory = \"7gb\", save = [] }\n";
         let saves = "config = { maxmemory = \"7gb\" }\n";
-        assert_eq!(rule_names(&on("8gb", pure)), NONE);
-        assert_eq!(rule_names(&on("8gb", saves)), ["peak-above-memory"]);
-        assert_eq!(rule_names(&on("8gb", &format!("write-rate = 0\n{saves}"))), NONE);
-        assert_eq!(rule_names(&on("8gb", &format!("write-rate = \"20mb\"\n{saves}"))), ["peak-above-memory"]);
+        assert_eq!(rule_names(&spec("8gb", never_saves)), NONE);
+        assert_eq!(rule_names(&spec("8gb", saves)), ["peak-above-memory"]);
+        assert_eq!(rule_names(&spec("8gb", &format!("write-rate = 0\n{saves}"))), NONE);
+        assert_eq!(
+            rule_names(&spec("8gb", &format!("write-rate = \"20mb\"\n{saves}"))),
+            ["peak-above-memory"]
+        );
     }
 
     #[test]
     fn nothing_is_reported_if_a_server_has_no_limit() {
         let other = "[redis.t]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
-        let spec = on("8gb", &format!("config = {{ maxmemory = \"7gb\" }}\n{other}"));
+        let spec = spec("8gb", &format!("config = {{ maxmemory = \"7gb\" }}\n{other}"));
         assert_eq!(rule_names(&spec), NONE);
         // The other limits alone exceed the memory.
         assert_eq!(rule_names(&spec.replace("7gb", "9gb")), ["memory-overcommitted"]);
     }
 
     #[test]
-    fn the_terms_are_a_table() {
+    fn the_note_has_a_table_of_memory_terms() {
         let findings = diagnose(&super::RULE.failing().spec);
         assert_eq!(
             findings[0].notes[0],

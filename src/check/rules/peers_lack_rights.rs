@@ -1,4 +1,4 @@
-//! The rule `peers-lack-rights`.
+//! Detects replicas and sentinels that log in as a user who is missing, disabled or lacks the permissions they need.
 
 use super::undone_rule;
 use crate::check::access::{
@@ -15,13 +15,13 @@ use crate::servers::value::Value;
 rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, needs: Topology);
 
 /// A command that a peer needs, with its subcommand.
-type Need = (&'static str, Option<&'static str>);
+type RequiredCommand = (&'static str, Option<&'static str>);
 
 /// Without any of these, replication does not work, or sentinels do not find the replicas.
-const REPLICA: [Need; 2] = [("psync", None), ("replconf", None)];
+const REPLICA_COMMANDS: [RequiredCommand; 2] = [("psync", None), ("replconf", None)];
 
 /// Without any of these, sentinels do not find the servers or each other, or cannot fail over.
-const SENTINEL: [Need; 8] = [
+const SENTINEL_COMMANDS: [RequiredCommand; 8] = [
     ("info", None),
     ("ping", None),
     ("publish", None),
@@ -33,30 +33,30 @@ const SENTINEL: [Need; 8] = [
 ];
 
 /// The channel on which the sentinels of a primary find each other (sentinel.c).
-const HELLO: &str = "__sentinel__:hello";
+const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
 /// Replicas or sentinels that log in to the servers of a deployment.
-struct Peer<'m> {
-    /// With the verb: "the replicas of `s` log".
-    who: String,
+struct PeerLogin<'m> {
+    /// The start of a message, including its verb: "the replicas of `s` log".
+    subject: String,
     /// The user they log in as, and where it is set.
     user: At<&'m str>,
-    needs: &'static [Need],
-    hello: bool,
-    /// How to let cachewright add the rights.
+    needs: &'static [RequiredCommand],
+    needs_hello_channel: bool,
+    /// How to let cachewright add the permissions.
     help: String,
 }
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(peers(model, deployment).filter_map(|peer| lacks(deployment, &peer)));
+        findings.extend(peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
     }
 }
 
 /// The peers that log in to the servers of a deployment, as far as their users are known.
-fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = Peer<'m>> {
-    let by_hand = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let known = !matches!(deployment.topology, Topology::Standalone) && !by_hand;
+fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
+    let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
+    let known = !matches!(deployment.topology, Topology::Standalone) && !unmanaged_users;
     let both = known.then(|| [replicas(deployment), sentinels(model, deployment)]);
     both.into_iter().flatten().flatten()
 }
@@ -64,22 +64,24 @@ fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item
 /// Whether this rule reports that a user lacks a command that one of its rules allows and a later one revokes.
 pub(super) fn is_reported(model: &Model, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
     let AclRule::Command { allow: true, name, sub } = rule else { return false };
-    let rights = deployment.rights(user);
-    let is_it = |(needed, needed_sub): &Need| {
-        name == needed && (sub.is_none() || sub.as_deref() == *needed_sub) && !rights.may(needed, *needed_sub)
+    let permissions = deployment.rights(user);
+    let is_revoked = |(needed, needed_sub): &RequiredCommand| {
+        name == needed
+            && (sub.is_none() || sub.as_deref() == *needed_sub)
+            && !permissions.may(needed, *needed_sub)
     };
-    let mut its = peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
-    rights.enabled && its.any(|peer| peer.needs.iter().any(is_it))
+    let mut logins = peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
+    permissions.enabled && logins.any(|peer| peer.needs.iter().any(is_revoked))
 }
 
-fn replicas(deployment: &Deployment) -> Option<Peer<'_>> {
+fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
     if deployment.nodes.len() < 2 || deployment.invalid.iter().any(|name| name.ends_with("user")) {
         return None;
     }
     let name = &deployment.name.value;
-    let written = |name: &str| deployment.nodes.iter().find_map(|node| deployment.setting(node, name));
-    let password = written("masterauth").or_else(|| written("primaryauth"))?;
-    let user = written("masteruser").or_else(|| written("primaryuser"));
+    let lookup = |name: &str| deployment.nodes.iter().find_map(|node| deployment.setting(node, name));
+    let password = lookup("masterauth").or_else(|| lookup("primaryauth"))?;
+    let user = lookup("masteruser").or_else(|| lookup("primaryuser"));
     let user = match user.map(|setting| (&setting.value, setting.origin.span())) {
         Some((Assigned::Value(Value::Text(text)), Some(span))) if !text.is_empty() => {
             At::new(std::str::from_utf8(text).ok()?, span)
@@ -87,36 +89,36 @@ fn replicas(deployment: &Deployment) -> Option<Peer<'_>> {
         Some((Assigned::Value(Value::Text(text)), _)) if !text.is_empty() => return None,
         _ => At::new(DEFAULT_USER, password.origin.span()?),
     };
-    Some(Peer {
-        who: format!("the replicas of `{name}` log"),
+    Some(PeerLogin {
+        subject: format!("the replicas of `{name}` log"),
         user,
-        needs: &REPLICA,
-        hello: false,
+        needs: &REPLICA_COMMANDS,
+        needs_hello_channel: false,
         help: "name it in `replication = { user = …, password = … }` and leave out its `rules`: cachewright adds them"
             .to_owned(),
     })
 }
 
-fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Peer<'m>> {
+fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLogin<'m>> {
     let Topology::Sentinel { watch, .. } = &deployment.topology else { return None };
     let set = model.sentinels.iter().find(|set| set.name.value == watch.set.value)?;
     if set.invalid.iter().any(|name| name.starts_with("auth")) {
         return None;
     }
-    let written = |option: &str| watch.settings.get(option);
-    let by_hand =
-        written("auth-user").and_then(|setting| Some(At::new(setting.text()?, setting.origin.span()?)));
-    let named = || {
+    let lookup = |option: &str| watch.settings.get(option);
+    let explicit =
+        lookup("auth-user").and_then(|setting| Some(At::new(setting.text()?, setting.origin.span()?)));
+    let from_auth = || {
         let auth = set.auth.as_ref()?;
         let default = At::new(DEFAULT_USER, auth.password.span);
         Some(auth.user.as_ref().map_or(default, |user| At::new(user.value.as_str(), user.span)))
     };
-    let password = || Some(At::new(DEFAULT_USER, written("auth-pass")?.origin.span()?));
-    Some(Peer {
-        who: format!("the sentinels `{}` log", set.name.value),
-        user: by_hand.or_else(named).or_else(password)?,
-        needs: &SENTINEL,
-        hello: true,
+    let password = || Some(At::new(DEFAULT_USER, lookup("auth-pass")?.origin.span()?));
+    Some(PeerLogin {
+        subject: format!("the sentinels `{}` log", set.name.value),
+        user: explicit.or_else(from_auth).or_else(password)?,
+        needs: &SENTINEL_COMMANDS,
+        needs_hello_channel: true,
         help: format!(
             "name it in `auth = {{ user = …, password = … }}` of `[sentinels.{}]` and leave out its `rules`: cachewright adds them",
             set.name.value
@@ -124,16 +126,16 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Peer<'m
     })
 }
 
-fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
-    let Peer { who, user: At { value: name, span }, needs, hello, help } = peer;
-    let finding = |title: String, place: Span, because: &str| {
+fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnostic> {
+    let PeerLogin { subject, user: At { value: name, span }, needs, needs_hello_channel, help } = peer;
+    let finding = |title: String, related: Span, label: &str| {
         let finding = Diagnostic::new(RULE, *span, title).of(&deployment.name);
-        if place == *span { finding } else { finding.related(place, because) }
+        if related == *span { finding } else { finding.related(related, label) }
     };
     let Some(user) = deployment.users.iter().find(|user| user.name.value == **name) else {
-        // The built-in default user has all rights.
+        // The built-in default user has all permissions.
         return (*name != DEFAULT_USER).then(|| {
-            let title = format!("{who} in as `{name}`, which does not exist");
+            let title = format!("{subject} in as `{name}`, which does not exist");
             finding(title, *span, "").help(help).note("the login fails: \"WRONGPASS …\"")
         });
     };
@@ -141,9 +143,9 @@ fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
     if !user.complete || (user.derived.is_some() && user.name.value == DEFAULT_USER) {
         return None;
     }
-    let rights = deployment.rights(user);
-    if !rights.enabled {
-        let title = format!("{who} in as `{name}`, which is disabled");
+    let permissions = deployment.rights(user);
+    if !permissions.enabled {
+        let title = format!("{subject} in as `{name}`, which is disabled");
         let declared = deployment.spec.users.get(name).and_then(|spec| Some(spec.value.enabled?.span));
         return Some(
             finding(title, declared.unwrap_or(user.name.span), "it is disabled here")
@@ -153,41 +155,50 @@ fn lacks(deployment: &Deployment, peer: &Peer<'_>) -> Option<Diagnostic> {
     }
     let mut missing: Vec<String> = needs
         .iter()
-        .filter(|(name, sub)| !rights.may(name, *sub))
+        .filter(|(name, sub)| !permissions.may(name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")))
         .collect();
-    if *hello && has_channels(deployment) && !has_hello(rights) {
-        missing.push(format!("&{HELLO}"));
+    if *needs_hello_channel && has_channels(deployment) && !allows_hello_channel(permissions) {
+        missing.push(format!("&{HELLO_CHANNEL}"));
     }
     if missing.is_empty() {
         return None;
     }
-    let title = format!("{who} in as `{name}`, which lacks {}", short_list(&missing));
-    let note = if *hello {
+    let title = format!("{subject} in as `{name}`, which lacks {}", short_list(&missing));
+    let note = if *needs_hello_channel {
         "servers start anyway, but there is no failover when you need it"
     } else {
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
     };
-    let undoing = undoing(deployment, user, needs);
-    let finding = match undoing {
-        Some(by) => finding(title, by.span, &format!("`{}` revokes them", format_acl_rule(&by.value))),
-        None => finding(title, rules_of(deployment, user), "these are its rights"),
+    let revoked_by = revoking_rule(deployment, user, needs);
+    let finding = match revoked_by {
+        Some(revoking) => {
+            finding(title, revoking.span, &format!("`{}` revokes them", format_acl_rule(&revoking.value)))
+        }
+        None => finding(title, rules_span(deployment, user), "these are its rights"),
     };
-    let place = if undoing.is_some() { "after that" } else { "to its rules" };
-    Some(finding.help(help).help(format!("or add `{}` {place}", missing.join(" "))).note(note))
+    let position = if revoked_by.is_some() { "after that" } else { "to its rules" };
+    Some(finding.help(help).help(format!("or add `{}` {position}", missing.join(" "))).note(note))
 }
 
 /// The rule that revokes a needed command which another rule allows.
-fn undoing<'m>(deployment: &Deployment, user: &'m User, needs: &[Need]) -> Option<&'m At<AclRule>> {
-    let gives = |rule: &AclRule| match rule {
+fn revoking_rule<'m>(
+    deployment: &Deployment,
+    user: &'m User,
+    needs: &[RequiredCommand],
+) -> Option<&'m At<AclRule>> {
+    let grants = |rule: &AclRule| match rule {
         AclRule::Command { allow: true, name, .. } => needs.iter().any(|(needed, _)| name == needed),
         _ => false,
     };
-    let at = (0..user.rules.len()).filter(|at| gives(&user.rules[*at].value));
-    at.filter_map(|at| undone_rule::undoes(deployment, user, at)).map(|by| &user.rules[by]).next()
+    let granting = (0..user.rules.len()).filter(|index| grants(&user.rules[*index].value));
+    granting
+        .filter_map(|index| undone_rule::cancelling_rule(deployment, user, index))
+        .map(|revoking| &user.rules[revoking])
+        .next()
 }
 
-fn rules_of(deployment: &Deployment, user: &User) -> Span {
+fn rules_span(deployment: &Deployment, user: &User) -> Span {
     let spec = deployment.spec.users.get(&user.name);
     spec.and_then(|spec| spec.value.rules.as_ref()).map_or(user.name.span, |rules| rules.span)
 }
@@ -198,16 +209,16 @@ fn has_channels(deployment: &Deployment) -> bool {
 }
 
 /// Whether the user has the channel of the sentinels. Patterns other than a prefix with a star are assumed to match.
-fn has_hello(rights: &Rights) -> bool {
+fn allows_hello_channel(permissions: &Rights) -> bool {
     let matches = |pattern: &Vec<u8>| {
         let text = String::from_utf8_lossy(pattern).into_owned();
         match text.strip_suffix('*') {
-            Some(start) if !start.contains(['*', '?', '[', '\\']) => HELLO.starts_with(start),
+            Some(prefix) if !prefix.contains(['*', '?', '[', '\\']) => HELLO_CHANNEL.starts_with(prefix),
             _ if text.contains(['*', '?', '[', '\\']) => true,
-            _ => text == HELLO,
+            _ => text == HELLO_CHANNEL,
         }
     };
-    rights.all().any(|access| access.all_channels || access.channels.iter().any(matches))
+    permissions.all().any(|access| access.all_channels || access.channels.iter().any(matches))
 }
 
 #[cfg(test)]
@@ -234,30 +245,30 @@ mod tests {
     }
 
     #[test]
-    fn derived_rights_are_enough() {
+    fn derived_permissions_are_enough() {
         assert_eq!(rule_names(&spec(AUTH, LOGIN, "")), NONE);
         assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}{}", user("app", "~* +get")), "")), NONE);
         assert_eq!(rule_names(&spec("", "", "")), NONE);
-        let one = "replication = { password = { env = \"R\" } }\n";
-        assert_eq!(rule_names(&spec("auth = { password = { env = \"R\" } }\n", one, "")), NONE);
+        let shared_password = "replication = { password = { env = \"R\" } }\n";
+        assert_eq!(rule_names(&spec("auth = { password = { env = \"R\" } }\n", shared_password, "")), NONE);
     }
 
     #[test]
-    fn users_by_hand_need_everything() {
-        let hand = "config.masteruser = \"hand\"\nconfig.masterauth = { env = \"U_hand\" }\n";
-        let of = |rules: &str| rule_names(&spec(AUTH, &format!("{hand}{}", user("hand", rules)), ""));
-        assert_eq!(of("+psync +replconf +ping"), NONE);
-        assert_eq!(of("+@all"), NONE);
-        assert_eq!(of("~* +@all -@dangerous"), LACKS);
-        assert_eq!(of("+psync +ping"), LACKS);
-        assert_eq!(rule_names(&spec(AUTH, &format!("{hand}{}", user("app", "~* +get")), "")), LACKS);
+    fn an_explicit_replication_user_needs_every_command() {
+        let explicit = "config.masteruser = \"hand\"\nconfig.masterauth = { env = \"U_hand\" }\n";
+        let check = |rules: &str| rule_names(&spec(AUTH, &format!("{explicit}{}", user("hand", rules)), ""));
+        assert_eq!(check("+psync +replconf +ping"), NONE);
+        assert_eq!(check("+@all"), NONE);
+        assert_eq!(check("~* +@all -@dangerous"), LACKS);
+        assert_eq!(check("+psync +ping"), LACKS);
+        assert_eq!(rule_names(&spec(AUTH, &format!("{explicit}{}", user("app", "~* +get")), "")), LACKS);
     }
 
     #[test]
-    fn rights_that_a_later_rule_revokes_are_reported_once() {
-        let hand = "config.masteruser = \"hand\"\nconfig.masterauth = { env = \"U_hand\" }\n";
-        let of = |rules: &str| diagnose(&spec(AUTH, &format!("{hand}{}", user("hand", rules)), ""));
-        let found = of("+psync +replconf +ping -@dangerous");
+    fn revoked_permissions_are_reported_once() {
+        let explicit = "config.masteruser = \"hand\"\nconfig.masterauth = { env = \"U_hand\" }\n";
+        let check = |rules: &str| diagnose(&spec(AUTH, &format!("{explicit}{}", user("hand", rules)), ""));
+        let found = check("+psync +replconf +ping -@dangerous");
         assert_eq!(found.len(), 1, "{found:?}");
         assert_eq!(
             found[0].title,
@@ -265,19 +276,19 @@ mod tests {
         );
         assert_eq!(found[0].related[0].label, "`-@dangerous` revokes them");
         // `undone-rule` still reports what no peer needs.
-        let codes: Vec<_> = of("+psync +replconf +info -@dangerous").iter().map(|f| f.rule.name).collect();
-        assert_eq!(codes, ["peers-lack-rights", "undone-rule"]);
+        let names: Vec<_> = check("+psync +replconf +info -@dangerous").iter().map(|f| f.rule.name).collect();
+        assert_eq!(names, ["peers-lack-rights", "undone-rule"]);
     }
 
     #[test]
-    fn sentinels_by_hand_need_everything() {
+    fn an_explicit_sentinel_user_needs_every_command() {
         let table = ", auth-user = \"hand\", auth-pass = { env = \"U_hand\" }";
-        let of = |rules: &str| rule_names(&spec("", &format!("{LOGIN}{}", user("hand", rules)), table));
+        let check = |rules: &str| rule_names(&spec("", &format!("{LOGIN}{}", user("hand", rules)), table));
         let enough = "+multi +exec +info +ping +publish +subscribe +slaveof +client|kill +config|rewrite";
-        assert_eq!(of(&format!("&* {enough}")), NONE);
-        assert_eq!(of(&format!("&__sentinel__:* {enough}")), NONE);
-        assert_eq!(of(&format!("&other:* {enough}")), LACKS);
-        assert_eq!(of("~* &* +@all -@dangerous"), LACKS);
+        assert_eq!(check(&format!("&* {enough}")), NONE);
+        assert_eq!(check(&format!("&__sentinel__:* {enough}")), NONE);
+        assert_eq!(check(&format!("&other:* {enough}")), LACKS);
+        assert_eq!(check("~* &* +@all -@dangerous"), LACKS);
         let found = diagnose(&spec("", &format!("{LOGIN}{}", user("hand", "~* +@all")), table));
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].title, "the sentinels `m` log in as `hand`, which lacks `&__sentinel__:hello`");

@@ -1,4 +1,5 @@
-//! The rule `peers-locked-out`.
+//! Detects replicas and sentinels that cannot connect, because they have no credentials or protected mode blocks
+//! them.
 
 use crate::check::access::{
     Authentication, authentication, default_user, has_invalid_auth_settings, is_non_empty,
@@ -15,46 +16,46 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         if matches!(deployment.topology, Topology::Standalone) || has_invalid_auth_settings(deployment) {
             continue;
         }
-        findings.extend(replicas(deployment));
+        findings.extend(check_replicas(deployment));
         if let Topology::Sentinel { watch, .. } = &deployment.topology
             && let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value)
         {
-            findings.extend(sentinels(deployment, watch, set));
+            findings.extend(check_sentinels(deployment, watch, set));
         }
-        findings.extend(protected(model, deployment));
+        findings.extend(check_protected_mode(model, deployment));
     }
 }
 
 /// Replicas without credentials for servers that require them.
-fn replicas(deployment: &Deployment) -> Option<Diagnostic> {
-    let password = |node: &Node| {
+fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
+    let has_password = |node: &Node| {
         let names = ["masterauth", "primaryauth"];
         names.into_iter().any(|name| deployment.setting(node, name).is_some_and(is_non_empty))
     };
-    if !has_replicas(deployment) || deployment.spec.replication.is_some() {
+    if !deployment.has_replicas() || deployment.spec.replication.is_some() {
         return None;
     }
-    let (locked, because) = locked(deployment)?;
-    deployment.nodes.iter().find(|node| !password(node))?;
+    let (auth_span, label) = auth_requirement(deployment)?;
+    deployment.nodes.iter().find(|node| !has_password(node))?;
     let name = &deployment.name.value;
     let title =
         format!("the replicas of `{name}` cannot log in to their primaries: they have no credentials");
     Some(
         finding(deployment, title)
             .label("its replicas log in to their primary")
-            .related(locked, because)
+            .related(auth_span, label)
             .help("add `replication = { user = \"replica\", password = { env = \"REPLICA_PASSWORD\" } }`: cachewright creates the user with the rights it needs")
             .note("replicas stay empty: the primary answers \"NOAUTH Authentication required.\""),
     )
 }
 
 /// Sentinels without credentials for servers that require them.
-fn sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
-    let written = watch.settings.get("auth-pass").is_some();
-    if written || set.spec.auth.is_some() || set.invalid.contains("auth") {
+fn check_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
+    let has_auth_pass = watch.settings.get("auth-pass").is_some();
+    if has_auth_pass || set.spec.auth.is_some() || set.invalid.contains("auth") {
         return None;
     }
-    let (locked, because) = locked(deployment)?;
+    let (auth_span, label) = auth_requirement(deployment)?;
     let set = &set.name.value;
     let title = format!(
         "the sentinels `{set}` cannot log in to `{}`: they have no credentials",
@@ -65,17 +66,17 @@ fn sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Optio
     Some(
         finding
             .label("they monitor it")
-            .related(locked, because)
+            .related(auth_span, label)
             .help(format!("add `auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL_PASSWORD\" }} }}` to `[sentinels.{set}]`: cachewright creates the user with the rights it needs"))
             .note("they consider its primary down, but never fail over"),
     )
 }
 
 /// The first server whose protected mode refuses replicas, sentinels or cluster nodes on other hosts.
-pub(super) fn refusing<'m>(model: &Model, deployment: &'m Deployment) -> Option<&'m Node> {
+pub(super) fn first_protected_node<'m>(model: &Model, deployment: &'m Deployment) -> Option<&'m Node> {
     let watched = matches!(deployment.topology, Topology::Sentinel { .. });
-    let alone = matches!(deployment.topology, Topology::Standalone) || deployment.nodes.len() < 2;
-    if alone && !watched {
+    let has_no_peers = matches!(deployment.topology, Topology::Standalone) || deployment.nodes.len() < 2;
+    if has_no_peers && !watched {
         return None;
     }
     let remote = |node: &&Node| !model.host(node.host).is_loopback();
@@ -83,19 +84,19 @@ pub(super) fn refusing<'m>(model: &Model, deployment: &'m Deployment) -> Option<
 }
 
 /// Servers whose protected mode refuses all other hosts.
-fn protected(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_protected_mode(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let watched = matches!(deployment.topology, Topology::Sentinel { .. });
-    let node = refusing(model, deployment)?;
+    let node = first_protected_node(model, deployment)?;
     let host = model.host(node.host);
     let name = &deployment.name.value;
     let title =
         format!("the servers of `{name}` refuse other hosts: protected mode is on and no password is set");
-    let one_for_all =
+    let shared_password_help =
         "set one password for everyone: `replication = { password = { env = \"SESSIONS_PASSWORD\" } }`";
-    let one_for_all = if watched {
-        format!("{one_for_all}, and the same in `auth` of the sentinels")
+    let shared_password_help = if watched {
+        format!("{shared_password_help}, and the same in `auth` of the sentinels")
     } else {
-        one_for_all.to_owned()
+        shared_password_help.to_owned()
     };
     Some(
         finding(deployment, title)
@@ -104,37 +105,29 @@ fn protected(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
                 host.address.span,
                 format!("`{}` is on this host, which has no loopback address", node.id),
             )
-            .help(format!("declare `users` and `replication`, or {one_for_all}"))
+            .help(format!("declare `users` and `replication`, or {shared_password_help}"))
             .help("or, if only trusted hosts can reach them, write `protected-mode = false` under `config`")
             .note("other servers and clients get \"DENIED …\""),
     )
 }
 
 fn finding(deployment: &Deployment, title: String) -> Diagnostic {
-    let place = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
-    Diagnostic::new(RULE, place, title).of(&deployment.name)
+    let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
+    Diagnostic::new(RULE, span, title).of(&deployment.name)
 }
 
-fn has_replicas(deployment: &Deployment) -> bool {
-    match &deployment.topology {
-        Topology::Standalone => false,
-        Topology::Replicated { .. } | Topology::Sentinel { .. } => deployment.nodes.len() > 1,
-        Topology::Cluster { shards } => shards.iter().any(|shard| !shard.replicas.is_empty()),
-    }
-}
-
-/// Why the first node that requires credentials does so: the place and a label.
-fn locked(deployment: &Deployment) -> Option<(Span, &'static str)> {
+/// Why the first node that requires credentials does so: the span and a label.
+fn auth_requirement(deployment: &Deployment) -> Option<(Span, &'static str)> {
     let span = deployment.nodes.iter().find_map(|node| match authentication(deployment, node) {
         Authentication::Required(span) => Some(span),
         Authentication::NotRequired | Authentication::Unknown => None,
     })?;
-    let because = match default_user(deployment) {
+    let label = match default_user(deployment) {
         Some(user) if user.derived.is_none() => "the default user is declared here, and not open to everyone",
         Some(_) if !deployment.spec.users.is_empty() => "with users declared, the default user is off",
         _ => "this requires a password",
     };
-    Some((span, because))
+    Some((span, label))
 }
 
 #[cfg(test)]
@@ -150,7 +143,7 @@ mod tests {
     /// The finding for servers without authentication.
     const OPEN: [&str; 1] = ["open-server"];
 
-    fn of(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
+    fn check_replicated(version: &str, address: &str, rest: &str) -> Vec<&'static str> {
         let first = if address.starts_with("10.") { "10.0.0.1" } else { "127.0.0.9" };
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{first}\" }}\nb = {{ address = \"{address}\" }}\n\
@@ -177,20 +170,24 @@ mod tests {
     }
 
     #[test]
-    fn replicas_need_what_the_primary_asks_for() {
+    fn replicas_need_credentials_if_the_primary_requires_them() {
         let password = "config.requirepass = { env = \"P\" }\n";
         for version in ["6.2", "7.2"] {
-            assert_eq!(of(version, "10.0.0.2", USERS), LOCKED);
-            assert_eq!(of(version, "10.0.0.2", &format!("{USERS}{REPLICATION}")), NONE);
-            assert_eq!(of(version, "127.0.0.2", password), LOCKED);
+            assert_eq!(check_replicated(version, "10.0.0.2", USERS), LOCKED);
+            assert_eq!(check_replicated(version, "10.0.0.2", &format!("{USERS}{REPLICATION}")), NONE);
+            assert_eq!(check_replicated(version, "127.0.0.2", password), LOCKED);
             assert_eq!(
-                of(version, "10.0.0.2", &format!("{password}config.masterauth = {{ env = \"P\" }}\n")),
+                check_replicated(
+                    version,
+                    "10.0.0.2",
+                    &format!("{password}config.masterauth = {{ env = \"P\" }}\n")
+                ),
                 NONE
             );
             let open = format!(
                 "{USERS}users.default = {{ rules = \"nopass ~* +@all\" }}\nconfig.protected-mode = false\n"
             );
-            assert_eq!(of(version, "10.0.0.2", &open), OPEN, "{open}");
+            assert_eq!(check_replicated(version, "10.0.0.2", &open), OPEN, "{open}");
         }
     }
 
@@ -199,14 +196,17 @@ mod tests {
         for (version, found) in
             [("6.0", OPEN), ("6.2", OPEN), ("7.0", LOCKED), ("7.2", LOCKED), ("8.0", LOCKED)]
         {
-            assert_eq!(of(version, "10.0.0.2", ""), found, "{version}");
-            assert_eq!(of(version, "127.0.0.2", ""), NONE);
-            assert_eq!(of(version, "localhost", ""), NONE);
-            assert_eq!(of(version, "10.0.0.2", "config.protected-mode = false\n"), OPEN);
+            assert_eq!(check_replicated(version, "10.0.0.2", ""), found, "{version}");
+            assert_eq!(check_replicated(version, "127.0.0.2", ""), NONE);
+            assert_eq!(check_replicated(version, "localhost", ""), NONE);
+            assert_eq!(check_replicated(version, "10.0.0.2", "config.protected-mode = false\n"), OPEN);
         }
         // There is a user for replication, but the default user still needs no password.
-        assert_eq!(of("7.2", "10.0.0.2", REPLICATION), LOCKED);
-        assert_eq!(of("7.2", "10.0.0.2", "replication = { password = { env = \"R\" } }\n"), NONE);
+        assert_eq!(check_replicated("7.2", "10.0.0.2", REPLICATION), LOCKED);
+        assert_eq!(
+            check_replicated("7.2", "10.0.0.2", "replication = { password = { env = \"R\" } }\n"),
+            NONE
+        );
     }
 
     #[test]
@@ -216,8 +216,8 @@ mod tests {
         assert_eq!(watched("", &users, ""), LOCKED);
         assert_eq!(watched(auth, &users, ""), NONE);
         assert_eq!(watched("", USERS, ""), [LOCKED, LOCKED].concat(), "one for each cause");
-        let by_hand = ", auth-user = \"app\", auth-pass = { env = \"P\" }";
-        assert_eq!(watched("", &users, by_hand), ["peers-lack-rights"], "it can log in, but lacks rights");
+        let explicit = ", auth-user = \"app\", auth-pass = { env = \"P\" }";
+        assert_eq!(watched("", &users, explicit), ["peers-lack-rights"], "it can log in, but lacks rights");
         let password = "replication = { password = { env = \"R\" } }\n";
         assert_eq!(watched("", password, ""), LOCKED);
         assert_eq!(watched("auth = { password = { env = \"R\" } }\n", password, ""), NONE);
@@ -232,15 +232,15 @@ mod tests {
             "users.app = 3\n",
             "config.requirepass = \"pw\"\n",
         ] {
-            assert_eq!(of("7.2", "10.0.0.2", broken).len(), 1, "{broken}");
+            assert_eq!(check_replicated("7.2", "10.0.0.2", broken).len(), 1, "{broken}");
         }
-        assert_eq!(of("7.2", "10.0.0.2", &format!("{USERS}replication = 3\n")).len(), 1);
+        assert_eq!(check_replicated("7.2", "10.0.0.2", &format!("{USERS}replication = 3\n")).len(), 1);
         assert_eq!(watched("auth = 3\n", &format!("{USERS}{REPLICATION}"), ""), ["wrong-type"]);
     }
 
     #[test]
-    fn users_by_hand_are_not_guessed() {
-        assert_eq!(of("7.2", "10.0.0.2", "config.user = \"metrics off -@all +ping\"\n"), NONE);
-        assert_eq!(of("7.2", "10.0.0.2", "config.aclfile = \"/etc/users.acl\"\n"), NONE);
+    fn unmanaged_users_are_not_reported() {
+        assert_eq!(check_replicated("7.2", "10.0.0.2", "config.user = \"metrics off -@all +ping\"\n"), NONE);
+        assert_eq!(check_replicated("7.2", "10.0.0.2", "config.aclfile = \"/etc/users.acl\"\n"), NONE);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `plain-links`.
+//! Detects deployments that use TLS for clients, but plain text for replication or the cluster bus.
 
 use crate::check::access::{Reach, address_reach};
 use crate::check::rule;
@@ -9,25 +9,26 @@ rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs:
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.append(plain(model, deployment));
+        findings.append(check_deployment(model, deployment));
     }
 }
 
-fn plain(model: &Model, deployment: &Deployment) -> Diagnostics {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
     let mut findings = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
     let mut machines = deployment.nodes.iter().map(|node| model.machine(node.host));
     let first = machines.next();
-    let apart = machines.any(|machine| Some(machine) != first && address_reach(machine) > Reach::Host);
+    let spans_machines =
+        machines.any(|machine| Some(machine) != first && address_reach(machine) > Reach::Host);
     // Without a plain port they could not connect at all, which another rule reports.
-    if !tls.plain_too || !apart {
+    if !tls.plain_too || !spans_machines {
         return findings;
     }
     let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-    let follows = !matches!(deployment.topology, Topology::Standalone);
+    let replicates = !matches!(deployment.topology, Topology::Standalone);
     let flags = [
         (
-            spec.replication.filter(|flag| !flag.value && follows),
+            spec.replication.filter(|flag| !flag.value && replicates),
             "replication",
             "replicas send their password and receive all data in plain text",
         ),
@@ -57,8 +58,8 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn machines_decide() {
-        let of = |other: &str, flag: &str| {
+    fn only_links_between_machines_are_reported() {
+        let check = |other: &str, flag: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"{other}\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
@@ -66,8 +67,8 @@ mod tests {
                  tls = {{ cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\", port = 6380, replication = {flag} }}\n"
             ))
         };
-        assert_eq!(of("10.0.0.2", "false"), ["plain-links"]);
-        assert_eq!(of("10.0.0.2", "true"), [""; 0]);
-        assert!(!of("10.0.0.1", "false").contains(&"plain-links"));
+        assert_eq!(check("10.0.0.2", "false"), ["plain-links"]);
+        assert_eq!(check("10.0.0.2", "true"), [""; 0]);
+        assert!(!check("10.0.0.1", "false").contains(&"plain-links"));
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `plain-port-beside-tls`.
+//! Detects a plain-text port that stays open next to the TLS port.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn it_is_off_by_default() {
-        let asked = &super::RULE.failing().spec;
-        assert_eq!(rule_names(&asked.replace("plain-port-beside-tls = \"warn\"", "")), [""; 0]);
+        let spec = &super::RULE.failing().spec;
+        assert_eq!(rule_names(&spec.replace("plain-port-beside-tls = \"warn\"", "")), [""; 0]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `plain-text-in-public`.
+//! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
 use crate::check::access::{Authentication, Reach, authentication, has_invalid_auth_settings, reach};
 use crate::check::memcached::MemcachedServer;
@@ -11,25 +11,25 @@ rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefaul
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(plain(model, deployment));
+        findings.extend(check_redis(model, deployment));
     }
     for deployment in &model.memcached {
-        findings.extend(of_memcached(model, deployment));
+        findings.extend(check_memcached(model, deployment));
     }
 }
 
-fn plain(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let lost_tls = deployment.spec.tls.is_some() && deployment.tls.is_none();
+fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+    let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
     let known = !deployment.invalid.iter().any(|name| name == "port" || name.starts_with("tls"));
     let node = deployment.nodes.iter().find(|node| {
         let port = deployment.setting(node, "port").map(|setting| &setting.value);
         let plain = port != Some(&Assigned::Value(Value::Integer(0)));
-        // `open-server` reports servers without a password, and protected mode refuses clients from there.
-        let asks = || authentication(deployment, node) != Authentication::NotRequired;
+        // A server without a password is either in protected mode or reported by `open-server`.
+        let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
         let public = reach(model, &deployment.shared, node) == Some(Reach::Internet);
-        plain && public && asks()
+        plain && public && requires_auth()
     })?;
-    if lost_tls || !known {
+    if tls_unsupported || !known {
         return None;
     }
     let (name, host) = (&deployment.name.value, model.host(node.host));
@@ -37,17 +37,17 @@ fn plain(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
         format!("`{name}` uses plain text on the internet: `{}` is a public address", host.address.value);
     Some(
         Diagnostic::new(RULE, host.address.span, title)
-            .related(deployment.name.span, format!("`{}` stands there", node.id))
+            .related(deployment.name.span, format!("`{}` runs on this host", node.id))
             .help("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
             .note("AUTH and HELLO send passwords unencrypted")
             .of(name),
     )
 }
 
-fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
-    const NAMES: [&str; 6] =
+fn check_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
+    const ACCESS_OPTIONS: [&str; 6] =
         ["listen", "enable-sasl", "auth-file", "enable-ssl", "ssl_verify_mode", "unix-socket"];
-    if NAMES.iter().any(|name| deployment.invalid.contains(*name)) {
+    if ACCESS_OPTIONS.iter().any(|name| deployment.invalid.contains(*name)) {
         return None;
     }
     let servers = deployment.nodes.iter().map(|node| MemcachedServer { deployment, node });
@@ -57,7 +57,7 @@ fn of_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> {
     let title = format!("`{name}` is open to the internet without a login");
     let mut finding = Diagnostic::new(RULE, host.address.span, title)
         .label("a public address")
-        .related(deployment.name.span, format!("`{}` stands there", node.id))
+        .related(deployment.name.span, format!("`{}` runs on this host", node.id))
         .help("use a private address, or require client certificates (`enable-ssl`, `ssl_verify_mode = 2`)")
         .note("anyone can read, replace and flush everything")
         .of(name);
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn public_addresses_want_tls() {
+    fn public_addresses_need_tls() {
         let users = "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n";
         assert_eq!(redis("8.8.4.4", users), PLAIN);
         assert_eq!(redis("2a00:1450::1", users), PLAIN);
@@ -92,22 +92,22 @@ mod tests {
         assert_eq!(redis("8.8.4.4", &format!("{users}{tls}")), NONE);
         let both = tls.replace(" }", ", port = 6380 }");
         assert_eq!(redis("8.8.4.4", &format!("{users}{both}")), PLAIN);
-        // Other rules report servers that let in no clients from there, or all of them.
+        // Other rules report servers that accept no remote clients, or all of them.
         assert_eq!(redis("8.8.4.4", ""), ["clients-locked-out"]);
         assert_eq!(redis("8.8.4.4", "config.protected-mode = false\n"), ["open-server"]);
     }
 
     #[test]
-    fn memcached_is_open_there() {
-        let of = |address: &str, config: &str| {
+    fn public_memcached_without_authentication_is_an_error() {
+        let check = |address: &str, config: &str| {
             diagnose(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n\
                      [memcached.s]\nversion = \"1.6\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\nconfig = {{ {config} }}\n"
             ))
         };
-        let open = of("8.8.4.4", "");
+        let open = check("8.8.4.4", "");
         assert_eq!((open.len(), open[0].level), (1, Level::Error));
-        assert_eq!(of("10.0.0.1", "").len(), 0);
-        assert_eq!(of("8.8.4.4", "auth-file = \"/etc/memcached.auth\"").len(), 0);
+        assert_eq!(check("10.0.0.1", "").len(), 0);
+        assert_eq!(check("8.8.4.4", "auth-file = \"/etc/memcached.auth\"").len(), 0);
     }
 }

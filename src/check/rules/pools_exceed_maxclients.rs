@@ -1,4 +1,4 @@
-//! The rule `pools-exceed-maxclients`.
+//! Detects client connection pools that together can exceed `maxclients`.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -7,7 +7,8 @@ use crate::model::{Model, Running, Servers};
 rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    const RESERVED: i128 = 10;
+    /// Headroom for replicas, sentinels, monitoring and administrators.
+    const RESERVED_CONNECTIONS: i128 = 10;
     for deployment in &model.deployments {
         let users = deployment.spec.users.iter();
         let pooled = users.filter(|(_, user)| {
@@ -23,7 +24,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         };
         let needed: i128 =
             pools.iter().map(|(_, processes, size)| i128::from(processes.saturating_mul(*size))).sum();
-        let others = RESERVED + i128::from(deployment.bus_links());
+        let others = RESERVED_CONNECTIONS + i128::from(deployment.bus_links());
         let lowest = Running::each(Servers::of_deployment(deployment))
             .filter_map(|node| node.number("maxclients"))
             .min();

@@ -1,7 +1,6 @@
-//! The rule `port-clash`.
+//! Detects two servers that listen on the same port of one machine, including TLS, UDP and cluster bus ports.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin, listed};
@@ -10,11 +9,11 @@ use crate::model::{HostId, Memcached, Model, Node, Servers};
 rule!(builtin::PORT_CLASH);
 
 /// The bus port of a cluster node is this much above its client port (`CLUSTER_PORT_INCR`, cluster.h).
-const BUS: i128 = 10_000;
+const BUS_PORT_OFFSET: i128 = 10_000;
 
 /// A port that a server wants to listen on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Claim<'m> {
+struct PortClaim<'m> {
     machine: &'m str,
     udp: bool,
     port: i128,
@@ -22,49 +21,41 @@ struct Claim<'m> {
     node: Span,
     owner: &'m str,
     host: HostId,
-    purpose: Purpose,
+    purpose: PortUse,
 }
 
-/// What a port is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Purpose {
+/// What a port is for. Its `Display` text completes "... of `sessions`".
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+enum PortUse {
+    #[strum(to_string = "the port")]
     Clients,
+    #[strum(to_string = "the TLS port")]
     Tls,
+    #[strum(to_string = "the port plus 10000, the cluster bus")]
     Bus,
-    NamedBus,
+    #[strum(to_string = "the cluster bus")]
+    ExplicitBus,
+    #[strum(to_string = "the sentinels")]
     Sentinel,
+    #[strum(to_string = "the UDP port")]
     Udp,
 }
 
-impl fmt::Display for Purpose {
-    /// Completes "... of `sessions`".
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Purpose::Clients => "the port",
-            Purpose::Tls => "the TLS port",
-            Purpose::Bus => "the port plus 10000, the cluster bus",
-            Purpose::NamedBus => "the cluster bus",
-            Purpose::Sentinel => "the sentinels",
-            Purpose::Udp => "the UDP port",
-        })
-    }
-}
-
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let mut claims: Vec<Claim<'_>> = Vec::new();
+    let mut claims: Vec<PortClaim<'_>> = Vec::new();
     for servers in Servers::all(model) {
         for node in servers.nodes {
-            claims.extend(of_server(model, &servers, node));
+            claims.extend(server_claims(model, &servers, node));
         }
     }
     for memcached in &model.memcached {
         for node in &memcached.nodes {
-            claims.extend(of_memcached(model, memcached, node));
+            claims.extend(memcached_claims(model, memcached, node));
         }
     }
     claims.sort();
     // Two deployments that share their port on all of their hosts are one mistake.
-    let mut clashes: BTreeMap<(&str, &str), Vec<(Claim<'_>, Claim<'_>)>> = BTreeMap::new();
+    let mut clashes: BTreeMap<(&str, &str), Vec<(PortClaim<'_>, PortClaim<'_>)>> = BTreeMap::new();
     for same in claims.chunk_by(|a, b| (a.machine, a.udp, a.port) == (b.machine, b.udp, b.port)) {
         let Some((first, others)) = same.split_first() else { continue };
         for other in others {
@@ -78,11 +69,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-fn of_server<'m>(model: &'m Model, servers: &Servers<'m>, node: &'m Node) -> Vec<Claim<'m>> {
+fn server_claims<'m>(model: &'m Model, servers: &Servers<'m>, node: &'m Node) -> Vec<PortClaim<'m>> {
     if servers.has_invalid(&["port", "tls-port", "tls-cluster", "cluster-port"]) {
         return Vec::new();
     }
-    let claim = |purpose, port, name| Claim {
+    let claim = |purpose, port, name| PortClaim {
         machine: model.machine(node.host),
         udp: false,
         port,
@@ -92,30 +83,30 @@ fn of_server<'m>(model: &'m Model, servers: &Servers<'m>, node: &'m Node) -> Vec
         host: node.host,
         purpose,
     };
-    let clients = if servers.deployment.is_some() { Purpose::Clients } else { Purpose::Sentinel };
+    let clients = if servers.deployment.is_some() { PortUse::Clients } else { PortUse::Sentinel };
     let port = servers.on(node).integer("port").unwrap_or(i128::from(node.port));
     let tls_port = servers.on(node).integer("tls-port").unwrap_or(0);
-    let mut claims = vec![claim(clients, port, "port"), claim(Purpose::Tls, tls_port, "tls-port")];
+    let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, "tls-port")];
     if servers.in_cluster() {
         let (base, name) =
             if servers.on(node).is("tls-cluster", true) { (tls_port, "tls-port") } else { (port, "port") };
         claims.push(match servers.on(node).integer("cluster-port").filter(|port| *port != 0) {
-            Some(named) => claim(Purpose::NamedBus, named, "cluster-port"),
-            None => claim(Purpose::Bus, if base == 0 { 0 } else { base + BUS }, name),
+            Some(explicit) => claim(PortUse::ExplicitBus, explicit, "cluster-port"),
+            None => claim(PortUse::Bus, if base == 0 { 0 } else { base + BUS_PORT_OFFSET }, name),
         });
     }
     claims.retain(|claim| claim.port != 0);
     claims
 }
 
-fn of_memcached<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) -> Vec<Claim<'m>> {
+fn memcached_claims<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) -> Vec<PortClaim<'m>> {
     if memcached.invalid.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
         return Vec::new();
     }
     let number = |name: &str| node.own.get(name).and_then(|option| option.text()?.parse::<i128>().ok());
-    let claim = |purpose, port, name| Claim {
+    let claim = |purpose, port, name| PortClaim {
         machine: model.machine(node.host),
-        udp: purpose == Purpose::Udp,
+        udp: purpose == PortUse::Udp,
         port,
         span: node.own.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
         node: node.span,
@@ -123,44 +114,49 @@ fn of_memcached<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m Node) 
         host: node.host,
         purpose,
     };
-    let tcp = claim(Purpose::Clients, i128::from(node.port), "port");
-    // UDP is off unless it is asked for (memcached.c, since 1.5.6).
-    let udp = claim(Purpose::Udp, number("udp-port").unwrap_or(0), "udp-port");
+    let tcp = claim(PortUse::Clients, i128::from(node.port), "port");
+    // UDP is off by default (memcached.c, since 1.5.6).
+    let udp = claim(PortUse::Udp, number("udp-port").unwrap_or(0), "udp-port");
     [tcp, udp].into_iter().filter(|claim| claim.port != 0).collect()
 }
 
-fn finding(model: &Model, first: Claim<'_>, other: Claim<'_>, more: &[(Claim<'_>, Claim<'_>)]) -> Diagnostic {
-    let (here, there) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
-    let what = if first.udp { "UDP port" } else { "port" };
+fn finding(
+    model: &Model,
+    first: PortClaim<'_>,
+    other: PortClaim<'_>,
+    more: &[(PortClaim<'_>, PortClaim<'_>)],
+) -> Diagnostic {
+    let (other_host, first_host) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
+    let noun = if first.udp { "UDP port" } else { "port" };
     let title = if first.owner == other.owner {
-        format!("two servers of `{}` use {what} {} of `{here}`", first.owner, first.port)
+        format!("two servers of `{}` use {noun} {} of `{other_host}`", first.owner, first.port)
     } else {
-        format!("`{}` and `{}` both use {what} {} of `{here}`", first.owner, other.owner, first.port)
+        format!("`{}` and `{}` both use {noun} {} of `{other_host}`", first.owner, other.owner, first.port)
     };
     // If one line sets the port of both, point at the nodes instead.
-    let (place, related) =
+    let (span, related) =
         if first.span == other.span { (other.node, first.node) } else { (other.span, first.span) };
-    let mut finding = Diagnostic::new(RULE, place, title).of(other.owner);
-    if place != related {
+    let mut finding = Diagnostic::new(RULE, span, title).of(other.owner);
+    if span != related {
         finding = finding
             .label(format!("{} of `{}`", other.purpose, other.owner))
             .related(related, format!("{} of `{}`", first.purpose, first.owner));
     }
-    if here != there {
+    if other_host != first_host {
         finding = finding.related(
             model.host(first.host).address.span,
-            format!("`{there}` and `{here}` are one machine, {}", first.machine),
+            format!("`{first_host}` and `{other_host}` are one machine, {}", first.machine),
         );
     }
     let mut hosts: Vec<&str> =
         more.iter().map(|(_, other)| model.host(other.host).name.value.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
-    hosts.retain(|host| host != here);
+    hosts.retain(|host| host != other_host);
     if !hosts.is_empty() {
         finding = finding.note(format!("they also clash on {}", listed(&hosts)));
     }
-    finding.help(format!("give one of them another {what}"))
+    finding.help(format!("give one of them another {noun}"))
 }
 
 #[cfg(test)]
@@ -170,9 +166,9 @@ mod tests {
     const HOSTS: &str = "[hosts]\na = { address = \"127.0.0.1\" }\nb = { address = \"127.0.0.2\" }\nc = { address = \"127.0.0.3\" }\n";
 
     fn clashes(rest: &str) -> usize {
-        let codes = rule_names(&format!("format = 1\nname = \"x\"\n{HOSTS}{rest}"));
-        assert!(codes.iter().all(|code| *code == "port-clash"), "{codes:?}");
-        codes.len()
+        let names = rule_names(&format!("format = 1\nname = \"x\"\n{HOSTS}{rest}"));
+        assert!(names.iter().all(|name| *name == "port-clash"), "{names:?}");
+        names.len()
     }
 
     const CLUSTER: &str =
@@ -193,8 +189,8 @@ mod tests {
     fn localhost_is_an_address() {
         let hosts = HOSTS.replace("127.0.0.2", "localhost");
         let server = "version = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\", \"c\"]\n";
-        let codes = rule_names(&format!("format = 1\nname = \"x\"\n{hosts}[redis.s]\n{server}"));
-        assert_eq!(codes, ["port-clash"]);
+        let names = rule_names(&format!("format = 1\nname = \"x\"\n{hosts}[redis.s]\n{server}"));
+        assert_eq!(names, ["port-clash"]);
     }
 
     #[test]

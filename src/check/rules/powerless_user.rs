@@ -1,6 +1,6 @@
-//! The rule `powerless-user`.
+//! Detects an ACL user who cannot log in, run any command, or access any key.
 
-use super::undone_rule::undoes;
+use super::undone_rule::cancelling_rule;
 use crate::check::access::{has_invalid_auth_settings, password_syntax};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -13,21 +13,21 @@ rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: S
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| powerless(model, deployment, user)));
+        findings.extend(declared.filter_map(|user| check_user(model, deployment, user)));
     }
 }
 
-fn powerless(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let rights = deployment.rights(user);
+fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let permissions = deployment.rights(user);
     let name = &user.name.value;
-    // `undone-rule` reports rights that a later rule revokes.
-    let undone = (0..user.rules.len()).any(|at| undoes(deployment, user, at).is_some());
+    // `undone-rule` reports permissions that a later rule revokes.
+    let undone = (0..user.rules.len()).any(|index| cancelling_rule(deployment, user, index).is_some());
     let spec = deployment.spec.users.get(name)?;
-    let finding = |place: Span, title: String| Diagnostic::new(RULE, place, title).of(&deployment.name);
+    let finding = |span: Span, title: String| Diagnostic::new(RULE, span, title).of(&deployment.name);
     if undone {
         return None;
     }
-    if !rights.enabled {
+    if !permissions.enabled {
         // `off` is intended, but few know that `reset` also disables a user.
         let reset = user.rules.iter().rfind(|rule| rule.value == AclRule::Reset)?;
         let off = user.rules.iter().any(|rule| rule.value == AclRule::Off);
@@ -36,7 +36,7 @@ fn powerless(model: &Model, deployment: &Deployment, user: &User) -> Option<Diag
                 .help("remove `reset`, which has no use in a file, or write `on` after it")
         });
     }
-    if !rights.free && !rights.has_hash && user.passwords.is_empty() {
+    if !permissions.free && !permissions.has_hash && user.passwords.is_empty() {
         let off = if model.has_spec { "enabled = false" } else { "off" };
         return Some(
             finding(user.name.span, format!("`{name}` cannot log in: it has no password"))
@@ -44,17 +44,17 @@ fn powerless(model: &Model, deployment: &Deployment, user: &User) -> Option<Diag
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
-    let place = spec.rules.as_ref().map_or(user.name.span, |rules| rules.span);
-    if rights.all().all(Access::has_no_commands) {
+    let span = spec.rules.as_ref().map_or(user.name.span, |rules| rules.span);
+    if permissions.all().all(Access::has_no_commands) {
         return Some(
-            finding(place, format!("`{name}` cannot run any command"))
+            finding(span, format!("`{name}` cannot run any command"))
                 .help("allow some in its rules, such as `+@read +@write -@dangerous`")
                 .note("it can log in, but every command is refused (\"NOPERM …\")"),
         );
     }
-    if lacks_keys(rights) {
+    if lacks_keys(permissions) {
         return Some(
-            finding(place, format!("`{name}` cannot use any key: its rules have no key pattern"))
+            finding(span, format!("`{name}` cannot use any key: its rules have no key pattern"))
                 .help("add the keys it needs, such as `~session:*`, or `~*` for all")
                 .note("every command that takes a key is refused (\"NOPERM …\")"),
         );
@@ -63,29 +63,28 @@ fn powerless(model: &Model, deployment: &Deployment, user: &User) -> Option<Diag
 }
 
 /// Whether a user has commands that take keys, but no keys.
-fn lacks_keys(rights: &Rights) -> bool {
+fn lacks_keys(permissions: &Rights) -> bool {
     // All commands of these categories take a key.
-    const DATA: [&str; 8] = ["string", "hash", "list", "set", "sortedset", "stream", "bitmap", "hyperloglog"];
-    let has_keys = rights.all().any(|access| access.all_keys || !access.keys.is_empty());
-    let on_data = || {
-        rights.all().flat_map(Access::commands).any(|command| {
+    const DATA_CATEGORIES: [&str; 8] =
+        ["string", "hash", "list", "set", "sortedset", "stream", "bitmap", "hyperloglog"];
+    let has_keys = permissions.all().any(|access| access.all_keys || !access.keys.is_empty());
+    let has_data_commands = || {
+        permissions.all().flat_map(Access::commands).any(|command| {
             let facts = command.revisions.last();
-            facts.is_some_and(|facts| facts.categories.iter().any(|category| DATA.contains(category)))
+            facts.is_some_and(|facts| {
+                facts.categories.iter().any(|category| DATA_CATEGORIES.contains(category))
+            })
         })
     };
-    !has_keys && !rights.may("info", None) && on_data()
+    !has_keys && !permissions.may("info", None) && has_data_commands()
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::{diagnose, rule_names};
+    use crate::testing::{diagnose, rule_names, standalone_spec};
 
     fn spec(version: &str, user: &str) -> String {
-        format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [redis.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
-             [redis.s.users.app]\n{user}\n"
-        )
+        standalone_spec("redis", version, &format!("[redis.s.users.app]\n{user}"))
     }
 
     fn title(user: &str) -> Option<String> {
@@ -109,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn no_command_and_no_key() {
+    fn users_without_commands_or_keys_are_reported() {
         assert_eq!(title(PASSWORD).unwrap(), "`app` cannot run any command");
         assert_eq!(title(&format!("{PASSWORD}rules = \"~*\"")).unwrap(), "`app` cannot run any command");
         assert!(title(&format!("{PASSWORD}rules = \"+get\"")).unwrap().contains("no key pattern"));
@@ -120,9 +119,9 @@ mod tests {
             title(&format!("{PASSWORD}rules = \"~* +get -@all\"")).unwrap().split(' ').nth(1),
             Some("does")
         );
-        for sound in ["+ping", "+info +config|get +slowlog", "+@all", "+@connection", "~a +get", "(~a +get)"]
+        for valid in ["+ping", "+info +config|get +slowlog", "+@all", "+@connection", "~a +get", "(~a +get)"]
         {
-            assert_eq!(title(&format!("{PASSWORD}rules = \"{sound}\"")), None, "{sound}");
+            assert_eq!(title(&format!("{PASSWORD}rules = \"{valid}\"")), None, "{valid}");
         }
     }
 

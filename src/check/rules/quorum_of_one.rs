@@ -1,4 +1,4 @@
-//! The rule `quorum-of-one`.
+//! Detects a Sentinel quorum of 1, with which one sentinel's network problem fails over a healthy primary.
 
 use crate::check::failover::{
     MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
@@ -12,18 +12,18 @@ rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, need
 fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, set) in monitored_deployments(model) {
         let sentinels = sentinel_count(set);
-        // `few-sentinels` reports fewer.
+        // `few-sentinels` reports smaller sets.
         if watch.quorum.value != 1 || sentinels < MIN_SENTINELS {
             continue;
         }
-        let (name, most) = (&deployment.name.value, majority(sentinels));
+        let (name, recommended) = (&deployment.name.value, majority(sentinels));
         let title = format!("a single sentinel can replace a healthy primary of `{name}`: the quorum is 1");
         findings.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(sentinel_hosts_span(set), counted(sentinels, "sentinel"))
-                .help(format!("write `{most}`, a majority"))
+                .help(format!("write `{recommended}`, a majority"))
                 .note("the others vote for the failover even if they can reach the primary; seen on Redis 6.0, 7.0 and Valkey 9.1")
-                .guess(watch.quorum.span, most.to_string())
+                .guess(watch.quorum.span, recommended.to_string())
                 .of(name),
         );
     }
@@ -36,10 +36,10 @@ mod tests {
     #[test]
     fn with_three_or_more_sentinels_one_is_too_few() {
         let spec = &super::RULE.failing().spec;
-        let of = |hosts: &str| {
+        let check = |hosts: &str| {
             rule_names(&spec.replacen("hosts = [\"cache-a\", \"cache-b\", \"cache-c\"]", hosts, 1))
         };
-        assert_eq!(of("hosts = [\"cache-a\", \"cache-b\"]"), ["few-sentinels"]);
+        assert_eq!(check("hosts = [\"cache-a\", \"cache-b\"]"), ["few-sentinels"]);
         assert_eq!(rule_names(&spec.replace("quorum = 1", "quorum = 2")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("quorum = 1", "quorum = \"1\"")), ["wrong-type"]);
     }

@@ -1,4 +1,4 @@
-//! The rule `readable-password`.
+//! Detects a privileged user's password that the observer can read with `CONFIG GET`.
 
 use crate::check::access::{DEFAULT_USER, has_invalid_auth_settings};
 use crate::check::rule;
@@ -10,16 +10,18 @@ use crate::spec::SecretRef;
 rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
 /// The settings that hold passwords of users; Valkey has two names for one of them.
-const READABLE: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
+const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(observer) = &deployment.observer else { continue };
         let mut reported: Vec<&SecretRef> = Vec::new();
-        for setting in READABLE.iter().filter_map(|name| anywhere(deployment, name)) {
+        for setting in PASSWORD_DIRECTIVES.iter().filter_map(|name| setting_on_any_node(deployment, name)) {
             let Assigned::Secret(password) = &setting.value else { continue };
-            let mut users = deployment.users.iter().filter(|user| has(user, password));
-            let Some(user) = users.find(|user| may_more_than_replicate(deployment, user)) else { continue };
+            let mut users = deployment.users.iter().filter(|user| has_password(user, password));
+            let Some(user) = users.find(|user| exceeds_replication_permissions(deployment, user)) else {
+                continue;
+            };
             if !reported.contains(&password) {
                 reported.push(password);
                 findings.extend(finding(deployment, observer, setting, user));
@@ -28,26 +30,26 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-fn anywhere<'m>(deployment: &'m Deployment, name: &str) -> Option<&'m Setting> {
+fn setting_on_any_node<'m>(deployment: &'m Deployment, name: &str) -> Option<&'m Setting> {
     deployment.nodes.iter().find_map(|node| deployment.setting(node, name))
 }
 
-fn has(user: &User, password: &SecretRef) -> bool {
-    user.passwords.iter().any(|own| own.value.secret == *password)
+fn has_password(user: &User, password: &SecretRef) -> bool {
+    user.passwords.iter().any(|candidate| candidate.value.secret == *password)
 }
 
-fn may_more_than_replicate(deployment: &Deployment, user: &User) -> bool {
+fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool {
     let (target, version) = (deployment.target, deployment.target.versions.first);
     let needed = rights(&replication_rules(target.engine, version), target, version, false);
-    let own = deployment.rights(user);
-    own.enabled && own.all().any(|access| needed.root.lacks(access).next().is_some())
+    let granted = deployment.rights(user);
+    granted.enabled && granted.all().any(|access| needed.root.lacks(access).next().is_some())
 }
 
 fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &User) -> Option<Diagnostic> {
     let user = &user.name.value;
     let title = format!("the observer can read the password of `{user}`, which allows more than replication");
-    let by_hand = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
-    let help = if by_hand && user == DEFAULT_USER {
+    let explicit = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
+    let help = if explicit && user == DEFAULT_USER {
         "declare the user `default` with this password instead: servers then store only its hash"
     } else {
         "give replicas their own user: `replication = { user = \"replica\", password = … }`"
@@ -67,26 +69,30 @@ mod tests {
 
     #[test]
     fn passwords_for_replication_alone_may_be_read() {
-        let of = |rest: &str| {
+        let check = |rest: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
             ))
         };
         let observer = "observer = { user = \"o\", password = { env = \"O\" } }\n";
-        let own = "replication = { user = \"r\", password = { env = \"R\" } }\n";
+        let dedicated = "replication = { user = \"r\", password = { env = \"R\" } }\n";
         let shared = "replication = { password = { env = \"R\" } }\n";
         let default = "users.default = { passwords = { env = \"D\" }, rules = \"~* &* +@all\" }\n";
         let none: [&str; 0] = [];
-        assert_eq!(of(&format!("{observer}{own}{default}")), none);
-        assert_eq!(of(shared), none, "there is no observer");
-        assert_eq!(of(&format!("{observer}{shared}")), ["readable-password"], "two settings, one password");
+        assert_eq!(check(&format!("{observer}{dedicated}{default}")), none);
+        assert_eq!(check(shared), none, "there is no observer");
         assert_eq!(
-            of(&format!("{observer}{own}config.requirepass = {{ env = \"P\" }}\n")),
+            check(&format!("{observer}{shared}")),
+            ["readable-password"],
+            "two settings, one password"
+        );
+        assert_eq!(
+            check(&format!("{observer}{dedicated}config.requirepass = {{ env = \"P\" }}\n")),
             ["readable-password"]
         );
         let app = "users.app = { passwords = { env = \"A\" }, rules = \"~* &* +@all\" }\n";
-        let by_hand = "config.masteruser = \"app\"\nconfig.masterauth = { env = \"A\" }\n";
-        assert_eq!(of(&format!("{observer}{by_hand}{app}")), ["readable-password"]);
+        let explicit = "config.masteruser = \"app\"\nconfig.masterauth = { env = \"A\" }\n";
+        assert_eq!(check(&format!("{observer}{explicit}{app}")), ["readable-password"]);
     }
 }

@@ -1,4 +1,5 @@
-//! The rule `relative-path`.
+//! Detects relative paths in `include`, `loadmodule` and (before 7.0) `logfile`, which resolve against an unexpected
+//! directory.
 
 use super::log_file_called_stdout::names_a_stream;
 use crate::check::nodes::{describe_nodes, group_by_span};
@@ -14,46 +15,46 @@ rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, ne
 const INCLUDE: &str = "include";
 const LOG: &str = "logfile";
 
-/// Since this version, the path of the log file is relative to the data folder.
-const LOG_IN_DATA_FOLDER: Version = Version::new(7, 0, 0);
+/// Since this version, the path of the log file is relative to the data directory.
+const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        let opens_log_early = servers.target.versions.first < LOG_IN_DATA_FOLDER;
+        let opens_log_early = servers.target.versions.first < LOG_IN_DATA_DIR_SINCE;
         for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
             let relative = |running: &Running<'_>| -> Option<Span> {
                 let stream = name == LOG && names_a_stream(running).is_some();
                 running.place(name).filter(|_| !stream && first_relative(running, name).is_some())
             };
-            for (place, nodes) in group_by_span(servers, relative) {
+            for (span, nodes) in group_by_span(servers, relative) {
                 let Some(path) = nodes.first().and_then(|running| first_relative(running, name)) else {
                     continue;
                 };
-                findings.push(finding(name, &path, &describe_nodes(&nodes), place).of(servers.owner()));
+                findings.push(finding(name, &path, &describe_nodes(&nodes), span).of(servers.owner()));
             }
         }
     }
 }
 
-fn finding(name: &str, path: &str, whose: &str, place: Span) -> Diagnostic {
-    const WORKING_FOLDER: &str = "in the folder it is started in, which is `/` for the rendered unit";
+fn finding(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
+    const IN_WORKING_DIR: &str = "in the folder it is started in, which is `/` for the rendered unit";
     let title = match name {
-        LOG => format!("{whose} opens its log `{path}` {WORKING_FOLDER}"),
-        INCLUDE => format!("{whose} looks for `{path}` {WORKING_FOLDER}"),
-        _ if path.contains('/') => format!("{whose} looks for `{path}` in its data folder"),
-        _ => format!("{whose} looks for `{path}` in the system's library folders"),
+        LOG => format!("{subject} opens its log `{path}` {IN_WORKING_DIR}"),
+        INCLUDE => format!("{subject} looks for `{path}` {IN_WORKING_DIR}"),
+        _ if path.contains('/') => format!("{subject} looks for `{path}` in its data folder"),
+        _ => format!("{subject} looks for `{path}` in the system's library folders"),
     };
-    let finding = Diagnostic::new(RULE, place, title).help("write the absolute path, starting with `/`");
+    let finding = Diagnostic::new(RULE, span, title).help("write the absolute path, starting with `/`");
     match name {
         LOG => finding.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")"),
         INCLUDE => finding
             .help("or move the settings into the spec: cachewright cannot check an included file")
-            .note(MISSING),
-        _ => finding.note(MISSING),
+            .note(MISSING_FILE_NOTE),
+        _ => finding.note(MISSING_FILE_NOTE),
     }
 }
 
-const MISSING: &str = "if the file is not there, the server does not start";
+const MISSING_FILE_NOTE: &str = "if the file is not there, the server does not start";
 
 /// The first relative path of a directive.
 pub(super) fn first_relative(running: &Running<'_>, name: &str) -> Option<String> {
@@ -77,16 +78,16 @@ mod tests {
 
     #[test]
     fn an_include_has_one_finding() {
-        let with = |config: &str| {
+        let check_with = |config: &str| {
             rule_names(&super::RULE.failing().spec.replace("loadmodule = \"bloom.so\"", config))
         };
-        assert_eq!(with("include = \"base.conf\""), ["relative-path"]);
-        assert_eq!(with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
-        assert_eq!(with("include = \"/etc/redis/base.conf\""), ["unseen-include"]);
+        assert_eq!(check_with("include = \"base.conf\""), ["relative-path"]);
+        assert_eq!(check_with("include = [\"/etc/redis/base.conf\", \"more.conf\"]"), ["relative-path"]);
+        assert_eq!(check_with("include = \"/etc/redis/base.conf\""), ["unseen-include"]);
     }
     #[test]
-    fn redis_6_opens_its_log_before_it_enters_the_data_folder() {
-        let with = |version: &str, file: &str| {
+    fn redis_6_opens_its_log_before_it_enters_the_data_directory() {
+        let check_with = |version: &str, file: &str| {
             let spec = super::RULE
                 .failing()
                 .spec
@@ -94,12 +95,12 @@ mod tests {
             rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
         };
         for file in ["redis.log", "logs/redis.log"] {
-            assert_eq!(with("6.0", file), ["relative-path"], "{file}");
-            assert_eq!(with("6.2", file), ["relative-path"], "{file}");
-            assert_eq!(with("7.0", file), [""; 0], "{file}");
+            assert_eq!(check_with("6.0", file), ["relative-path"], "{file}");
+            assert_eq!(check_with("6.2", file), ["relative-path"], "{file}");
+            assert_eq!(check_with("7.0", file), [""; 0], "{file}");
         }
-        assert_eq!(with("6.2", "/var/log/redis/redis.log"), [""; 0]);
-        assert_eq!(with("6.2", ""), [""; 0]);
-        assert_eq!(with("6.2", "stdout"), ["log-file-called-stdout"]);
+        assert_eq!(check_with("6.2", "/var/log/redis/redis.log"), [""; 0]);
+        assert_eq!(check_with("6.2", ""), [""; 0]);
+        assert_eq!(check_with("6.2", "stdout"), ["log-file-called-stdout"]);
     }
 }

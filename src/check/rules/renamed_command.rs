@@ -1,4 +1,4 @@
-//! The rule `renamed-command`.
+//! Detects `rename-command` in deployments with ACL users, which can restrict commands per user instead.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -10,11 +10,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !deployment.spec.users.is_empty()) {
         let mut nodes = deployment.nodes.iter();
         let setting = nodes.find_map(|node| deployment.setting(node, "rename-command"));
-        let Some(place) = setting.and_then(|setting| setting.origin.span()) else { continue };
+        let Some(span) = setting.and_then(|setting| setting.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` renames commands for everyone instead of denying them to some users");
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help("remove the line, and forbid the command in the rules of users")
                 .of(name),
         );
@@ -27,7 +27,7 @@ mod tests {
 
     #[test]
     fn nothing_is_reported_without_the_setting() {
-        let asked = super::RULE.failing().spec.replace("rename-command", "#");
-        assert_eq!(rule_names(&asked).len(), 0);
+        let spec = super::RULE.failing().spec.replace("rename-command", "#");
+        assert_eq!(rule_names(&spec).len(), 0);
     }
 }

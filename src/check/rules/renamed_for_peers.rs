@@ -1,4 +1,4 @@
-//! The rule `renamed-for-peers`.
+//! Detects a `rename-command` that hides a command from replicas, sentinels or bootstrap.sh.
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
@@ -8,20 +8,20 @@ use crate::servers::value::Value;
 
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
 
-/// The setting in question; the sentinels' own has the same name.
+/// Sentinel's per-primary directive has the same name.
 const NAME: &str = "rename-command";
 /// Commands that replicas send, and the one they send with credentials (`syncWithMaster` in replication.c).
-const OF_REPLICAS: [&str; 3] = ["PING", "REPLCONF", "PSYNC"];
-const WITH_CREDENTIALS: &str = "AUTH";
+const REPLICA_COMMANDS: [&str; 3] = ["PING", "REPLCONF", "PSYNC"];
+const AUTH_COMMAND: &str = "AUTH";
 /// Commands that a failover needs, as tested on real servers.
-const OF_SENTINELS: [&str; 8] =
+const SENTINEL_COMMANDS: [&str; 8] =
     ["PING", "INFO", "PUBLISH", "SUBSCRIBE", "SLAVEOF", "CONFIG", "CLIENT", "EXEC"];
 /// Commands that bootstrap.sh needs; in a cluster, CLUSTER too.
-const OF_SCRIPTS: [&str; 2] = ["PING", "INFO"];
-const OF_CLUSTERS: &str = "CLUSTER";
+const BOOTSTRAP_COMMANDS: [&str; 2] = ["PING", "INFO"];
+const CLUSTER_COMMAND: &str = "CLUSTER";
 
 /// A command and its new name, which is empty if the command is disabled.
-type Renamed = (String, String);
+type CommandRename = (String, String);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let has_peers = |deployment: &&Deployment| {
@@ -29,20 +29,20 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     };
     for deployment in model.deployments.iter().filter(has_peers) {
         let renames = |running: &Running<'_>| {
-            let missed = missed(deployment, &renamed(running));
-            running.place(NAME).filter(|_| missed.anything())
+            let hidden = hidden_commands(deployment, &renamed(running));
+            running.place(NAME).filter(|_| hidden.affects_any_peer())
         };
         if deployment.invalid.contains(NAME) {
             continue;
         }
-        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), renames) {
-            findings.extend(finding(deployment, place, &nodes));
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), renames) {
+            findings.extend(finding(deployment, span, &nodes));
         }
     }
 }
 
-/// The commands that a node renames, in capitals.
-fn renamed(running: &Running<'_>) -> Vec<Renamed> {
+/// A node's renames, with the original names in upper case.
+fn renamed(running: &Running<'_>) -> Vec<CommandRename> {
     let values = match running.setting(NAME).map(|setting| &setting.value) {
         Some(Assigned::Value(value)) => std::slice::from_ref(value),
         Some(Assigned::Values(values)) => values,
@@ -50,7 +50,7 @@ fn renamed(running: &Running<'_>) -> Vec<Renamed> {
     };
     let pair = |value: &Value| match value {
         Value::Args(args) => {
-            let text = |at: usize| String::from_utf8(args.get(at)?.clone()).ok();
+            let text = |index: usize| String::from_utf8(args.get(index)?.clone()).ok();
             Some((text(0)?.to_ascii_uppercase(), text(1)?))
         }
         _ => None,
@@ -58,57 +58,64 @@ fn renamed(running: &Running<'_>) -> Vec<Renamed> {
     values.iter().filter_map(pair).filter(|(old, new)| !old.eq_ignore_ascii_case(new)).collect()
 }
 
-/// The renamed commands that others need.
-struct Missed {
-    replicas: Option<Vec<Renamed>>,
-    sentinels: Option<Vec<Renamed>>,
-    script: Option<Vec<Renamed>>,
+/// The renamed commands that each kind of peer needs; `None` if there are none.
+struct HiddenCommands {
+    replicas: Option<Vec<CommandRename>>,
+    sentinels: Option<Vec<CommandRename>>,
+    script: Option<Vec<CommandRename>>,
 }
 
-impl Missed {
-    fn anything(&self) -> bool {
+impl HiddenCommands {
+    fn affects_any_peer(&self) -> bool {
         self.replicas.is_some() || self.sentinels.is_some() || self.script.is_some()
     }
 }
 
-fn missed(deployment: &Deployment, renamed: &[Renamed]) -> Missed {
-    let some = |needed: &dyn Fn(&Renamed) -> bool| {
-        let missed: Vec<Renamed> = renamed.iter().filter(|one| needed(one)).cloned().collect();
-        (!missed.is_empty()).then_some(missed)
+fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> HiddenCommands {
+    let select = |needed: &dyn Fn(&CommandRename) -> bool| {
+        let hidden: Vec<CommandRename> = renamed.iter().filter(|rename| needed(rename)).cloned().collect();
+        (!hidden.is_empty()).then_some(hidden)
     };
-    let log_in = deployment.replication.is_some();
+    let authenticates = deployment.replication.is_some();
     let has_replicas = deployment.has_replicas();
-    let of_replicas = |(old, _): &Renamed| {
-        has_replicas && (OF_REPLICAS.contains(&old.as_str()) || (log_in && old == WITH_CREDENTIALS))
+    let needed_by_replicas = |(old, _): &CommandRename| {
+        has_replicas && (REPLICA_COMMANDS.contains(&old.as_str()) || (authenticates && old == AUTH_COMMAND))
     };
     let cluster = matches!(deployment.topology, Topology::Cluster { .. });
-    let of_script =
-        |(old, _): &Renamed| OF_SCRIPTS.contains(&old.as_str()) || (cluster && old == OF_CLUSTERS);
+    let needed_by_script = |(old, _): &CommandRename| {
+        BOOTSTRAP_COMMANDS.contains(&old.as_str()) || (cluster && old == CLUSTER_COMMAND)
+    };
     let watch = match &deployment.topology {
         Topology::Sentinel { watch, .. } => Some(watch),
         _ => None,
     };
-    let of_sentinels = |one: &Renamed| {
-        watch.is_some_and(|watch| OF_SENTINELS.contains(&one.0.as_str()) && !knows_new_name(watch, one))
+    let needed_by_sentinels = |rename: &CommandRename| {
+        watch.is_some_and(|watch| {
+            SENTINEL_COMMANDS.contains(&rename.0.as_str()) && !knows_new_name(watch, rename)
+        })
     };
-    Missed { replicas: some(&of_replicas), sentinels: some(&of_sentinels), script: some(&of_script) }
+    HiddenCommands {
+        replicas: select(&needed_by_replicas),
+        sentinels: select(&needed_by_sentinels),
+        script: select(&needed_by_script),
+    }
 }
 
 /// Whether the sentinels know the new name of a command.
-fn knows_new_name(watch: &Watch, (old, new): &Renamed) -> bool {
+fn knows_new_name(watch: &Watch, (old, new): &CommandRename) -> bool {
     let lines = watch.settings.get(NAME).into_iter().flat_map(Setting::lines);
     let mut pairs = lines.filter_map(|line| Some((line.first()?, line.get(1)?)));
     !new.is_empty()
         && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
 }
 
-fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
-    let missed = missed(deployment, &renamed(nodes.first()?));
+fn finding(deployment: &Deployment, span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
+    let hidden = hidden_commands(deployment, &renamed(nodes.first()?));
     let commands =
-        |renamed: &[Renamed]| listed(&renamed.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>());
-    let what = |renamed: &[Renamed]| {
+        |renamed: &[CommandRename]| listed(&renamed.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>());
+    let consequence = |renamed: &[CommandRename]| {
         let has = |name: &str| renamed.iter().any(|(old, _)| old == name);
-        if has("PING") || has(WITH_CREDENTIALS) {
+        if has("PING") || has(AUTH_COMMAND) {
             "replicas cannot connect"
         } else if has("REPLCONF") {
             "their connection breaks every second"
@@ -116,37 +123,37 @@ fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Optio
             "every reconnect needs a full sync"
         }
     };
-    let whose = describe_nodes(nodes);
-    let (title, note) = match (&missed.replicas, &missed.sentinels, &missed.script) {
+    let subject = describe_nodes(nodes);
+    let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.script) {
         (Some(replicas), sentinels, _) => {
-            let title = format!("`{NAME}` hides {} of {whose} from its replicas", commands(replicas));
+            let title = format!("`{NAME}` hides {} of {subject} from its replicas", commands(replicas));
             let also =
                 sentinels.as_ref().map(|list| format!("; sentinels need {} for a failover", commands(list)));
-            (title, format!("{}{}", what(replicas), also.unwrap_or_default()))
+            (title, format!("{}{}", consequence(replicas), also.unwrap_or_default()))
         }
         (None, Some(sentinels), _) => (
-            format!("`{NAME}` hides {} of {whose} from its sentinels", commands(sentinels)),
+            format!("`{NAME}` hides {} of {subject} from its sentinels", commands(sentinels)),
             "if the primary fails, they keep retrying the failover without success".to_owned(),
         ),
-        (None, None, Some(script)) if script.iter().any(|(old, _)| old == OF_CLUSTERS) => (
-            format!("`{NAME}` hides {} of {whose} from bootstrap.sh and from clients", commands(script)),
+        (None, None, Some(script)) if script.iter().any(|(old, _)| old == CLUSTER_COMMAND) => (
+            format!("`{NAME}` hides {} of {subject} from bootstrap.sh and from clients", commands(script)),
             "the script cannot form the cluster, and clients cannot find out which node has which slots"
                 .to_owned(),
         ),
         (None, None, Some(script)) => (
-            format!("`{NAME}` hides {} of {whose} from bootstrap.sh", commands(script)),
+            format!("`{NAME}` hides {} of {subject} from bootstrap.sh", commands(script)),
             "the script cannot find out the role of any node, and stops".to_owned(),
         ),
         (None, None, None) => return None,
     };
-    let mut finding = Diagnostic::new(RULE, place, title)
+    let mut finding = Diagnostic::new(RULE, span, title)
         .help("instead of renaming commands, use `users` and give each only the commands it needs");
-    let of_sentinels = missed
+    let needed_by_sentinels = hidden
         .sentinels
         .iter()
         .flatten()
-        .find(|(old, new)| !new.is_empty() && !OF_SCRIPTS.contains(&old.as_str()));
-    if let Some((old, new)) = of_sentinels.filter(|_| missed.replicas.is_none()) {
+        .find(|(old, new)| !new.is_empty() && !BOOTSTRAP_COMMANDS.contains(&old.as_str()));
+    if let Some((old, new)) = needed_by_sentinels.filter(|_| hidden.replicas.is_none()) {
         finding = finding.help(format!(
             "or give the sentinels the new name: `{NAME} = [\"{old} {new}\"]` in the `sentinel` table"
         ));
@@ -158,12 +165,12 @@ fn finding(deployment: &Deployment, place: Span, nodes: &[Running<'_>]) -> Optio
 mod tests {
     use crate::testing::{diagnose, rule_names};
 
-    fn with(renames: &str) -> Vec<&'static str> {
+    fn check_renames(renames: &str) -> Vec<&'static str> {
         rule_names(&super::RULE.failing().spec.replace("\"CONFIG admin-config\"", renames))
     }
 
     #[test]
-    fn what_peers_send_keeps_its_name() {
+    fn commands_that_peers_send_must_keep_their_names() {
         for command in [
             "PING",
             "INFO",
@@ -176,11 +183,11 @@ mod tests {
             "REPLCONF",
             "AUTH",
         ] {
-            assert_eq!(with(&format!("\"{command} x\"")), ["renamed-for-peers"], "{command}");
-            assert_eq!(with(&format!("\"{command} \\\"\\\"\"")), ["renamed-for-peers"], "{command}");
+            assert_eq!(check_renames(&format!("\"{command} x\"")), ["renamed-for-peers"], "{command}");
+            assert_eq!(check_renames(&format!("\"{command} \\\"\\\"\"")), ["renamed-for-peers"], "{command}");
         }
         for command in ["REPLICAOF", "MULTI", "FLUSHALL", "KEYS", "SCRIPT", "SYNC"] {
-            assert_eq!(with(&format!("\"{command} x\"")), [""; 0], "{command}");
+            assert_eq!(check_renames(&format!("\"{command} x\"")), [""; 0], "{command}");
         }
     }
 
@@ -192,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn one_finding_names_all() {
+    fn one_diagnostic_names_all_hidden_commands() {
         let spec = super::RULE
             .failing()
             .spec
@@ -212,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn bootstrap_needs_some_as_well() {
+    fn commands_of_the_bootstrap_script_must_keep_their_names() {
         let cluster = |renames: &str| {
             diagnose(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\

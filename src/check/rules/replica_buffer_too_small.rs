@@ -1,4 +1,4 @@
-//! The rule `replica-buffer-too-small`.
+//! Detects a replica output buffer limit too small for a sync to finish, so that replicas resync in a loop.
 
 use crate::check::footprint::{
     SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, has_second_channel, shards, written_during_save,
@@ -10,6 +10,9 @@ use crate::servers::value::{Limit, rounded};
 
 rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
+/// Suggested limits are rounded up to a multiple of this, to give round numbers.
+const LIMIT_STEP: u64 = 64 << 20;
+
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let shards = shards(deployment);
@@ -19,14 +22,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let servers = Servers::of_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
-            let place = servers.on(node).place_or_node(OUTPUT_LIMITS);
-            if reported.contains(&place) {
+            let span = servers.on(node).place_or_node(OUTPUT_LIMITS);
+            if reported.contains(&span) {
                 continue;
             }
             let finding = below_backlog(deployment, &servers, node)
                 .or_else(|| below_writes(deployment, &servers, node));
             if let Some(finding) = finding {
-                reported.push(place);
+                reported.push(span);
                 findings.push(finding);
             }
         }
@@ -50,11 +53,11 @@ fn below_backlog<'m>(
         rounded(backlog),
         rounded(limit.hard)
     );
-    let (small, large) =
+    let (limit_span, backlog_span) =
         (servers.on(node).place_or_node(OUTPUT_LIMITS), servers.on(node).place_or_node("repl-backlog-size"));
-    let mut finding = Diagnostic::new(RULE, small, title);
-    if small != large {
-        finding = finding.related(large, "a replica may get this much at once");
+    let mut finding = Diagnostic::new(RULE, limit_span, title);
+    if limit_span != backlog_span {
+        finding = finding.related(backlog_span, "a replica may get this much at once");
     }
     Some(
         finding
@@ -66,7 +69,7 @@ fn below_backlog<'m>(
 
 /// Limits below what is written during a full sync.
 fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m Node) -> Option<Diagnostic> {
-    let At { value: rate, span: declared } = deployment.write_rate()?;
+    let At { value: rate, span: rate_span } = deployment.write_rate()?;
     let data = servers.on(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     if has_second_channel(servers, node) {
         return None;
@@ -76,24 +79,25 @@ fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m
     let shared = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
     let hard = if shared && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
     let written = written_during_save(rate, data);
-    let fits = exceeded(Limit { hard, ..limit }, rate, written)?;
+    let capacity = exceeded_limit(Limit { hard, ..limit }, rate, written)?;
     let name = &deployment.name.value;
     let title = format!(
-        "`{name}` receives {} of writes during a full sync, but a replica's buffer only holds {fits}",
+        "`{name}` receives {} of writes during a full sync, but a replica's buffer only holds {capacity}",
         rounded(written)
     );
-    let set = servers.on(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
-    let mut finding = Diagnostic::new(RULE, set.unwrap_or(declared), title);
-    if set.is_some() {
-        finding = finding.related(declared, "the write rate is set here");
+    let limit_span = servers.on(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
+    let mut finding = Diagnostic::new(RULE, limit_span.unwrap_or(rate_span), title);
+    if limit_span.is_some() {
+        finding = finding.related(rate_span, "the write rate is set here");
     }
-    if let Some(place) = servers.on(node).setting("maxmemory").and_then(|setting| setting.origin.span()) {
-        finding = finding.related(place, "the data to send");
+    if let Some(span) = servers.on(node).setting("maxmemory").and_then(|setting| setting.origin.span()) {
+        finding = finding.related(span, "the data to send");
     }
-    let room = rounded(written.saturating_mul(3) / 2 / (64 << 20) * (64 << 20) + (64 << 20));
+    // Leave 50% headroom.
+    let suggested = rounded(written.saturating_mul(3) / 2 / LIMIT_STEP * LIMIT_STEP + LIMIT_STEP);
     Some(
         finding
-            .help(format!("write `client-output-buffer-limit = [\"replica {room} {room} 60\"]`"))
+            .help(format!("write `client-output-buffer-limit = [\"replica {suggested} {suggested} 60\"]`"))
             .note(format!(
                 "saving, sending and loading {} takes {} seconds at 100 MB a second; the replica is disconnected before that and starts over",
                 rounded(data),
@@ -103,14 +107,15 @@ fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m
     )
 }
 
-/// The limit that writes at this rate exceed, in words. `None` if they fit.
-fn exceeded(limit: Limit, rate: u64, written: u64) -> Option<String> {
+/// Describes the limit that writes at this rate exceed; `None` if they fit.
+fn exceeded_limit(limit: Limit, rate: u64, written: u64) -> Option<String> {
     if limit.hard > 0 && written >= limit.hard {
         return Some(rounded(limit.hard));
     }
     let seconds = u64::try_from(limit.seconds).unwrap_or(0);
-    let within = limit.soft.saturating_add(rate.saturating_mul(seconds));
-    (limit.soft > 0 && written > within).then(|| format!("{} for {seconds} seconds", rounded(limit.soft)))
+    let soft_capacity = limit.soft.saturating_add(rate.saturating_mul(seconds));
+    (limit.soft > 0 && written > soft_capacity)
+        .then(|| format!("{} for {seconds} seconds", rounded(limit.soft)))
 }
 
 #[cfg(test)]
@@ -120,24 +125,24 @@ mod tests {
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["replica-buffer-too-small"];
 
-    fn codes(target: &str, more: &str) -> Vec<&'static str> {
+    fn check_replicated(target: &str, more: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              {target}\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{more}"
         ))
     }
 
-    const NEW: &str = "[redis.s]\nversion = \"7.2\"";
-    const OLD: &str = "[redis.s]\nversion = \"6.2\"";
+    const REDIS_7: &str = "[redis.s]\nversion = \"7.2\"";
+    const REDIS_6: &str = "[redis.s]\nversion = \"6.2\"";
 
     #[test]
     fn what_is_written_during_a_full_sync_must_fit() {
         // 10 GB take 102 seconds. The backlog is large enough for a lost link, and no larger than the hard limit.
-        let with = |rate: &str, backlog: &str, more: &str| {
+        let check_with = |rate: &str, backlog: &str, more: &str| {
             let config = format!("{{ maxmemory = \"10gb\", repl-backlog-size = \"{backlog}\"{more} }}");
-            codes(NEW, &format!("write-rate = \"{rate}\"\nconfig = {config}\n"))
+            check_replicated(REDIS_7, &format!("write-rate = \"{rate}\"\nconfig = {config}\n"))
         };
-        let rate = |rate: &str, more: &str| with(rate, "200mb", more);
+        let rate = |rate: &str, more: &str| check_with(rate, "200mb", more);
         assert_eq!(rate("1mb", ""), NONE);
         assert_eq!(rate("3mb", ""), FOUND);
         // The hard limit holds, and the soft one is exceeded for too long.
@@ -145,28 +150,31 @@ mod tests {
         assert_eq!(rate("3mb", ", client-output-buffer-limit = \"replica 0 0 0\""), NONE);
         assert_eq!(rate("3mb", ", client-output-buffer-limit = [\"replica 512mb 512mb 60\"]"), NONE);
         // From 7.0 on the hard limit is at least the backlog; the soft one is not.
-        assert_eq!(with("2mb", "1gb", ", client-output-buffer-limit = [\"replica 64mb 0 0\"]"), NONE);
-        assert_eq!(codes(NEW, "config = { maxmemory = \"10gb\" }\n"), NONE);
-        assert_eq!(codes(NEW, "write-rate = \"9mb\"\nconfig = { repl-backlog-size = \"600mb\" }\n"), NONE);
+        assert_eq!(check_with("2mb", "1gb", ", client-output-buffer-limit = [\"replica 64mb 0 0\"]"), NONE);
+        assert_eq!(check_replicated(REDIS_7, "config = { maxmemory = \"10gb\" }\n"), NONE);
+        assert_eq!(
+            check_replicated(REDIS_7, "write-rate = \"9mb\"\nconfig = { repl-backlog-size = \"600mb\" }\n"),
+            NONE
+        );
     }
 
     #[test]
     fn with_a_second_channel_the_replica_buffers_the_writes() {
         let rest = "write-rate = \"9mb\"\nconfig = { repl-backlog-size = \"600mb\", maxmemory = \"10gb\" }\n";
-        assert_eq!(codes("[redis.s]\nversion = \"8.0\"", rest), NONE);
-        assert_eq!(codes("[valkey.s]\nversion = \"8.0\"", rest), FOUND);
+        assert_eq!(check_replicated("[redis.s]\nversion = \"8.0\"", rest), NONE);
+        assert_eq!(check_replicated("[valkey.s]\nversion = \"8.0\"", rest), FOUND);
         let dual = "write-rate = \"9mb\"\nconfig = { repl-backlog-size = \"600mb\", maxmemory = \"10gb\", dual-channel-replication-enabled = true }\n";
-        assert_eq!(codes("[valkey.s]\nversion = \"8.0\"", dual), NONE);
+        assert_eq!(check_replicated("[valkey.s]\nversion = \"8.0\"", dual), NONE);
     }
 
     #[test]
     fn up_to_6_2_the_backlog_must_fit() {
-        let small = "config = { repl-backlog-size = \"512mb\" }\n";
-        assert_eq!(codes(OLD, small), FOUND);
-        assert_eq!(codes(NEW, small), NONE);
-        assert_eq!(codes(OLD, "config = { repl-backlog-size = \"256mb\" }\n"), NONE);
-        let endless =
+        let limit_span = "config = { repl-backlog-size = \"512mb\" }\n";
+        assert_eq!(check_replicated(REDIS_6, limit_span), FOUND);
+        assert_eq!(check_replicated(REDIS_7, limit_span), NONE);
+        assert_eq!(check_replicated(REDIS_6, "config = { repl-backlog-size = \"256mb\" }\n"), NONE);
+        let unlimited =
             "config = { repl-backlog-size = \"512mb\", client-output-buffer-limit = \"replica 0 0 0\" }\n";
-        assert_eq!(codes(OLD, endless), NONE);
+        assert_eq!(check_replicated(REDIS_6, unlimited), NONE);
     }
 }

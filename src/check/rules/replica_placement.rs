@@ -1,4 +1,4 @@
-//! The rule `replica-placement`.
+//! Detects a replica on the same machine as its primary.
 
 use crate::check::failover::replication_groups;
 use crate::check::rule;
@@ -8,21 +8,20 @@ use crate::spec::Survives;
 
 rule!(builtin::REPLICA_PLACEMENT);
 
-/// Primaries and replicas that the spec itself puts on one machine. Clusters are placed and checked while names are
-/// resolved.
+/// Skips clusters: `model::placement` reports those.
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let meant = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
+        let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid.contains("survives");
-        let placed = matches!(deployment.topology, Topology::Cluster { .. });
-        if !meant && !placed {
-            findings.append(together(model, deployment).into_iter().collect());
+        let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
+        if !intended && !is_cluster {
+            findings.append(check_deployment(model, deployment).into_iter().collect());
         }
     }
 }
 
 /// One finding for all replicas of a deployment that are on the machine of their primary.
-fn together(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let on_one_machine = |(primary, replicas): (usize, Vec<usize>)| {
         let primary = deployment.nodes.get(primary)?;
         let replicas = replicas.into_iter().filter_map(|replica| deployment.nodes.get(replica));
@@ -32,7 +31,7 @@ fn together(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let pairs: Vec<(&Node, &Node)> =
         replication_groups(deployment).into_iter().filter_map(on_one_machine).flatten().collect();
     let ((primary, replica), others) = pairs.split_first()?;
-    let (leader, follower) = (model.host(primary.host), model.host(replica.host));
+    let (primary_host, replica_host) = (model.host(primary.host), model.host(replica.host));
     let title = format!(
         "the replica `{}` of `{}` is on the machine of its primary `{}`",
         replica.id, deployment.name.value, primary.id
@@ -41,9 +40,9 @@ fn together(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     if primary.span != replica.span {
         finding = finding.label("a replica").related(primary.span, "its primary");
     }
-    if leader.name.value != follower.name.value {
-        let same = format!("`{}` has the same address", follower.name.value);
-        finding = finding.related(leader.address.span, same);
+    if primary_host.name.value != replica_host.name.value {
+        let same = format!("`{}` has the same address", replica_host.name.value);
+        finding = finding.related(primary_host.address.span, same);
     }
     if !others.is_empty() {
         let others: Vec<&str> = others.iter().map(|(_, replica)| replica.id.0.as_str()).collect();

@@ -1,4 +1,5 @@
-//! The rule `replicas-sync-at-once`.
+//! Detects a `parallel-syncs` that resyncs all replicas at once after a failover, while they refuse to serve stale
+//! data.
 
 use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
 use crate::check::rule;
@@ -9,33 +10,38 @@ rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, n
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for (deployment, watch, _) in monitored_deployments(model) {
-        findings.extend(at_once(deployment, watch));
+        findings.extend(check_deployment(deployment, watch));
     }
 }
 
-fn at_once(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
-    const STALE: &str = "replica-serve-stale-data";
+fn check_deployment(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
+    const SERVE_STALE: &str = "replica-serve-stale-data";
     let servers = Servers::of_deployment(deployment);
-    let (syncs, place) = sentinel_number(deployment, watch, "parallel-syncs")?;
+    let (syncs, span) = sentinel_number(deployment, watch, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
-    let left = deployment.nodes.len().saturating_sub(2);
-    let refuse = servers.nodes.iter().all(|node| servers.on(node).switch(STALE) == Some(false));
-    if left < 2 || syncs < left || !refuse || !deployment.complete {
+    let remaining = deployment.nodes.len().saturating_sub(2);
+    let refuse_stale_reads =
+        servers.nodes.iter().all(|node| servers.on(node).switch(SERVE_STALE) == Some(false));
+    if remaining < 2 || syncs < remaining || !refuse_stale_reads || !deployment.complete {
         return None;
     }
     let node = servers.nodes.first()?;
     let name = &deployment.name.value;
-    let title =
-        format!("after a failover of `{name}`, no replica serves queries: the remaining {left} sync at once");
+    let title = format!(
+        "after a failover of `{name}`, no replica serves queries: the remaining {remaining} sync at once"
+    );
     Some(
-        Diagnostic::new(RULE, place, title)
-            .related(servers.on(node).place_or_node(STALE), "they refuse queries until they have caught up")
+        Diagnostic::new(RULE, span, title)
+            .related(
+                servers.on(node).place_or_node(SERVE_STALE),
+                "they refuse queries until they have caught up",
+            )
             .help(Help::new(
                 "sync one replica at a time, the default",
                 sentinel_suggestion(watch, "parallel-syncs", 1),
             ))
-            .note(format!("of {}, one is promoted", counted(left + 1, "replica")))
+            .note(format!("of {}, one is promoted", counted(remaining + 1, "replica")))
             .of(name),
     )
 }

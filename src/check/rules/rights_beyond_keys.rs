@@ -1,4 +1,4 @@
-//! The rule `rights-beyond-keys`.
+//! Detects an ACL user who is limited to some keys, but may run commands such as `FLUSHALL` that affect all keys.
 
 use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
 use crate::check::rule;
@@ -11,7 +11,7 @@ use crate::servers::text::acl::AclRule;
 rule!("rights-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// Commands without a key that affect all keys, the worst first.
-const BEYOND: [(&str, Option<&str>); 13] = [
+const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
     ("flushall", None),
     ("flushdb", None),
     ("swapdb", None),
@@ -30,19 +30,19 @@ const BEYOND: [(&str, Option<&str>); 13] = [
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| beyond(deployment, user)));
+        findings.extend(declared.filter_map(|user| check_user(deployment, user)));
     }
 }
 
-fn beyond(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let rights = deployment.rights(user);
-    let limited = rights.all().all(|access| !access.all_keys) && !rights.root.keys.is_empty();
-    if !limited || !rights.enabled {
+fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let permissions = deployment.rights(user);
+    let limited = permissions.all().all(|access| !access.all_keys) && !permissions.root.keys.is_empty();
+    if !limited || !permissions.enabled {
         return None;
     }
-    let commands: Vec<String> = BEYOND
+    let commands: Vec<String> = GLOBAL_COMMANDS
         .into_iter()
-        .filter(|(name, sub)| rights.may(name, *sub) && !is_named(deployment, user, name, *sub))
+        .filter(|(name, sub)| permissions.may(name, *sub) && !has_explicit_rule(deployment, user, name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| name.to_owned(), |sub| format!("{name}|{sub}")))
         .collect();
     if commands.is_empty() {
@@ -52,7 +52,11 @@ fn beyond(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let pattern = user.rules.iter().find(is_pattern)?;
     let last = user.rules.last()?;
     let name = &user.name.value;
-    let title = format!("`{name}` is limited to `{}`, but can run {}", keys(rights), short_list(&commands));
+    let title = format!(
+        "`{name}` is limited to `{}`, but can run {}",
+        describe_patterns(permissions),
+        short_list(&commands)
+    );
     let mut finding = Diagnostic::new(RULE, pattern.span, title)
         .label("only limits commands that take keys")
         .help("add `-@dangerous` at the end of its rules")
@@ -67,7 +71,7 @@ fn beyond(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
 
 /// Whether a rule allows the command by name, which is intended, or forbids it and is reversed, which `undone-rule`
 /// reports.
-fn is_named(deployment: &Deployment, user: &User, command: &str, sub: Option<&str>) -> bool {
+fn has_explicit_rule(deployment: &Deployment, user: &User, command: &str, sub: Option<&str>) -> bool {
     let target = deployment.target;
     let facts = acl::command(target, command, sub)
         .or_else(|| acl::command(target, command, None))
@@ -82,10 +86,11 @@ fn is_named(deployment: &Deployment, user: &User, command: &str, sub: Option<&st
 }
 
 /// The key pattern, or the first of several.
-fn keys(rights: &Rights) -> String {
-    let first = rights.root.keys.first().map(|(.., pattern)| String::from_utf8_lossy(pattern).into_owned());
+fn describe_patterns(permissions: &Rights) -> String {
+    let first =
+        permissions.root.keys.first().map(|(.., pattern)| String::from_utf8_lossy(pattern).into_owned());
     let first = first.unwrap_or_default();
-    match rights.root.keys.len() {
+    match permissions.root.keys.len() {
         0 | 1 => first,
         _ => format!("{first} …"),
     }
@@ -94,14 +99,11 @@ fn keys(rights: &Rights) -> String {
 #[cfg(test)]
 mod tests {
     use crate::diagnostic::Edit;
-    use crate::testing::{diagnose, rule_names};
+    use crate::testing::{diagnose, rule_names, standalone_spec};
 
     fn spec(engine: &str, version: &str, rules: &str) -> String {
-        format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [{engine}.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
-             [{engine}.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"\n"
-        )
+        let user = format!("[{engine}.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"");
+        standalone_spec(engine, version, &user)
     }
 
     #[test]
@@ -110,10 +112,10 @@ mod tests {
         for (engine, version) in
             [("redis", "6.0"), ("redis", "6.2"), ("redis", "7.2"), ("redis", "8.0"), ("valkey", "9.1")]
         {
-            let codes = |rules: &str| rule_names(&spec(engine, version, rules));
-            assert_eq!(codes("~a:* +@write"), ["rights-beyond-keys"], "{engine} {version}");
-            assert_eq!(codes("~a:* +@all"), ["rights-beyond-keys"]);
-            for sound in [
+            let check = |rules: &str| rule_names(&spec(engine, version, rules));
+            assert_eq!(check("~a:* +@write"), ["rights-beyond-keys"], "{engine} {version}");
+            assert_eq!(check("~a:* +@all"), ["rights-beyond-keys"]);
+            for valid in [
                 "~a:* +@read",
                 "~a:* +@read +@write -@dangerous",
                 "~a:* +@all -@dangerous",
@@ -123,16 +125,16 @@ mod tests {
                 "~a:* +@all -@dangerous +flushall",
                 "+info +monitor",
             ] {
-                assert_eq!(codes(sound), none, "{engine} {version} {sound}");
+                assert_eq!(check(valid), none, "{engine} {version} {valid}");
             }
         }
     }
 
     #[test]
     fn reversed_rules_are_left_to_undone_rule() {
-        let codes = |rules: &str| rule_names(&spec("redis", "7.2", rules));
-        assert_eq!(codes("~a:* -@dangerous +@read +@write"), ["undone-rule"]);
-        assert_eq!(codes("~a:* -flushall -flushdb -swapdb +@write"), ["undone-rule"]);
+        let check = |rules: &str| rule_names(&spec("redis", "7.2", rules));
+        assert_eq!(check("~a:* -@dangerous +@read +@write"), ["undone-rule"]);
+        assert_eq!(check("~a:* -flushall -flushdb -swapdb +@write"), ["undone-rule"]);
     }
 
     #[test]

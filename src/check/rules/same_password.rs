@@ -1,4 +1,4 @@
-//! The rule `same-password`.
+//! Detects a secret that two ACL users share, or that one user lists twice.
 
 use crate::check::access::has_invalid_auth_settings;
 use crate::check::rule;
@@ -10,43 +10,42 @@ rule!("same-password", group: Security, level: Warning, enabled: ByDefault, need
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        for (at, user) in deployment.users.iter().enumerate() {
-            findings.extend(twice(deployment, user));
-            findings.extend(shared(deployment, user, &deployment.users[..at]));
+        for (index, user) in deployment.users.iter().enumerate() {
+            findings.extend(check_duplicate(deployment, user));
+            findings.extend(check_shared(deployment, user, &deployment.users[..index]));
         }
     }
 }
 
 /// One secret twice in the list of a user.
-fn twice(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let (at, again) =
-        user.passwords.iter().enumerate().find(|(at, password)| {
-            user.passwords[..*at].iter().any(|earlier| earlier.value == password.value)
-        })?;
-    let first = user.passwords[..at].iter().find(|earlier| earlier.value == again.value)?;
+fn check_duplicate(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+    let (index, duplicate) = user.passwords.iter().enumerate().find(|(index, password)| {
+        user.passwords[..*index].iter().any(|earlier| earlier.value == password.value)
+    })?;
+    let first = user.passwords[..index].iter().find(|earlier| earlier.value == duplicate.value)?;
     let title = format!("two passwords of `{}` use the same secret", user.name.value);
     Some(
-        Diagnostic::new(RULE, again.span, title)
+        Diagnostic::new(RULE, duplicate.span, title)
             .related(first.span, "first used here")
             .help("write the secret of the other password, or remove this one")
             .of(&deployment.name),
     )
 }
 
-/// A secret that an earlier user has too. Users for servers may share one: cachewright creates them.
-fn shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diagnostic> {
-    let has = |other: &User, password: &At<UserPassword>| {
+/// Reports a secret that an earlier user has too. Two derived users may share one.
+fn check_shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diagnostic> {
+    let find_password = |other: &User, password: &At<UserPassword>| {
         other.passwords.iter().find(|known| known.value == password.value).map(|known| known.span)
     };
-    let (password, other, there) = user.passwords.iter().find_map(|password| {
+    let (password, other, other_span) = user.passwords.iter().find_map(|password| {
         let both_derived = |other: &&User| other.derived.is_some() && user.derived.is_some();
         let mut others = earlier.iter().filter(|other| !both_derived(other));
-        others.find_map(|other| Some((password, other, has(other, password)?)))
+        others.find_map(|other| Some((password, other, find_password(other, password)?)))
     })?;
     let title = format!("`{}` and `{}` have the same password", other.name.value, user.name.value);
     Some(
         Diagnostic::new(RULE, password.span, title)
-            .related(there, format!("`{}` has it here", other.name.value))
+            .related(other_span, format!("`{}` has it here", other.name.value))
             .help("give each user its own secret")
             .note("anyone who can log in as one can also log in as the other")
             .of(&deployment.name),
@@ -57,7 +56,7 @@ fn shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diag
 mod tests {
     use crate::testing::rule_names;
 
-    fn of(rest: &str) -> Vec<&'static str> {
+    fn check_replicated(rest: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n{rest}"
@@ -72,13 +71,19 @@ mod tests {
         };
         let login = "replication = { user = \"r\", password = { env = \"R\" } }\n";
         let (a, b, r) = ("{ env = \"A\" }", "{ env = \"B\" }", "{ env = \"R\" }");
-        assert_eq!(of(&format!("{login}{}{}", user("one", a), user("two", b))), none);
-        assert_eq!(of(&format!("{login}{}{}", user("one", a), user("two", a))), ["same-password"]);
-        assert_eq!(of(&format!("{login}{}", user("one", &format!("{a}, {a}")))), ["same-password"]);
-        assert_eq!(of(&format!("{login}{}", user("one", r))), ["same-password"]);
+        assert_eq!(check_replicated(&format!("{login}{}{}", user("one", a), user("two", b))), none);
+        assert_eq!(
+            check_replicated(&format!("{login}{}{}", user("one", a), user("two", a))),
+            ["same-password"]
+        );
+        assert_eq!(
+            check_replicated(&format!("{login}{}", user("one", &format!("{a}, {a}")))),
+            ["same-password"]
+        );
+        assert_eq!(check_replicated(&format!("{login}{}", user("one", r))), ["same-password"]);
         let three = format!("{login}{}{}{}", user("one", a), user("two", a), user("three", a));
-        assert_eq!(of(&three), ["same-password", "same-password"]);
+        assert_eq!(check_replicated(&three), ["same-password", "same-password"]);
         // The user is only declared to keep its old password.
-        assert_eq!(of(&format!("{login}users.r = {{ passwords = [{b}] }}\n")), none);
+        assert_eq!(check_replicated(&format!("{login}users.r = {{ passwords = [{b}] }}\n")), none);
     }
 }

@@ -1,8 +1,8 @@
-//! The rule `setting-without-effect`.
+//! Detects tuning settings for a feature that is off, such as `lfu-log-factor` without an LFU policy.
 
 use std::collections::BTreeMap;
 
-use super::unlimited_memory::wants_a_limit;
+use super::unlimited_memory::lacks_required_limit;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, Running, Servers, Setting};
@@ -12,95 +12,109 @@ use crate::spec::Purpose;
 
 rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Spec);
 
-const ASKED: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
+/// The directives that decide whether the others have an effect.
+const PREREQUISITES: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
 
-/// A setting, and why it has no effect on the first node. `None` if some node uses it.
-struct Idle<'m> {
+/// A setting that depends on another directive.
+struct DependentSetting<'m> {
     deployment: &'m str,
     name: &'m str,
-    lack: Option<Lack>,
-    /// Where that is set.
-    because: Option<Span>,
+    /// Why it has no effect on the first node; `None` if it has one on any node.
+    unmet: Option<UnmetPrerequisite>,
+    /// Where the prerequisite is set.
+    cause: Option<Span>,
 }
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let mut places: BTreeMap<Span, Idle<'_>> = BTreeMap::new();
+    let mut by_span: BTreeMap<Span, DependentSetting<'_>> = BTreeMap::new();
     for deployment in &model.deployments {
         let servers = Servers::of_deployment(deployment);
-        if servers.has_invalid(&ASKED) {
+        if servers.has_invalid(&PREREQUISITES) {
             continue;
         }
-        for (place, new) in Running::each(servers).flat_map(|running| judged(deployment, &running)) {
-            let is_used = new.lack.is_none();
-            let idle = places.entry(place).or_insert(new);
+        for (span, new) in Running::each(servers).flat_map(|running| dependent_settings(deployment, &running))
+        {
+            let is_used = new.unmet.is_none();
+            let dependent = by_span.entry(span).or_insert(new);
             if is_used {
-                idle.lack = None;
+                dependent.unmet = None;
             }
         }
     }
-    for (place, idle) in places {
-        let Some(lack) = idle.lack else { continue };
-        let title = format!("`{}` has no effect on `{}`: {}", idle.name, idle.deployment, lack.why);
-        let mut finding = Diagnostic::new(RULE, place, title).help(format!("remove it, or {}", lack.instead));
-        if let Some(because) = idle.because.filter(|because| *because != place) {
-            finding = finding.related(because, "because of this");
+    for (span, dependent) in by_span {
+        let Some(unmet) = dependent.unmet else { continue };
+        let title =
+            format!("`{}` has no effect on `{}`: {}", dependent.name, dependent.deployment, unmet.reason);
+        let mut finding = Diagnostic::new(RULE, span, title).help(format!("remove it, or {}", unmet.remedy));
+        if let Some(cause) = dependent.cause.filter(|cause| *cause != span) {
+            finding = finding.related(cause, "because of this");
         }
-        findings.push(finding.of(idle.deployment));
+        findings.push(finding.of(dependent.deployment));
     }
 }
 
-/// The settings of a server that depend on another one, by their places.
-fn judged<'m>(deployment: &'m Deployment, running: &Running<'m>) -> Vec<(Span, Idle<'m>)> {
+/// A server's dependent settings, with their spans.
+fn dependent_settings<'m>(
+    deployment: &'m Deployment,
+    running: &Running<'m>,
+) -> Vec<(Span, DependentSetting<'m>)> {
     let defragmentation = in_group(running.servers.target, Group::ActiveDefragmentation);
     let names = DEPENDENT.into_iter().chain(defragmentation.map(|directive| directive.name));
     let Some(eviction) = eviction(running) else { return Vec::new() };
-    let judge = |name| {
+    let evaluate = |name| {
         let setting = running.setting(name)?;
-        let needs = needs(running, setting, eviction)?;
+        let prerequisite = prerequisite(running, setting, eviction)?;
         // Other rules report some of these already.
-        let lack = needs.lack.filter(|_| !is_reported_elsewhere(deployment, running, needs.of));
-        let because = lack.and_then(|_| running.place(needs.of));
-        let idle = Idle { deployment: &deployment.name.value, name: &setting.name, lack, because };
-        Some((setting.origin.span()?, idle))
+        let unmet =
+            prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, running, prerequisite.name));
+        let cause = unmet.and_then(|_| running.place(prerequisite.name));
+        let dependent =
+            DependentSetting { deployment: &deployment.name.value, name: &setting.name, unmet, cause };
+        Some((setting.origin.span()?, dependent))
     };
-    names.filter_map(judge).collect()
+    names.filter_map(evaluate).collect()
 }
 
 /// What a setting depends on.
-struct Needs {
-    /// The directive that decides.
-    of: &'static str,
+struct Prerequisite {
+    name: &'static str,
     /// What is missing. `None` if the setting has an effect.
-    lack: Option<Lack>,
+    unmet: Option<UnmetPrerequisite>,
 }
 
-/// Why a setting has no effect, and what gives it one.
+/// Why a setting has no effect, and how to give it one.
 #[derive(Debug, Clone, Copy)]
-struct Lack {
-    why: &'static str,
-    instead: &'static str,
+struct UnmetPrerequisite {
+    reason: &'static str,
+    remedy: &'static str,
 }
 
-const NO_LIMIT: Lack = Lack { why: "there is no `maxmemory`", instead: "set `maxmemory`" };
-const COUNTS_NO_USE: Lack =
-    Lack { why: "the policy does not count how often keys are used", instead: "use an `…-lfu` policy" };
-const COMPARES_NO_KEYS: Lack = Lack {
-    why: "the policy does not compare keys",
-    instead: "use an `…-lru`, `…-lfu` or `…-ttl` policy",
+const NO_LIMIT: UnmetPrerequisite =
+    UnmetPrerequisite { reason: "there is no `maxmemory`", remedy: "set `maxmemory`" };
+const NOT_LFU: UnmetPrerequisite = UnmetPrerequisite {
+    reason: "the policy does not count how often keys are used",
+    remedy: "use an `…-lfu` policy",
 };
-const EVICTS_NOTHING: Lack =
-    Lack { why: "the policy evicts nothing", instead: "use a policy other than `noeviction`" };
-const NO_THREADS: Lack =
-    Lack { why: "`io-threads` is 1, and the main thread does everything", instead: "raise `io-threads`" };
-const NO_DEFRAG: Lack = Lack { why: "`activedefrag` is off", instead: "write `activedefrag = true`" };
+const NO_SAMPLING: UnmetPrerequisite = UnmetPrerequisite {
+    reason: "the policy does not compare keys",
+    remedy: "use an `…-lru`, `…-lfu` or `…-ttl` policy",
+};
+const EVICTS_NOTHING: UnmetPrerequisite =
+    UnmetPrerequisite { reason: "the policy evicts nothing", remedy: "use a policy other than `noeviction`" };
+const NO_THREADS: UnmetPrerequisite = UnmetPrerequisite {
+    reason: "`io-threads` is 1, and the main thread does everything",
+    remedy: "raise `io-threads`",
+};
+const NO_DEFRAG: UnmetPrerequisite =
+    UnmetPrerequisite { reason: "`activedefrag` is off", remedy: "write `activedefrag = true`" };
 
 /// Whether another rule reports what is missing.
-fn is_reported_elsewhere(deployment: &Deployment, running: &Running<'_>, of: &str) -> bool {
+fn is_reported_elsewhere(deployment: &Deployment, running: &Running<'_>, name: &str) -> bool {
     let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
-    let refuses = cache && running.says("maxmemory-policy", "noeviction");
-    match of {
-        "maxmemory" => wants_a_limit(deployment, running),
-        "maxmemory-policy" => refuses,
+    let refuses_writes = cache && running.says("maxmemory-policy", "noeviction");
+    match name {
+        "maxmemory" => lacks_required_limit(deployment, running),
+        "maxmemory-policy" => refuses_writes,
         _ => false,
     }
 }
@@ -120,36 +134,44 @@ fn eviction(running: &Running<'_>) -> Option<(&'static str, bool)> {
     Some((running.word("maxmemory-policy")?, running.bytes("maxmemory")? > 0))
 }
 
-fn needs(running: &Running<'_>, setting: &Setting, (policy, limited): (&'static str, bool)) -> Option<Needs> {
+fn prerequisite(
+    running: &Running<'_>,
+    setting: &Setting,
+    (policy, limited): (&'static str, bool),
+) -> Option<Prerequisite> {
     let directive = setting.directive?;
-    let on = |of: &'static str, holds: bool, lack: Lack| Some(Needs { of, lack: (!holds).then_some(lack) });
+    let requires = |name: &'static str, is_met: bool, unmet: UnmetPrerequisite| {
+        Some(Prerequisite { name, unmet: (!is_met).then_some(unmet) })
+    };
     match directive.name {
         "lfu-log-factor" | "lfu-decay-time" => {
-            on("maxmemory-policy", policy.ends_with("-lfu"), COUNTS_NO_USE)
+            requires("maxmemory-policy", policy.ends_with("-lfu"), NOT_LFU)
         }
-        "maxmemory-samples" | "maxmemory-eviction-tenacity" if !limited => on("maxmemory", false, NO_LIMIT),
+        "maxmemory-samples" | "maxmemory-eviction-tenacity" if !limited => {
+            requires("maxmemory", false, NO_LIMIT)
+        }
         "maxmemory-samples" => {
             let compares = ["-lru", "-lfu", "-ttl"].iter().any(|end| policy.ends_with(end));
-            on("maxmemory-policy", compares, COMPARES_NO_KEYS)
+            requires("maxmemory-policy", compares, NO_SAMPLING)
         }
-        "maxmemory-eviction-tenacity" => on("maxmemory-policy", policy != "noeviction", EVICTS_NOTHING),
+        "maxmemory-eviction-tenacity" => requires("maxmemory-policy", policy != "noeviction", EVICTS_NOTHING),
         "maxmemory-clients" => {
-            let part = matches!(running.value("maxmemory-clients"), Some(Value::Percent(_)));
-            on("maxmemory", limited || !part, NO_LIMIT)
+            let is_percentage = matches!(running.value("maxmemory-clients"), Some(Value::Percent(_)));
+            requires("maxmemory", limited || !is_percentage, NO_LIMIT)
         }
-        "io-threads-do-reads" if is_used(running, setting) => {
+        "io-threads-do-reads" if is_effective_in_version(running, setting) => {
             let reads = running.is("io-threads-do-reads", true);
-            on("io-threads", !reads || running.number("io-threads")? > 1, NO_THREADS)
+            requires("io-threads", !reads || running.number("io-threads")? > 1, NO_THREADS)
         }
         name if name.starts_with("active-defrag-") => {
-            on("activedefrag", running.is("activedefrag", true), NO_DEFRAG)
+            requires("activedefrag", running.is("activedefrag", true), NO_DEFRAG)
         }
         _ => None,
     }
 }
 
 /// Whether the version uses the directive.
-fn is_used(running: &Running<'_>, setting: &Setting) -> bool {
+fn is_effective_in_version(running: &Running<'_>, setting: &Setting) -> bool {
     let version = running.servers.target.versions.last;
     let facts = setting.directive.and_then(|directive| directive.at(version));
     facts.is_some_and(|facts| facts.kind != Kind::Ignored)
@@ -157,46 +179,43 @@ fn is_used(running: &Running<'_>, setting: &Setting) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::{diagnose, rule_names};
+    use crate::testing::{check_standalone, diagnose, rule_names};
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["setting-without-effect"];
 
-    fn codes(version: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"{version}\"\n\
-             topology = \"standalone\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
-        ))
+    fn check_config(version: &str, config: &str) -> Vec<&'static str> {
+        check_standalone("redis", version, &format!("config = {{ {config} }}"))
     }
 
     #[test]
-    fn what_eviction_needs() {
-        let on = |policy: &str, name: &str| {
-            codes("7.2", &format!("maxmemory = \"1gb\", maxmemory-policy = \"{policy}\", {name} = 8"))
+    fn eviction_tuning_needs_a_matching_policy() {
+        let with_policy = |policy: &str, name: &str| {
+            check_config("7.2", &format!("maxmemory = \"1gb\", maxmemory-policy = \"{policy}\", {name} = 8"))
         };
-        assert_eq!(on("allkeys-lfu", "lfu-log-factor"), NONE);
-        assert_eq!(on("volatile-lru", "lfu-log-factor"), FOUND);
-        assert_eq!(on("volatile-ttl", "maxmemory-samples"), NONE);
-        assert_eq!(on("allkeys-random", "maxmemory-samples"), FOUND);
-        assert_eq!(on("allkeys-random", "maxmemory-eviction-tenacity"), NONE);
-        assert_eq!(on("noeviction", "maxmemory-eviction-tenacity"), FOUND);
-        assert_eq!(codes("7.2", "maxmemory-samples = 8"), FOUND);
+        assert_eq!(with_policy("allkeys-lfu", "lfu-log-factor"), NONE);
+        assert_eq!(with_policy("volatile-lru", "lfu-log-factor"), FOUND);
+        assert_eq!(with_policy("volatile-ttl", "maxmemory-samples"), NONE);
+        assert_eq!(with_policy("allkeys-random", "maxmemory-samples"), FOUND);
+        assert_eq!(with_policy("allkeys-random", "maxmemory-eviction-tenacity"), NONE);
+        assert_eq!(with_policy("noeviction", "maxmemory-eviction-tenacity"), FOUND);
+        assert_eq!(check_config("7.2", "maxmemory-samples = 8"), FOUND);
         assert_eq!(
-            codes("7.2", "maxmemory-policy = \"allkeys-lru\", maxmemory-samples = 8"),
+            check_config("7.2", "maxmemory-policy = \"allkeys-lru\", maxmemory-samples = 8"),
             ["unlimited-memory"]
         );
     }
 
     #[test]
-    fn what_other_settings_need() {
-        assert_eq!(codes("7.2", "maxmemory-clients = \"5%\""), FOUND);
-        assert_eq!(codes("7.2", "maxmemory-clients = \"5mb\""), NONE);
-        assert_eq!(codes("7.2", "io-threads-do-reads = true"), FOUND);
-        assert_eq!(codes("7.2", "io-threads-do-reads = false"), NONE);
-        assert_eq!(codes("7.2", "io-threads-do-reads = true, io-threads = 4"), NONE);
-        assert_eq!(codes("8.0", "io-threads-do-reads = true"), ["ignored-directive"]);
-        assert_eq!(codes("7.2", "active-defrag-cycle-max = 30"), FOUND);
-        assert_eq!(codes("7.2", "active-defrag-cycle-max = 30, activedefrag = true"), NONE);
+    fn client_thread_and_defrag_tuning_need_their_feature() {
+        assert_eq!(check_config("7.2", "maxmemory-clients = \"5%\""), FOUND);
+        assert_eq!(check_config("7.2", "maxmemory-clients = \"5mb\""), NONE);
+        assert_eq!(check_config("7.2", "io-threads-do-reads = true"), FOUND);
+        assert_eq!(check_config("7.2", "io-threads-do-reads = false"), NONE);
+        assert_eq!(check_config("7.2", "io-threads-do-reads = true, io-threads = 4"), NONE);
+        assert_eq!(check_config("8.0", "io-threads-do-reads = true"), ["ignored-directive"]);
+        assert_eq!(check_config("7.2", "active-defrag-cycle-max = 30"), FOUND);
+        assert_eq!(check_config("7.2", "active-defrag-cycle-max = 30, activedefrag = true"), NONE);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The rule `shard-without-replica`.
+//! Detects a cluster without replicas that is not declared as a cache.
 
 use crate::check::failover::{FaultTolerance, fault_tolerance, replication_groups};
 use crate::check::rule;
@@ -10,11 +10,11 @@ rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, n
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(lone(deployment));
+        findings.extend(check_deployment(deployment));
     }
 }
 
-fn lone(deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let Topology::Cluster { .. } = &deployment.topology else { return None };
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let replicas = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
@@ -44,9 +44,10 @@ mod tests {
     #[test]
     fn intended_clusters_are_not_reported() {
         let spec = &super::RULE.failing().spec;
-        let with = |line: &str| rule_names(&spec.replace("shards = 3\n", &format!("shards = 3\n{line}\n")));
-        assert_eq!(with("replicas = 0"), ["shard-without-replica"]);
-        assert_eq!(with("survives = \"nothing\""), [""; 0]);
-        assert_eq!(with("survives = \"host\""), ["does-not-survive"]);
+        let check_with =
+            |line: &str| rule_names(&spec.replace("shards = 3\n", &format!("shards = 3\n{line}\n")));
+        assert_eq!(check_with("replicas = 0"), ["shard-without-replica"]);
+        assert_eq!(check_with("survives = \"nothing\""), [""; 0]);
+        assert_eq!(check_with("survives = \"host\""), ["does-not-survive"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `shared-data-dir`.
+//! Detects servers on one machine that would overwrite each other's files in a shared data directory.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use crate::servers::value::Value;
 rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Topology);
 
 /// The directives that decide which files a server writes.
-const NAMES: [&str; 8] = [
+const FILE_DIRECTIVES: [&str; 8] = [
     "dir",
     "dbfilename",
     "appendonly",
@@ -26,33 +26,33 @@ const NAMES: [&str; 8] = [
 /// The only file that a sentinel writes.
 const SENTINEL_FILE: &str = "sentinel.conf";
 
-/// A server and the folder that it writes to.
-struct Writer<'m> {
+/// A server and the directory that it writes to.
+struct DataDirUser<'m> {
     machine: &'m str,
     address: &'m str,
-    folder: Cow<'m, str>,
+    dir: Cow<'m, str>,
     servers: Servers<'m>,
     node: &'m Node,
 }
 
 fn check(model: &Model, findings: &mut Diagnostics) {
-    let mut writers: Vec<Writer<'_>> = Vec::new();
+    let mut all_servers: Vec<DataDirUser<'_>> = Vec::new();
     for servers in Servers::all(model) {
-        if !servers.has_invalid(&NAMES) {
-            writers.extend(servers.nodes.iter().filter_map(|node| writer(model, servers, node)));
+        if !servers.has_invalid(&FILE_DIRECTIVES) {
+            all_servers.extend(servers.nodes.iter().filter_map(|node| data_dir_user(model, servers, node)));
         }
     }
     // Sorted by node too, so that the first of several is the same on every run.
-    writers.sort_by(|a, b| {
+    all_servers.sort_by(|a, b| {
         let owners = || (a.servers.owner(), &a.node.id).cmp(&(b.servers.owner(), &b.node.id));
-        (a.machine, &a.folder).cmp(&(b.machine, &b.folder)).then_with(owners)
+        (a.machine, &a.dir).cmp(&(b.machine, &b.dir)).then_with(owners)
     });
-    // Two deployments that share folders on all of their hosts are one mistake.
-    let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&Writer<'_>, &Writer<'_>)>> = BTreeMap::new();
-    for same in writers.chunk_by(|a, b| (a.machine, &a.folder) == (b.machine, &b.folder)) {
-        for (at, other) in same.iter().enumerate() {
-            let clashing = |first: &&Writer<'_>| clash(first, other);
-            if let Some(first) = same.iter().take(at).find(clashing) {
+    // Two deployments that share directories on all of their hosts are one mistake.
+    let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirUser<'_>, &DataDirUser<'_>)>> = BTreeMap::new();
+    for same in all_servers.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
+        for (index, other) in same.iter().enumerate() {
+            let clashing = |first: &&DataDirUser<'_>| clash(first, other);
+            if let Some(first) = same.iter().take(index).find(clashing) {
                 let owners = [first.servers.owner(), other.servers.owner()];
                 shared.entry(owners).or_default().push((first, other));
             }
@@ -65,15 +65,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-fn writer<'m>(model: &'m Model, servers: Servers<'m>, node: &'m Node) -> Option<Writer<'m>> {
-    let folder = normal(text(&servers, node, "dir")?);
+fn data_dir_user<'m>(model: &'m Model, servers: Servers<'m>, node: &'m Node) -> Option<DataDirUser<'m>> {
+    let dir = normalize_path(text(&servers, node, "dir")?);
     let (machine, address) = (filesystem_id(model, node.host), model.machine(node.host));
-    Some(Writer { machine, address, folder, servers, node })
+    Some(DataDirUser { machine, address, dir, servers, node })
 }
 
-/// The files that a server writes, as paths relative to its folder.
-fn files(writer: &Writer<'_>) -> Vec<String> {
-    let Writer { servers, node, folder, .. } = writer;
+/// The files that a server writes, as paths relative to its directory.
+fn files(server: &DataDirUser<'_>) -> Vec<String> {
+    let DataDirUser { servers, node, dir, .. } = server;
     if servers.deployment.is_none() {
         return vec![SENTINEL_FILE.to_owned()];
     }
@@ -81,18 +81,18 @@ fn files(writer: &Writer<'_>) -> Vec<String> {
         |name, default: &str| text(servers, node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
     let mut files = vec![name("dbfilename", "dump.rdb")];
     if servers.on(node).is("appendonly", true) {
-        // Before 7.0, the append-only file is a single file in the data folder (aof.c).
-        let parts = servers.target.versions.first >= crate::servers::catalog::Version::new(7, 0, 0);
+        // Before 7.0, the append-only file is a single file in the data directory (aof.c).
+        let is_multi_part = servers.target.versions.first >= crate::servers::catalog::Version::new(7, 0, 0);
         let file = name("appendfilename", "appendonly.aof");
-        let below = name("appenddirname", "appendonlydir");
-        files.push(if parts { format!("{below}/{file}") } else { file });
+        let aof_dir = name("appenddirname", "appendonlydir");
+        files.push(if is_multi_part { format!("{aof_dir}/{file}") } else { file });
     }
     if servers.in_cluster() {
         files.push(name("cluster-config-file", "nodes.conf"));
     }
     if let Some(path) = text(servers, node, "aclfile") {
-        let path = normal(path);
-        files.extend(path.strip_prefix(&format!("{folder}/")).map(str::to_owned));
+        let path = normalize_path(path);
+        files.extend(path.strip_prefix(&format!("{dir}/")).map(str::to_owned));
     }
     files.retain(|file| !file.is_empty());
     files
@@ -106,10 +106,10 @@ fn text<'m>(servers: &Servers<'m>, node: &'m Node, name: &str) -> Option<Cow<'m,
 }
 
 /// A path in its shortest form: `/srv//redis/./a/` becomes `/srv/redis/a`.
-pub(super) fn normal(path: Cow<'_, str>) -> Cow<'_, str> {
+pub(super) fn normalize_path(path: Cow<'_, str>) -> Cow<'_, str> {
     let absolute = path.starts_with('/');
-    let below = if absolute { &path[1..] } else { &path };
-    if below.split('/').all(|part| !matches!(part, "" | ".")) {
+    let relative = if absolute { &path[1..] } else { &path };
+    if relative.split('/').all(|part| !matches!(part, "" | ".")) {
         return path;
     }
     let root = if absolute { "/" } else { "" };
@@ -117,65 +117,66 @@ pub(super) fn normal(path: Cow<'_, str>) -> Cow<'_, str> {
     Cow::Owned(format!("{root}{}", parts.join("/")))
 }
 
-fn clash(a: &Writer<'_>, b: &Writer<'_>) -> bool {
-    // Default folders are only equal if name and port are, which `port-clash` reports. A deployment on several
-    // loopback addresses is a stand-in for one on several machines.
-    let unnamed = |writer: &Writer<'_>| place(writer) == writer.servers.name.span;
-    let ports = |writer: &Writer<'_>| {
-        ["port", "tls-port"].map(|name| writer.servers.on(writer.node).integer(name).unwrap_or(0))
+fn clash(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
+    // Default directories are only equal if name and port are, which `port-clash` reports. Different loopback
+    // addresses simulate different machines.
+    let uses_default_dir = |server: &DataDirUser<'_>| dir_span(server) == server.servers.name.span;
+    let ports = |server: &DataDirUser<'_>| {
+        ["port", "tls-port"].map(|name| server.servers.on(server.node).integer(name).unwrap_or(0))
     };
-    let expected = unnamed(a) && unnamed(b) && (a.address != b.address || ports(a) == ports(b));
-    !expected && (mixed(a, b) || !both(a, b).is_empty())
+    let expected =
+        uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b));
+    !expected && (is_sentinel_and_server(a, b) || !common_files(a, b).is_empty())
 }
 
 /// The files that both write.
-fn both(a: &Writer<'_>, b: &Writer<'_>) -> Vec<String> {
-    let (there, mut files) = (files(a), files(b));
-    files.retain(|file| there.contains(file));
+fn common_files(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> Vec<String> {
+    let (other_files, mut files) = (files(a), files(b));
+    files.retain(|file| other_files.contains(file));
     files
 }
 
 /// A sentinel and a server write different files, but start.sh refuses to start either next to the other's.
-fn mixed(a: &Writer<'_>, b: &Writer<'_>) -> bool {
+fn is_sentinel_and_server(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
     a.servers.deployment.is_none() != b.servers.deployment.is_none()
 }
 
-fn place(writer: &Writer<'_>) -> Span {
-    writer.servers.on(writer.node).place_or_node("dir")
+fn dir_span(server: &DataDirUser<'_>) -> Span {
+    server.servers.on(server.node).place_or_node("dir")
 }
 
 fn finding(
     model: &Model,
-    first: &Writer<'_>,
-    other: &Writer<'_>,
-    more: &[(&Writer<'_>, &Writer<'_>)],
+    first: &DataDirUser<'_>,
+    other: &DataDirUser<'_>,
+    more: &[(&DataDirUser<'_>, &DataDirUser<'_>)],
 ) -> Diagnostic {
-    let (one, two) = (first.servers, other.servers);
-    let is_one = one.owner() == two.owner();
+    let (first_group, other_group) = (first.servers, other.servers);
+    let same_group = first_group.owner() == other_group.owner();
     let host = &model.host(other.node.host).name.value;
-    let files = both(first, other);
+    let files = common_files(first, other);
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
-    let title = if is_one {
-        format!("two servers of {one} share the folder {} of `{host}`", other.folder)
+    let title = if same_group {
+        format!("two servers of {first_group} share the folder {} of `{host}`", other.dir)
     } else {
-        format!("{one} and {two} share the folder {} of `{host}`", other.folder)
+        format!("{first_group} and {other_group} share the folder {} of `{host}`", other.dir)
     };
-    let mut finding = Diagnostic::new(RULE, place(other), title).of(two.owner());
-    if place(first) != place(other) {
+    let mut finding = Diagnostic::new(RULE, dir_span(other), title).of(other_group.owner());
+    if dir_span(first) != dir_span(other) {
         finding = finding
-            .label(format!("the folder of {two}"))
-            .related(place(first), format!("the folder of {one}"));
+            .label(format!("the folder of {other_group}"))
+            .related(dir_span(first), format!("the folder of {first_group}"));
     }
-    finding = finding.note(if mixed(first, other) {
+    finding = finding.note(if is_sentinel_and_server(first, other) {
         "a sentinel and a server in the same folder mistake each other's files for their own, and refuse to start"
             .to_owned()
     } else {
         format!("they overwrite each other's {}", listed(&files))
     });
-    let there = &model.host(first.node.host);
-    if there.name.value != *host {
-        let same = format!("`{}` and `{host}` are one machine, {}", there.name.value, first.machine);
-        finding = finding.related(there.address.span, same);
+    let first_host = &model.host(first.node.host);
+    if first_host.name.value != *host {
+        let same = format!("`{}` and `{host}` are one machine, {}", first_host.name.value, first.machine);
+        finding = finding.related(first_host.address.span, same);
     }
     let mut hosts: Vec<&str> =
         more.iter().map(|(_, other)| model.host(other.node.host).name.value.as_str()).collect();
@@ -185,14 +186,14 @@ fn finding(
     if !hosts.is_empty() {
         finding = finding.note(format!("the same happens on {}", listed(&hosts)));
     }
-    finding.help(if is_one {
-        let table = match two.deployment {
-            Some(_) => two.target.engine.to_string(),
+    finding.help(if same_group {
+        let table = match other_group.deployment {
+            Some(_) => other_group.target.engine.to_string(),
             None => "sentinels".to_owned(),
         };
         format!(
             "write a `data-dir` for each under `[{table}.{}.nodes.{}]`, or leave it out",
-            two.name.value, other.node.id
+            other_group.name.value, other.node.id
         )
     } else {
         "give each its own `data-dir`, or leave it out".to_owned()
@@ -206,80 +207,91 @@ mod tests {
     const NONE: [&str; 0] = [];
     const SHARED: [&str; 1] = ["shared-data-dir"];
 
-    fn of(hosts: &str, rest: &str) -> Vec<&'static str> {
+    fn check_on_hosts(hosts: &str, rest: &str) -> Vec<&'static str> {
         rule_names(&format!("format = 1\nname = \"x\"\n[hosts]\n{hosts}\n{rest}"))
     }
 
-    fn two(hosts: &str, one: &str, other: &str) -> Vec<&'static str> {
-        let at =
+    fn two_deployments(hosts: &str, one: &str, other: &str) -> Vec<&'static str> {
+        let host_or_default =
             |name: &str| if hosts.contains(&format!("{name} =")) { name.to_owned() } else { "a".to_owned() };
         let server = "version = \"7.2\"\ntopology = \"standalone\"";
-        of(
+        check_on_hosts(
             hosts,
             &format!(
                 "[redis.s]\n{server}\nhosts = [\"a\"]\n{one}\n[redis.t]\n{server}\nhosts = [\"{}\"]\nport = 6380\n{other}\n",
-                at("b")
+                host_or_default("b")
             ),
         )
     }
 
-    const ONE: &str = "a = { address = \"127.0.0.1\" }";
+    const ONE_HOST: &str = "a = { address = \"127.0.0.1\" }";
     const DIR: &str = "data-dir = \"/srv\"";
 
     #[test]
     fn paths_are_compared_in_their_shortest_form() {
-        assert_eq!(two(ONE, DIR, "data-dir = \"/srv/./\""), SHARED);
-        assert_eq!(two(ONE, DIR, "data-dir = \"/srv/t\""), NONE);
-        assert_eq!(two(ONE, DIR, ""), NONE);
-        assert_eq!(two(ONE, "", "data-dir = \"/var/lib/redis/s-6379\""), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, DIR, "data-dir = \"/srv/./\""), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, DIR, "data-dir = \"/srv/t\""), NONE);
+        assert_eq!(two_deployments(ONE_HOST, DIR, ""), NONE);
+        assert_eq!(two_deployments(ONE_HOST, "", "data-dir = \"/var/lib/redis/s-6379\""), SHARED);
     }
 
     #[test]
-    fn a_sentinel_needs_its_own_too() {
-        let with = |sentinels: &str| {
+    fn a_sentinel_needs_its_own_directory() {
+        let check_with = |sentinels: &str| {
             let rest = format!(
                 "[redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
                  survives = \"nothing\"\ndata-dir = \"/srv/r\"\nsentinel = {{ set = \"m\", quorum = 2 }}\n\
                  [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{sentinels}"
             );
             let hosts = [("a", 1), ("b", 2), ("c", 3)];
-            let hosts = hosts.map(|(name, at)| format!("{name} = {{ address = \"10.0.0.{at}\" }}"));
-            let mut found = of(&hosts.join("\n"), &rest);
-            found.retain(|code| *code == SHARED[0]);
+            let hosts = hosts.map(|(name, index)| format!("{name} = {{ address = \"10.0.0.{index}\" }}"));
+            let mut found = check_on_hosts(&hosts.join("\n"), &rest);
+            found.retain(|name| *name == SHARED[0]);
             found
         };
-        assert_eq!(with("data-dir = \"/srv/r/\""), SHARED);
-        assert_eq!(with("data-dir = \"/srv/sentinel\""), NONE);
-        assert_eq!(with(""), NONE);
+        assert_eq!(check_with("data-dir = \"/srv/r/\""), SHARED);
+        assert_eq!(check_with("data-dir = \"/srv/sentinel\""), NONE);
+        assert_eq!(check_with(""), NONE);
     }
 
     #[test]
-    fn machines_are_addresses() {
+    fn machines_are_identified_by_address() {
         let (same, other) = ("\nb = { address = \"127.0.0.1\" }", "\nb = { address = \"127.0.0.2\" }");
-        assert_eq!(two(&format!("{ONE}{same}"), DIR, DIR), SHARED);
-        assert_eq!(two(&format!("{ONE}{other}"), DIR, DIR), SHARED, "loopback addresses have one disk");
+        assert_eq!(two_deployments(&format!("{ONE_HOST}{same}"), DIR, DIR), SHARED);
+        assert_eq!(
+            two_deployments(&format!("{ONE_HOST}{other}"), DIR, DIR),
+            SHARED,
+            "loopback addresses have one disk"
+        );
         let hosts = "a = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }";
-        assert!(!two(hosts, DIR, DIR).contains(&SHARED[0]));
+        assert!(!two_deployments(hosts, DIR, DIR).contains(&SHARED[0]));
     }
 
     #[test]
     fn files_of_other_names_do_not_clash() {
         let named = format!("{DIR}\nconfig.dbfilename = \"s.rdb\"");
-        assert_eq!(two(ONE, &named, DIR), NONE);
+        assert_eq!(two_deployments(ONE_HOST, &named, DIR), NONE);
         let aof = "\nconfig.appendonly = true";
-        assert_eq!(two(ONE, &format!("{named}{aof}"), DIR), NONE, "only one has an append-only file");
-        assert_eq!(two(ONE, &format!("{named}{aof}"), &format!("{DIR}{aof}")), SHARED);
+        assert_eq!(
+            two_deployments(ONE_HOST, &format!("{named}{aof}"), DIR),
+            NONE,
+            "only one has an append-only file"
+        );
+        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{aof}"), &format!("{DIR}{aof}")), SHARED);
         let elsewhere = "\nconfig.appenddirname = \"t\"";
-        assert_eq!(two(ONE, &format!("{named}{aof}"), &format!("{DIR}{aof}{elsewhere}")), NONE);
+        assert_eq!(
+            two_deployments(ONE_HOST, &format!("{named}{aof}"), &format!("{DIR}{aof}{elsewhere}")),
+            NONE
+        );
         let users = "\nusers.app = { passwords = [{ env = \"P\" }], rules = \"~* +get\" }";
-        assert_eq!(two(ONE, &format!("{named}{users}"), &format!("{DIR}{users}")), SHARED);
+        assert_eq!(two_deployments(ONE_HOST, &format!("{named}{users}"), &format!("{DIR}{users}")), SHARED);
     }
 
     #[test]
-    fn nodes_of_one_deployment_need_their_own() {
+    fn nodes_of_one_deployment_need_separate_directories() {
         let cluster = |rest: &str| {
-            of(
-                ONE,
+            check_on_hosts(
+                ONE_HOST,
                 &format!(
                     "[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\"]\nport = 7000\n\
                      shards = 3\nreplicas = 0\nsurvives = \"nothing\"\n{rest}"
@@ -295,8 +307,8 @@ mod tests {
 
     #[test]
     fn one_port_twice_is_a_port_clash() {
-        let hosts = format!("{ONE}\nb = {{ address = \"127.0.0.1\" }}");
+        let hosts = format!("{ONE_HOST}\nb = {{ address = \"127.0.0.1\" }}");
         let rest = "[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\n";
-        assert_eq!(of(&hosts, rest), ["port-clash"]);
+        assert_eq!(check_on_hosts(&hosts, rest), ["port-clash"]);
     }
 }

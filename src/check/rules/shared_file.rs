@@ -1,9 +1,9 @@
-//! The rule `shared-file`.
+//! Detects servers on one machine with the same log file, PID file or Unix socket.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::shared_data_dir::normal;
+use super::shared_data_dir::normalize_path;
 use crate::check::nodes::{filesystem_id, matching_nodes};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
@@ -12,30 +12,30 @@ use crate::servers::value::Value;
 
 rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-/// A file that servers can share without reporting an error.
+/// A file that each server needs for itself, although sharing it causes no startup error.
 #[derive(Clone, Copy)]
-struct File {
+struct ExclusiveFile {
     directive: &'static str,
-    what: &'static str,
+    noun: &'static str,
     effect: &'static str,
 }
 
 const SOCKET: &str = "unixsocket";
 
-const FILES: [File; 3] = [
-    File {
+const FILES: [ExclusiveFile; 3] = [
+    ExclusiveFile {
         directive: "logfile",
-        what: "log",
+        noun: "log",
         effect: "their lines are mixed, and do not say which server they come from",
     },
-    File {
+    ExclusiveFile {
         directive: "pidfile",
-        what: "PID file",
+        noun: "PID file",
         effect: "it holds the PID of the server that started last, and is deleted when that one stops",
     },
-    File {
+    ExclusiveFile {
         directive: SOCKET,
-        what: "socket",
+        noun: "socket",
         effect: "the server that starts last takes over the socket: clients of the other one read and write the wrong data",
     },
 ];
@@ -62,29 +62,39 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// The absolute path of a server's file. Devices such as `/dev/stdout` may be shared.
-fn path(running: &Running<'_>, file: File) -> Option<String> {
+fn path(running: &Running<'_>, file: ExclusiveFile) -> Option<String> {
     let Assigned::Value(Value::Text(text)) = &running.setting(file.directive)?.value else { return None };
-    let path = normal(String::from_utf8_lossy(text)).into_owned();
+    let path = normalize_path(String::from_utf8_lossy(text)).into_owned();
     (path.starts_with('/') && !path.starts_with("/dev/")).then_some(path)
 }
 
-fn finding(model: &Model, file: File, first: &Running<'_>, other: &Running<'_>, path: &str) -> Diagnostic {
-    let File { directive, what, effect } = file;
-    let (one, two) = (first.servers, other.servers);
+fn finding(
+    model: &Model,
+    file: ExclusiveFile,
+    first: &Running<'_>,
+    other: &Running<'_>,
+    path: &str,
+) -> Diagnostic {
+    let ExclusiveFile { directive, noun, effect } = file;
+    let (first_group, other_group) = (first.servers, other.servers);
     let host = &model.host(other.node.host).name.value;
-    let is_one = one.owner() == two.owner();
-    let who = if is_one { format!("several nodes of {one}") } else { format!("{one} and {two}") };
-    let (place, related) = (other.place_or_node(directive), first.place_or_node(directive));
-    let mut finding = Diagnostic::new(RULE, place, format!("{who} share the {what} {path} on `{host}`"))
+    let same_group = first_group.owner() == other_group.owner();
+    let subject = if same_group {
+        format!("several nodes of {first_group}")
+    } else {
+        format!("{first_group} and {other_group}")
+    };
+    let (span, related) = (other.place_or_node(directive), first.place_or_node(directive));
+    let mut finding = Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
         .note(effect)
-        .of(two.owner());
-    if place != related {
-        finding = finding.related(related, format!("the {what} of {one}"));
+        .of(other_group.owner());
+    if span != related {
+        finding = finding.related(related, format!("the {noun} of {first_group}"));
     }
     if directive == SOCKET {
         finding.level = Level::Error;
     }
-    finding.help(if is_one {
+    finding.help(if same_group {
         format!("give each node its own `{directive}`, under `config` of its table in `nodes`")
     } else {
         format!("give each its own `{directive}`")
@@ -96,8 +106,8 @@ mod tests {
     use crate::diagnostic::Level;
     use crate::testing::diagnose;
 
-    /// What is found about a cluster with two nodes on each host.
-    fn found(config: &str) -> Vec<(&'static str, Level)> {
+    /// Checks a cluster with two nodes on each host.
+    fn rules_and_levels(config: &str) -> Vec<(&'static str, Level)> {
         let hosts = ["a", "b", "c"].map(|host| format!("{host} = {{ address = \"{host}.example\" }}\n"));
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\n{}[redis.s]\nversion = \"7.2\"\ntopology = \"cluster\"\n\
@@ -115,7 +125,7 @@ mod tests {
                 spec.replace("[hosts]\n", &format!("[hosts]\ncache-b = {{ address = \"{other}\" }}\n"));
             let found = diagnose(&spec);
             assert_eq!(
-                found.iter().filter(|one| one.rule.name == "shared-file").count(),
+                found.iter().filter(|diagnostic| diagnostic.rule.name == "shared-file").count(),
                 expected,
                 "{other}"
             );
@@ -123,16 +133,16 @@ mod tests {
     }
 
     #[test]
-    fn nodes_of_one_machine_need_their_own() {
+    fn nodes_on_one_machine_need_separate_files() {
         let shared = |level| [("shared-file", level)];
-        assert_eq!(found("config.logfile = \"/var/log/redis.log\""), shared(Level::Warning));
-        assert_eq!(found("config.pidfile = \"/run/redis.pid\""), shared(Level::Warning));
-        assert_eq!(found("config.unixsocket = \"/run/redis.sock\""), shared(Level::Error));
-        // Each node has its own data folder.
-        for own in
+        assert_eq!(rules_and_levels("config.logfile = \"/var/log/redis.log\""), shared(Level::Warning));
+        assert_eq!(rules_and_levels("config.pidfile = \"/run/redis.pid\""), shared(Level::Warning));
+        assert_eq!(rules_and_levels("config.unixsocket = \"/run/redis.sock\""), shared(Level::Error));
+        // Each node has its own data directory.
+        for config in
             ["config.logfile = \"redis.log\"", "config.logfile = \"/dev/stdout\"", "config.logfile = \"\""]
         {
-            assert_eq!(found(own), [], "{own}");
+            assert_eq!(rules_and_levels(config), [], "{config}");
         }
     }
 }

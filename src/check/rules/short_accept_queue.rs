@@ -1,4 +1,4 @@
-//! The rule `short-accept-queue`.
+//! Detects a `net.core.somaxconn` below the listen backlog that a server requests.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::nodes::{ServersByMachine, kernel_setting};
@@ -8,43 +8,50 @@ use crate::model::{HostId, Model, Running};
 
 rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
-/// The kernel's setting in question.
-const NAME: &str = "net.core.somaxconn";
+const SOMAXCONN: &str = "net.core.somaxconn";
 /// The options that set the length of the queue, for Redis and for memcached.
-const ASKED: &str = "tcp-backlog";
-const ASKED_BY_MEMCACHED: &str = "listen-backlog";
+const REDIS_BACKLOG: &str = "tcp-backlog";
+const MEMCACHED_BACKLOG: &str = "listen-backlog";
 /// The kernel's own default since 5.4.
-const USUAL: i128 = 4096;
+const KERNEL_DEFAULT: i128 = 4096;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
-    findings.extend((0..model.hosts.len()).filter_map(|at| finding(model, &machines, HostId(at))));
+    findings.extend((0..model.hosts.len()).filter_map(|index| finding(model, &machines, HostId(index))));
 }
 
-/// The queue that a server requests.
+/// The listen backlog that a server requests.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Queue {
+struct ListenBacklog {
     length: i128,
-    who: String,
+    subject: String,
     option: &'static str,
-    /// Where that is set.
-    place: Option<Span>,
+    span: Option<Span>,
 }
 
 /// The queue of each server of a machine.
-fn queues(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> impl Iterator<Item = Queue> {
+fn queues(
+    model: &Model,
+    machines: &ServersByMachine<'_>,
+    host: HostId,
+) -> impl Iterator<Item = ListenBacklog> {
     let redis = |running: &Running<'_>| {
-        let length = running.number(ASKED)?;
-        Some(Queue { length, who: running.servers.to_string(), option: ASKED, place: running.place(ASKED) })
+        let length = running.number(REDIS_BACKLOG)?;
+        Some(ListenBacklog {
+            length,
+            subject: running.servers.to_string(),
+            option: REDIS_BACKLOG,
+            span: running.place(REDIS_BACKLOG),
+        })
     };
     let memcached = |server: MemcachedServer<'_>| {
-        let option = ASKED_BY_MEMCACHED;
-        let place = server.option(option).map(|given| server.span(given));
-        Some(Queue {
+        let option = MEMCACHED_BACKLOG;
+        let span = server.option(option).map(|given| server.span(given));
+        Some(ListenBacklog {
             length: server.number(option)?.into(),
-            who: format!("`{}`", server.name()),
+            subject: format!("`{}`", server.name()),
             option,
-            place,
+            span,
         })
     };
     let memcacheds = MemcachedServer::on_machine(model, host).filter_map(memcached);
@@ -52,23 +59,23 @@ fn queues(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> impl 
 }
 
 fn finding(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, NAME)?;
-    let most: i128 = declared.value.trim().parse().ok()?;
-    let Queue { length: asked, who, option, place } = queues(model, machines, host).max()?;
-    if most >= asked {
+    let declared = kernel_setting(model, host, SOMAXCONN)?;
+    let limit: i128 = declared.value.trim().parse().ok()?;
+    let ListenBacklog { length: requested, subject, option, span } = queues(model, machines, host).max()?;
+    if limit >= requested {
         return None;
     }
-    let enough = asked.max(USUAL).to_string();
+    let suggested = requested.max(KERNEL_DEFAULT).to_string();
     let title = format!(
-        "`{}` only queues {most} new connections, but {who} asks for {asked} (`{option}`)",
+        "`{}` only queues {limit} new connections, but {subject} asks for {requested} (`{option}`)",
         model.host(host).name.value
     );
     let mut finding = Diagnostic::new(RULE, declared.span, title)
-        .help(format!("set `{NAME}` to {enough} on the host, and write `{enough}` here"))
+        .help(format!("set `{SOMAXCONN}` to {suggested} on the host, and write `{suggested}` here"))
         .note("if many clients reconnect at once, those that do not fit into the queue retry seconds later")
-        .guess(declared.span, enough);
-    if let Some(place) = place {
-        finding = finding.related(place, "requested here");
+        .guess(declared.span, suggested);
+    if let Some(span) = span {
+        finding = finding.related(span, "requested here");
     }
     Some(finding)
 }
@@ -79,22 +86,22 @@ mod tests {
 
     #[test]
     fn a_queue_as_long_as_requested_is_fine() {
-        let with =
-            |most: u32| rule_names(&super::RULE.failing().spec.replace("= 128 }", &format!("= {most} }}")));
-        assert_eq!(with(510), ["short-accept-queue"]);
-        assert_eq!(with(511), [""; 0]);
+        let check_with =
+            |limit: u32| rule_names(&super::RULE.failing().spec.replace("= 128 }", &format!("= {limit} }}")));
+        assert_eq!(check_with(510), ["short-accept-queue"]);
+        assert_eq!(check_with(511), [""; 0]);
     }
 
     #[test]
     fn memcached_has_a_queue_too() {
-        let with = |most: u32, config: &str| {
+        let check_with = |limit: u32, config: &str| {
             rule_names(&format!(
-                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", sysctl = {{ \"net.core.somaxconn\" = {most} }} }}\n\
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", sysctl = {{ \"net.core.somaxconn\" = {limit} }} }}\n\
                  [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nconfig = {{ {config} }}\n"
             ))
         };
-        assert_eq!(with(1023, ""), ["short-accept-queue"]);
-        assert_eq!(with(1024, ""), [""; 0]);
-        assert_eq!(with(1024, "listen-backlog = 1025"), ["short-accept-queue"]);
+        assert_eq!(check_with(1023, ""), ["short-accept-queue"]);
+        assert_eq!(check_with(1024, ""), [""; 0]);
+        assert_eq!(check_with(1024, "listen-backlog = 1025"), ["short-accept-queue"]);
     }
 }

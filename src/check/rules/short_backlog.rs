@@ -1,4 +1,5 @@
-//! The rule `short-backlog`.
+//! Detects a replication backlog that overflows or expires before a broken link is detected, which forces a full
+//! sync.
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
@@ -8,7 +9,6 @@ use crate::servers::value::size_text;
 
 rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
-/// The settings in question.
 const SIZE: &str = "repl-backlog-size";
 const TTL: &str = "repl-backlog-ttl";
 const TIMEOUT: &str = "repl-timeout";
@@ -16,49 +16,52 @@ const MEGABYTE: i128 = 1 << 20;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
-        findings.extend(too_small(deployment));
-        findings.extend(too_short_lived(deployment));
+        findings.extend(check_size(deployment));
+        findings.extend(check_ttl(deployment));
     }
 }
 
-fn too_small(deployment: &Deployment) -> Vec<Diagnostic> {
+fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(rate) = deployment.write_rate() else { return Vec::new() };
     let needed = |running: &Running<'_>| Some(i128::from(rate.value) * running.number(TIMEOUT)?);
-    let place = |running: &Running<'_>| {
+    let offending_span = |running: &Running<'_>| {
         let short = running.number(SIZE)? < needed(running)?;
         short.then(|| running.place(SIZE).unwrap_or(rate.span))
     };
-    let finding = |(place, nodes): (Span, Vec<Running<'_>>)| {
+    let finding = |(span, nodes): (Span, Vec<Running<'_>>)| {
         let running = nodes.first()?;
         let (size, timeout) = (running.number(SIZE)?, running.number(TIMEOUT)?);
-        let enough = (needed(running)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
-        let enough = size_text(u64::try_from(enough).ok()?);
+        let suggested = (needed(running)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
+        let suggested = size_text(u64::try_from(suggested).ok()?);
         let title = format!(
             "the backlog of {} holds {} of writes, but a broken link is only detected after {timeout} seconds",
             describe_nodes(&nodes),
-            seconds(size, i128::from(rate.value))
+            describe_capacity(size, i128::from(rate.value))
         );
-        let mut finding = Diagnostic::new(RULE, place, title)
-            .help(format!("write `{SIZE} = \"{enough}\"` or more, or lower `{TIMEOUT}`"))
+        let mut finding = Diagnostic::new(RULE, span, title)
+            .help(format!("write `{SIZE} = \"{suggested}\"` or more, or lower `{TIMEOUT}`"))
             .note(format!(
-                "{} a second for {timeout} seconds is {enough}; a replica that misses more than the {} in the backlog needs a full sync",
+                "{} a second for {timeout} seconds is {suggested}; a replica that misses more than the {} in the backlog needs a full sync",
                 size_text(rate.value),
                 size_text(u64::try_from(size).ok()?)
             ));
-        if place != rate.span {
+        if span != rate.span {
             finding = finding.related(rate.span, "the write rate is set here");
         }
         Some(finding.of(&deployment.name))
     };
-    group_by_span(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
+    group_by_span(Servers::of_deployment(deployment), offending_span)
+        .into_iter()
+        .filter_map(finding)
+        .collect()
 }
 
-fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
-    let place = |running: &Running<'_>| {
+fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
+    let offending_span = |running: &Running<'_>| {
         let ttl = running.number(TTL)?;
         running.place(TTL).filter(|_| ttl > 0 && Some(ttl) < running.number(TIMEOUT))
     };
-    let finding = |(place, nodes): (Span, Vec<Running<'_>>)| {
+    let finding = |(span, nodes): (Span, Vec<Running<'_>>)| {
         let running = nodes.first()?;
         let (ttl, timeout) = (running.number(TTL)?, running.number(TIMEOUT)?);
         let title = format!(
@@ -66,17 +69,20 @@ fn too_short_lived(deployment: &Deployment) -> Vec<Diagnostic> {
             describe_nodes(&nodes)
         );
         Some(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .suggest(format!("use at least {timeout} (`{TIMEOUT}`), such as the default"), TTL, 3600)
                 .note("without the backlog, the replica needs a full sync")
                 .of(&deployment.name),
         )
     };
-    group_by_span(Servers::of_deployment(deployment), place).into_iter().filter_map(finding).collect()
+    group_by_span(Servers::of_deployment(deployment), offending_span)
+        .into_iter()
+        .filter_map(finding)
+        .collect()
 }
 
-/// How many seconds of writes a backlog holds, in words.
-fn seconds(size: i128, rate: i128) -> String {
+/// Describes how many seconds of writes a backlog holds.
+fn describe_capacity(size: i128, rate: i128) -> String {
     match size / rate.max(1) {
         0 => "less than a second".to_owned(),
         1 => "a second".to_owned(),
@@ -88,17 +94,17 @@ fn seconds(size: i128, rate: i128) -> String {
 mod tests {
     use crate::testing::{diagnose, rule_names};
 
-    fn with(config: &str) -> String {
+    fn spec_with(config: &str) -> String {
         super::RULE.failing().spec.replace("appendonly = true", &format!("appendonly = true\n{config}"))
     }
 
     #[test]
-    fn the_rate_times_the_timeout() {
+    fn the_backlog_must_hold_the_write_rate_times_the_timeout() {
         let reported = ["short-backlog"];
-        assert_eq!(rule_names(&with("repl-backlog-size = \"299mb\"")), reported);
-        assert_eq!(rule_names(&with("repl-backlog-size = \"300mb\"")), [""; 0]);
-        assert_eq!(rule_names(&with("repl-backlog-size = \"60mb\"\nrepl-timeout = 12")), [""; 0]);
-        assert_eq!(rule_names(&with("").replace("write-rate = \"5mb\"\n", "")), [""; 0]);
+        assert_eq!(rule_names(&spec_with("repl-backlog-size = \"299mb\"")), reported);
+        assert_eq!(rule_names(&spec_with("repl-backlog-size = \"300mb\"")), [""; 0]);
+        assert_eq!(rule_names(&spec_with("repl-backlog-size = \"60mb\"\nrepl-timeout = 12")), [""; 0]);
+        assert_eq!(rule_names(&spec_with("").replace("write-rate = \"5mb\"\n", "")), [""; 0]);
     }
 
     #[test]
@@ -110,11 +116,12 @@ mod tests {
 
     #[test]
     fn the_backlog_must_last_as_long_as_the_timeout() {
-        let with =
-            |ttl: u32| rule_names(&with(&format!("repl-backlog-size = \"300mb\"\nrepl-backlog-ttl = {ttl}")));
-        assert_eq!(with(59), ["short-backlog"]);
-        assert_eq!(with(60), [""; 0]);
-        assert_eq!(with(0), [""; 0], "it is never freed");
+        let check_with = |ttl: u32| {
+            rule_names(&spec_with(&format!("repl-backlog-size = \"300mb\"\nrepl-backlog-ttl = {ttl}")))
+        };
+        assert_eq!(check_with(59), ["short-backlog"]);
+        assert_eq!(check_with(60), [""; 0]);
+        assert_eq!(check_with(0), [""; 0], "it is never freed");
     }
 
     #[test]
@@ -126,7 +133,7 @@ mod tests {
                  write-rate = \"{rate}\"\n"
             ))
         };
-        let reported = |rate| cluster(rate).iter().any(|code| *code == "short-backlog");
+        let reported = |rate| cluster(rate).iter().any(|name| *name == "short-backlog");
         assert!(!reported("512kb"), "10 MB are enough for 170 kB a second");
         assert!(reported("513kb"));
     }

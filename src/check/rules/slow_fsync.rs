@@ -1,4 +1,4 @@
-//! The rule `slow-fsync`.
+//! Detects `appendfsync always` on a disk that is declared slow.
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
@@ -11,9 +11,9 @@ rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
-        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), syncs_each_write) {
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), syncs_each_write) {
             let title = format!("every write to {} waits for its slow disk", describe_nodes(&nodes));
-            let finding = Diagnostic::new(RULE, place, title)
+            let finding = Diagnostic::new(RULE, span, title)
                 .related(disk.span, "its disk is slow")
                 .suggest_at(
                     nodes[0].value_place("appendfsync"),
@@ -27,7 +27,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-/// The place of a setting that syncs each write.
+/// The span of a setting that syncs each write.
 pub(super) fn syncs_each_write(running: &Running<'_>) -> Option<Span> {
     let always = running.is("appendonly", true) && running.says("appendfsync", "always");
     running.place("appendfsync").filter(|_| always)
@@ -38,7 +38,7 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn only_slow_disks_and_only_a_log() {
+    fn only_aof_on_a_slow_disk_is_reported() {
         let spec = &super::RULE.failing().spec;
         assert_eq!(rule_names(&spec.replace("disk = \"slow\"", "disk = \"fast\"")), [""; 0]);
         assert_eq!(rule_names(&spec.replace("disk = \"slow\"\n", "")), [""; 0]);

@@ -1,4 +1,4 @@
-//! The rule `snapshots-only`.
+//! Detects a store or queue that relies on infrequent RDB snapshots alone, so that a crash loses many writes.
 
 use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
@@ -8,51 +8,51 @@ use crate::servers::value::SavePoint;
 
 rule!("snapshots-only", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
-/// Seconds between snapshots up to which we assume that the loss is accepted.
-const ACCEPTED: i64 = 300;
+/// Snapshots this frequent suggest that the user has weighed the loss and accepts it.
+const MAX_SAVE_INTERVAL_SECS: i64 = 300;
 /// Milliseconds after which the rendered unit restarts a crashed server (`RestartSec=` in server.service.j2).
-const RESTART: i128 = 5000;
+const RESTART_DELAY_MS: i128 = 5000;
 /// Milliseconds after which Sentinel considers a server down by default (sentinel.c).
-const DOWN_AFTER: i128 = 30_000;
+const DEFAULT_DOWN_AFTER_MS: i128 = 30_000;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(judge(deployment));
+        findings.extend(check_deployment(deployment));
     }
 }
 
-fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
+fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
-    let place = |running: &Running<'_>| {
-        let rare = running.only_snapshots() && lost(running.save_points()?).is_some();
-        let place = running.place("save").or_else(|| running.place("appendonly"));
-        rare.then(|| place.unwrap_or(purpose.span))
+    let offending_span = |running: &Running<'_>| {
+        let rare = running.only_snapshots() && describe_loss(running.save_points()?).is_some();
+        let span = running.place("save").or_else(|| running.place("appendonly"));
+        rare.then(|| span.unwrap_or(purpose.span))
     };
-    let faults = group_by_span(Servers::of_deployment(deployment), place);
-    faults.into_iter().filter_map(|(place, nodes)| finding(deployment, purpose.span, place, &nodes)).collect()
+    let faults = group_by_span(Servers::of_deployment(deployment), offending_span);
+    faults.into_iter().filter_map(|(span, nodes)| finding(deployment, purpose.span, span, &nodes)).collect()
 }
 
-fn finding(deployment: &Deployment, purpose: Span, place: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
-    let lost = lost(nodes.first()?.save_points()?)?;
+fn finding(deployment: &Deployment, purpose: Span, span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
+    let lost = describe_loss(nodes.first()?.save_points()?)?;
     let title = format!("a crash of {} loses {lost}: it only saves snapshots", describe_nodes(nodes));
-    let mut finding = Diagnostic::new(RULE, place, title)
+    let mut finding = Diagnostic::new(RULE, span, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
-    if place != purpose {
+    if span != purpose {
         finding = finding.related(purpose, "the purpose is set here");
     }
-    if let Some(noticed) = noticed(deployment, nodes).filter(|_| deployment.has_replicas()) {
+    if let Some(late_detection) = late_detection(deployment, nodes).filter(|_| deployment.has_replicas()) {
         finding = finding.note(format!(
-            "its unit restarts it after 5 seconds, but {noticed}: it comes back with the old snapshot, and its replicas copy that"
+            "its unit restarts it after 5 seconds, but {late_detection}: it comes back with the old snapshot, and its replicas copy that"
         ));
     }
     Some(finding.of(&deployment.name))
 }
 
-/// What a crash loses, in words. `None` if a frequent save point accepts the loss.
-fn lost(points: &[SavePoint]) -> Option<String> {
-    let single = points.iter().filter(|point| point.changes <= 1).map(|point| point.seconds).min();
-    match single {
-        Some(seconds) if seconds <= ACCEPTED => None,
+/// Describes what a crash loses; `None` if snapshots are frequent enough.
+fn describe_loss(points: &[SavePoint]) -> Option<String> {
+    let interval = points.iter().filter(|point| point.changes <= 1).map(|point| point.seconds).min();
+    match interval {
+        Some(seconds) if seconds <= MAX_SAVE_INTERVAL_SECS => None,
         Some(seconds) if seconds % 60 == 0 => Some(format!("up to {} minutes of writes", seconds / 60)),
         Some(seconds) => Some(format!("up to {seconds} seconds of writes")),
         None => {
@@ -62,16 +62,16 @@ fn lost(points: &[SavePoint]) -> Option<String> {
     }
 }
 
-/// Who only notices the crash when the server is already back.
-fn noticed(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<String> {
-    let (name, who, after) = match &deployment.topology {
+/// Describes the failure detection timeout, if the server restarts before it elapses.
+fn late_detection(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<String> {
+    let (name, detector, timeout) = match &deployment.topology {
         Topology::Sentinel { watch, .. } => {
             let name = "down-after-milliseconds";
-            let after = match watch.settings.get(name) {
+            let timeout = match watch.settings.get(name) {
                 Some(setting) => setting.text()?.parse().ok()?,
-                None => DOWN_AFTER,
+                None => DEFAULT_DOWN_AFTER_MS,
             };
-            (name, "Sentinel", after)
+            (name, "Sentinel", timeout)
         }
         Topology::Cluster { .. } => {
             let name = "cluster-node-timeout";
@@ -79,7 +79,8 @@ fn noticed(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<String> {
         }
         Topology::Standalone | Topology::Replicated { .. } => return None,
     };
-    (after > RESTART).then(|| format!("{who} only considers it down after {after} milliseconds (`{name}`)"))
+    (timeout > RESTART_DELAY_MS)
+        .then(|| format!("{detector} only considers it down after {timeout} milliseconds (`{name}`)"))
 }
 
 #[cfg(test)]
@@ -88,7 +89,7 @@ mod tests {
 
     const NONE: [&str; 0] = [];
 
-    fn codes(config: &str) -> Vec<&'static str> {
+    fn check_config(config: &str) -> Vec<&'static str> {
         rule_names(
             &super::RULE
                 .failing()
@@ -99,11 +100,11 @@ mod tests {
 
     #[test]
     fn frequent_snapshots_are_accepted() {
-        assert_eq!(codes(""), ["snapshots-only"]);
-        assert_eq!(codes("save = [\"3600 1\", \"300 1\"]"), NONE);
-        assert_eq!(codes("save = [\"301 1\"]"), ["snapshots-only"]);
-        assert_eq!(codes("save = [\"60 100\"]"), ["snapshots-only"]);
-        assert_eq!(codes("save = []"), ["data-not-saved"]);
+        assert_eq!(check_config(""), ["snapshots-only"]);
+        assert_eq!(check_config("save = [\"3600 1\", \"300 1\"]"), NONE);
+        assert_eq!(check_config("save = [\"301 1\"]"), ["snapshots-only"]);
+        assert_eq!(check_config("save = [\"60 100\"]"), ["snapshots-only"]);
+        assert_eq!(check_config("save = []"), ["data-not-saved"]);
     }
 
     #[test]

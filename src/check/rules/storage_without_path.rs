@@ -1,4 +1,4 @@
-//! The rule `storage-without-path`.
+//! Detects memcached `ext_*` options without `ext_path`, which enables extstore.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
@@ -10,10 +10,10 @@ rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefau
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| server.option("ext_path").is_none()) {
         for option in server.node.own.list().filter(|option| option.name.starts_with("ext_")) {
-            let place = server.span(option);
+            let span = server.span(option);
             let title = format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.name());
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .suggest("remove the option, or add a storage file", "ext_path", "FILE:SIZE")
                     .of(server.name()),
             );

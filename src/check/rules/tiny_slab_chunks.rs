@@ -1,4 +1,4 @@
-//! The rule `tiny-slab-chunks`.
+//! Detects a `slab_chunk_max` meant as kilobytes on a memcached version that reads it as bytes.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
@@ -9,16 +9,16 @@ use crate::servers::catalog::memcached::OptionValue;
 
 rule!("tiny-slab-chunks", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
 
-/// Smaller numbers were most likely meant as kilobytes, which go up to this one.
-const LEAST: i64 = 1024;
+/// Smaller values were most likely meant as kilobytes: in that unit, the maximum is 1024.
+const MIN_CHUNK_BYTES: i64 = 1024;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((bytes, place)) = server.explicit_number("slab_chunk_max") else { continue };
+        let Some((bytes, span)) = server.explicit_number("slab_chunk_max") else { continue };
         let in_bytes = server.facts("slab_chunk_max").is_some_and(
             |facts| matches!(facts.value, OptionValue::Strtol(numeric) if numeric.unit == Unit::Bytes),
         );
-        if !in_bytes || !(1..LEAST).contains(&bytes) {
+        if !in_bytes || !(1..MIN_CHUNK_BYTES).contains(&bytes) {
             continue;
         }
         let title = format!(
@@ -26,7 +26,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             server.deployment.target.versions
         );
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .suggest("give the size in bytes", "slab_chunk_max", i128::from(bytes) * 1024)
                 .note("with 16 or 32, the server crashes (signal 11) at the first large item; from 1.6.24 on, the number is in kilobytes")

@@ -1,4 +1,4 @@
-//! The rule `too-few-clients`.
+//! Detects a `maxclients` that replicas, sentinels and cluster bus links use up on their own.
 
 use crate::check::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
 use crate::check::rule;
@@ -7,30 +7,29 @@ use crate::model::{Deployment, Model, Running, Servers, Topology};
 
 rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
 
-/// The setting in question.
 const NAME: &str = "maxclients";
 /// Connections of a sentinel to a server: for commands and for messages (`sentinelReconnectInstance` in sentinel.c).
-const OF_SENTINEL: usize = 2;
+const CONNECTIONS_PER_SENTINEL: usize = 2;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        findings.extend(judge(model, deployment));
+        findings.extend(check_deployment(model, deployment));
     }
 }
 
-fn judge(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
-    let Some((peers, who)) = peers(model, deployment) else { return Vec::new() };
+fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
+    let Some((peers, description)) = peer_connections(model, deployment) else { return Vec::new() };
     let too_few = |running: &Running<'_>| {
         let clients = running.number(NAME)?;
         (clients <= i128::from(peers)).then(|| running.place(NAME).unwrap_or(deployment.name.span))
     };
-    let finding = |(place, nodes): (_, Vec<Running<'_>>)| {
+    let finding = |(span, nodes): (_, Vec<Running<'_>>)| {
         let clients = nodes.first().and_then(|running| running.number(NAME)).unwrap_or_default();
         let title = format!(
-            "no client can connect to {}: `{NAME}` is {clients}, and {who} use {peers}",
+            "no client can connect to {}: `{NAME}` is {clients}, and {description} use {peers}",
             describe_nodes(&nodes)
         );
-        Diagnostic::new(RULE, place, title)
+        Diagnostic::new(RULE, span, title)
             .help(format!("write the number of clients you need plus {peers}"))
             .note("further connections are refused: \"ERR max number of clients reached\"")
             .of(&deployment.name)
@@ -38,19 +37,20 @@ fn judge(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     group_by_span(Servers::of_deployment(deployment), too_few).into_iter().map(finding).collect()
 }
 
-/// The number of connections from other servers, and what these are.
-fn peers(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> {
+/// The number of connections from other servers, and a description of those servers.
+fn peer_connections(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> {
     let replicas = replica_sets(deployment).iter().map(|group| group.len().saturating_sub(1)).max()?;
-    let (others, who) = match &deployment.topology {
-        Topology::Sentinel { watch, .. } => {
-            (OF_SENTINEL * sentinel_set(model, &watch.set.value)?.nodes.len(), "replicas and sentinels")
-        }
+    let (others, description) = match &deployment.topology {
+        Topology::Sentinel { watch, .. } => (
+            CONNECTIONS_PER_SENTINEL * sentinel_set(model, &watch.set.value)?.nodes.len(),
+            "replicas and sentinels",
+        ),
         Topology::Cluster { .. } => (0, "the cluster's own nodes"),
         Topology::Replicated { .. } => (0, "its replicas"),
         Topology::Standalone => return None,
     };
     let peers = (replicas + others) as u64 + deployment.bus_links();
-    (peers > 0).then_some((peers, who))
+    (peers > 0).then_some((peers, description))
 }
 
 #[cfg(test)]
@@ -59,26 +59,26 @@ mod tests {
 
     #[test]
     fn two_replicas_and_three_sentinels_take_eight() {
-        let with = |clients: u32| {
+        let check_with = |clients: u32| {
             rule_names(
                 &super::RULE.failing().spec.replace("maxclients = 8", &format!("maxclients = {clients}")),
             )
         };
-        assert_eq!(with(8), ["too-few-clients"]);
-        assert_eq!(with(9), [""; 0]);
+        assert_eq!(check_with(8), ["too-few-clients"]);
+        assert_eq!(check_with(9), [""; 0]);
         let title = &diagnose(&super::RULE.failing().spec)[0].title;
         assert!(title.contains("`maxclients` is 8, and replicas and sentinels use 8"), "{title}");
     }
 
     #[test]
     fn a_bus_has_two_links_for_each_other_node() {
-        let with = |clients: u32| {
+        let check_with = |clients: u32| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"cluster\"\nhosts = [\"a\"]\nshards = 3\nsurvives = \"nothing\"\nconfig.maxclients = {clients}\n"
             ))
         };
-        assert_eq!(with(4), ["too-few-clients"]);
-        assert_eq!(with(5), [""; 0]);
+        assert_eq!(check_with(4), ["too-few-clients"]);
+        assert_eq!(check_with(5), [""; 0]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `too-few-files`.
+//! Detects kernel limits on open files below what a host's servers need for their connections.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::nodes::{ServersByMachine, kernel_setting};
@@ -9,49 +9,54 @@ use crate::model::{Deployment, HostId, Model, Running, Service};
 rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// The limits of open files for one process, and for all together.
-const PROCESS: &str = "fs.nr_open";
-const MACHINE: &str = "fs.file-max";
+const PROCESS_LIMIT: &str = "fs.nr_open";
+const SYSTEM_LIMIT: &str = "fs.file-max";
 const CLIENTS: &str = "maxclients";
 const CONNECTIONS: &str = "conn-limit";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
     for host in (0..model.hosts.len()).map(HostId) {
-        findings.extend(process(model, &machines, host).or_else(|| machine(model, &machines, host)));
+        findings.extend(
+            check_process_limit(model, &machines, host)
+                .or_else(|| check_system_limit(model, &machines, host)),
+        );
     }
 }
 
-/// The most files that a server opens.
+/// The maximum number of file descriptors that a server opens.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Files {
+struct DescriptorDemand {
     number: i128,
-    who: String,
+    subject: String,
     /// The option that sets the number.
     option: &'static str,
-    /// Where that is set.
-    place: Option<Span>,
+    span: Option<Span>,
 }
 
-/// The files of each server of a machine.
-fn files(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> impl Iterator<Item = Files> {
+fn descriptor_demands(
+    model: &Model,
+    machines: &ServersByMachine<'_>,
+    host: HostId,
+) -> impl Iterator<Item = DescriptorDemand> {
     let redis = |running: &Running<'_>| {
         let links = running.servers.deployment.map_or(0, Deployment::bus_links);
         let number = running.number(CLIENTS)? + i128::from(Service::RESERVED_FILES + links);
-        Some(Files {
+        Some(DescriptorDemand {
             number,
-            who: running.servers.to_string(),
+            subject: running.servers.to_string(),
             option: CLIENTS,
-            place: running.place(CLIENTS),
+            span: running.place(CLIENTS),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
         let option = CONNECTIONS;
-        let place = server.option(option).map(|given| server.span(given));
-        Some(Files {
+        let span = server.option(option).map(|given| server.span(given));
+        Some(DescriptorDemand {
             number: server.number(option)?.into(),
-            who: format!("`{}`", server.name()),
+            subject: format!("`{}`", server.name()),
             option,
-            place,
+            span,
         })
     };
     let memcacheds = MemcachedServer::on_machine(model, host).filter_map(memcached);
@@ -59,15 +64,16 @@ fn files(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> impl I
 }
 
 /// A server that needs more files than the kernel allows a process.
-fn process(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, PROCESS)?;
-    let most: i128 = declared.value.trim().parse().ok()?;
-    let Files { number: needed, who, option, place } = files(model, machines, host).max()?;
-    if most >= needed {
+fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let declared = kernel_setting(model, host, PROCESS_LIMIT)?;
+    let allowed: i128 = declared.value.trim().parse().ok()?;
+    let DescriptorDemand { number: needed, subject, option, span } =
+        descriptor_demands(model, machines, host).max()?;
+    if allowed >= needed {
         return None;
     }
     let title = format!(
-        "{who} needs {needed} open files, but `{}` only allows {most} per process (`{PROCESS}`)",
+        "{subject} needs {needed} open files, but `{}` only allows {allowed} per process (`{PROCESS_LIMIT}`)",
         model.host(host).name.value
     );
     let note = if option == CONNECTIONS {
@@ -76,26 +82,28 @@ fn process(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Opti
         format!("the server lowers `{CLIENTS}` to fit, and refuses clients later")
     };
     let finding = Diagnostic::new(RULE, declared.span, title)
-        .help(format!("raise `{PROCESS}` to {needed} or more on the host and here, or lower `{option}`"))
+        .help(format!(
+            "raise `{PROCESS_LIMIT}` to {needed} or more on the host and here, or lower `{option}`"
+        ))
         .note(note);
-    Some(match place {
-        Some(place) => finding.related(place, "requested here"),
+    Some(match span {
+        Some(span) => finding.related(span, "requested here"),
         None => finding,
     })
 }
 
 /// Servers that together need more files than the kernel allows.
-fn machine(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, MACHINE)?;
-    let most: i128 = declared.value.trim().parse().ok()?;
-    let needed: i128 = files(model, machines, host).map(|files| files.number).sum();
-    (most < needed).then(|| {
+fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let declared = kernel_setting(model, host, SYSTEM_LIMIT)?;
+    let allowed: i128 = declared.value.trim().parse().ok()?;
+    let needed: i128 = descriptor_demands(model, machines, host).map(|demand| demand.number).sum();
+    (allowed < needed).then(|| {
         let title = format!(
-            "the servers of `{}` may need {needed} open files in total, but it only allows {most} (`{MACHINE}`)",
+            "the servers of `{}` may need {needed} open files in total, but it only allows {allowed} (`{SYSTEM_LIMIT}`)",
             model.host(host).name.value
         );
         Diagnostic::new(RULE, declared.span, title)
-            .help(format!("raise `{MACHINE}` above {needed} on the host and here, or lower `{CLIENTS}` or `{CONNECTIONS}`"))
+            .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{CLIENTS}` or `{CONNECTIONS}`"))
             .note("when none are left, servers can neither accept clients nor save their data")
     })
 }
@@ -104,29 +112,29 @@ fn machine(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Opti
 mod tests {
     use crate::testing::rule_names;
 
-    fn with(sysctl: &str) -> Vec<&'static str> {
+    fn check_with(sysctl: &str) -> Vec<&'static str> {
         rule_names(&super::RULE.failing().spec.replace("\"fs.nr_open\" = 32768", sysctl))
     }
 
     #[test]
-    fn clients_and_the_servers_own() {
-        assert_eq!(with("\"fs.nr_open\" = 50031"), ["too-few-files"]);
-        assert_eq!(with("\"fs.nr_open\" = 50032"), [""; 0]);
-        assert_eq!(with("\"fs.file-max\" = 50031"), ["too-few-files"]);
-        assert_eq!(with("fs.file-max = 50032"), [""; 0]);
-        assert_eq!(with("\"fs.nr_open\" = 9, \"fs.file-max\" = 9"), ["too-few-files"], "once");
+    fn the_limit_must_cover_clients_and_reserved_descriptors() {
+        assert_eq!(check_with("\"fs.nr_open\" = 50031"), ["too-few-files"]);
+        assert_eq!(check_with("\"fs.nr_open\" = 50032"), [""; 0]);
+        assert_eq!(check_with("\"fs.file-max\" = 50031"), ["too-few-files"]);
+        assert_eq!(check_with("fs.file-max = 50032"), [""; 0]);
+        assert_eq!(check_with("\"fs.nr_open\" = 9, \"fs.file-max\" = 9"), ["too-few-files"], "once");
     }
 
     #[test]
-    fn connections_of_memcached() {
-        let with = |most: u32, limit: &str| {
+    fn the_limit_must_cover_memcached_connections() {
+        let check_with = |allowed: u32, limit: &str| {
             rule_names(&format!(
-                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", sysctl = {{ \"fs.nr_open\" = {most} }} }}\n\
+                "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\", sysctl = {{ \"fs.nr_open\" = {allowed} }} }}\n\
                  [memcached.m]\nversion = \"1.6\"\nhosts = [\"a\"]\nconfig = {{ {limit} }}\n"
             ))
         };
-        assert_eq!(with(1023, ""), ["too-few-files"]);
-        assert_eq!(with(1024, ""), [""; 0]);
-        assert_eq!(with(4096, "conn-limit = 5000"), ["too-few-files"]);
+        assert_eq!(check_with(1023, ""), ["too-few-files"]);
+        assert_eq!(check_with(1024, ""), [""; 0]);
+        assert_eq!(check_with(4096, "conn-limit = 5000"), ["too-few-files"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `too-few-masters`.
+//! Detects a cluster with too few primaries to elect a replacement when one fails.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -7,20 +7,22 @@ use crate::model::{Model, Topology};
 rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: Topology);
 
 /// The fewest masters that still have a majority when one fails.
-pub(super) const FEWEST: usize = 3;
+pub(super) const MIN_PRIMARIES: usize = 3;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Cluster { shards } = &deployment.topology else { continue };
-        if shards.len() >= FEWEST {
+        if shards.len() >= MIN_PRIMARIES {
             continue;
         }
-        let place = deployment.spec.shards.map_or(deployment.name.span, |shards| shards.span);
+        let span = deployment.spec.shards.map_or(deployment.name.span, |shards| shards.span);
         let count = if shards.len() == 1 { "1 shard".to_owned() } else { format!("{} shards", shards.len()) };
-        let title =
-            format!("the cluster `{}` has {count}, but needs at least {FEWEST}", deployment.name.value);
+        let title = format!(
+            "the cluster `{}` has {count}, but needs at least {MIN_PRIMARIES}",
+            deployment.name.value
+        );
         findings.push(
-            Diagnostic::new(RULE, place, title)
+            Diagnostic::new(RULE, span, title)
                 .help("write `shards = 3` or more, or use `topology = \"sentinel\"` for one data set")
                 .note(
                     "a failover needs a majority of all masters; redis-cli refuses to create such a cluster",

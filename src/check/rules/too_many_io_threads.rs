@@ -1,4 +1,4 @@
-//! The rule `too-many-io-threads`.
+//! Detects machines whose servers have more I/O threads than there are CPUs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,43 +9,48 @@ use crate::model::{HostId, Model, Node, Servers};
 rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// A machine with declared CPUs, and its servers with several threads.
-struct Machine<'m> {
+struct MachineThreads<'m> {
     cpus: At<i64>,
     host: HostId,
-    servers: Vec<Threads<'m>>,
+    servers: Vec<ServerThreads<'m>>,
 }
 
-struct Threads<'m> {
+struct ServerThreads<'m> {
     deployment: &'m str,
     number: i128,
-    place: Span,
+    span: Span,
 }
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported: BTreeSet<Span> = BTreeSet::new();
     for machine in machines(model).into_values() {
         let sum: i128 = machine.servers.iter().map(|server| server.number).sum();
-        let most = machine.servers.iter().max_by_key(|server| server.number);
-        let Some(most) = most.filter(|_| sum > i128::from(machine.cpus.value)) else { continue };
-        if reported.insert(most.place) {
-            findings.push(finding(model, &machine, most, sum));
+        let largest = machine.servers.iter().max_by_key(|server| server.number);
+        let Some(largest) = largest.filter(|_| sum > i128::from(machine.cpus.value)) else { continue };
+        if reported.insert(largest.span) {
+            findings.push(finding(model, &machine, largest, sum));
         }
     }
 }
 
-fn finding(model: &Model, machine: &Machine<'_>, most: &Threads<'_>, sum: i128) -> Diagnostic {
+fn finding(
+    model: &Model,
+    machine: &MachineThreads<'_>,
+    largest: &ServerThreads<'_>,
+    sum: i128,
+) -> Diagnostic {
     let host = &model.host(machine.host).name.value;
     let cpus = machine.cpus.value;
     let unit = if cpus == 1 { "CPU" } else { "CPUs" };
-    let alone = machine.servers.len() == 1;
-    let title = if alone {
-        format!("`{}` has {sum} I/O threads, but `{host}` only has {cpus} {unit}", most.deployment)
+    let is_only_server = machine.servers.len() == 1;
+    let title = if is_only_server {
+        format!("`{}` has {sum} I/O threads, but `{host}` only has {cpus} {unit}", largest.deployment)
     } else {
         format!("the servers of `{host}` have {sum} I/O threads in total, but it only has {cpus} {unit}")
     };
-    let help = if alone && cpus > 1 {
+    let help = if is_only_server && cpus > 1 {
         format!("write `io-threads = {}` or less", cpus - 1)
-    } else if alone {
+    } else if is_only_server {
         "write `io-threads = 1`".to_owned()
     } else {
         format!(
@@ -54,10 +59,10 @@ fn finding(model: &Model, machine: &Machine<'_>, most: &Threads<'_>, sum: i128) 
         )
     };
     let mut finding =
-        Diagnostic::new(RULE, most.place, title).related(machine.cpus.span, "its CPUs").help(help).note(
+        Diagnostic::new(RULE, largest.span, title).related(machine.cpus.span, "its CPUs").help(help).note(
             "a thread that waits for a CPU delays all others, so the server is slower than with one thread",
         );
-    if !alone {
+    if !is_only_server {
         let all: Vec<String> = machine
             .servers
             .iter()
@@ -66,17 +71,17 @@ fn finding(model: &Model, machine: &Machine<'_>, most: &Threads<'_>, sum: i128) 
         finding = finding.note(all.join(", "));
     }
     let owners: BTreeSet<&str> = machine.servers.iter().map(|server| server.deployment).collect();
-    if owners.len() == 1 { finding.of(most.deployment) } else { finding }
+    if owners.len() == 1 { finding.of(largest.deployment) } else { finding }
 }
 
-fn machines(model: &Model) -> BTreeMap<&str, Machine<'_>> {
-    let mut machines: BTreeMap<&str, Machine<'_>> = BTreeMap::new();
-    for (at, host) in model.hosts.iter().enumerate() {
+fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
+    let mut machines: BTreeMap<&str, MachineThreads<'_>> = BTreeMap::new();
+    for (index, host) in model.hosts.iter().enumerate() {
         let Some(cpus) = host.spec.cpus else { continue };
-        let new = Machine { cpus, host: HostId(at), servers: Vec::new() };
-        let known = machines.get(model.machine(HostId(at)));
+        let new = MachineThreads { cpus, host: HostId(index), servers: Vec::new() };
+        let known = machines.get(model.machine(HostId(index)));
         if known.is_none_or(|known| known.cpus.value < cpus.value) {
-            machines.insert(model.machine(HostId(at)), new);
+            machines.insert(model.machine(HostId(index)), new);
         }
     }
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
@@ -87,8 +92,8 @@ fn machines(model: &Model) -> BTreeMap<&str, Machine<'_>> {
             else {
                 continue;
             };
-            let place = servers.on(node).place_or_node("io-threads");
-            machine.servers.push(Threads { deployment: &deployment.name.value, number, place });
+            let span = servers.on(node).place_or_node("io-threads");
+            machine.servers.push(ServerThreads { deployment: &deployment.name.value, number, span });
         }
     }
     machines
@@ -98,8 +103,8 @@ fn machines(model: &Model) -> BTreeMap<&str, Machine<'_>> {
 fn threads<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<i128> {
     let number = servers.on(node).integer("io-threads")?;
     let facts = servers.on(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
-    let most = facts.and_then(|facts| facts.clamp).map_or(number, |(_, most)| number.min(most));
-    (most > 1).then_some(most)
+    let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));
+    (clamped > 1).then_some(clamped)
 }
 
 #[cfg(test)]
@@ -131,8 +136,8 @@ mod tests {
 
     #[test]
     fn valkey_8_0_starts_sixteen_at_most() {
-        assert!(rule_names(&spec(", cpus = 16", VALKEY, "\"a\"", 64)).iter().all(|code| *code != FOUND[0]));
-        assert!(rule_names(&spec(", cpus = 15", VALKEY, "\"a\"", 64)).iter().any(|code| *code == FOUND[0]));
+        assert!(rule_names(&spec(", cpus = 16", VALKEY, "\"a\"", 64)).iter().all(|name| *name != FOUND[0]));
+        assert!(rule_names(&spec(", cpus = 15", VALKEY, "\"a\"", 64)).iter().any(|name| *name == FOUND[0]));
     }
 
     #[test]

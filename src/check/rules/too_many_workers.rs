@@ -1,4 +1,4 @@
-//! The rule `too-many-workers`.
+//! Detects a memcached with more worker threads than CPUs, or than memcached recommends.
 
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
@@ -8,14 +8,14 @@ use crate::model::Model;
 rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// memcached itself warns above this number.
-const MOST: i64 = 64;
+const MAX_THREADS: i64 = 64;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
-        let Some((threads, place)) = server.explicit_number("threads") else { continue };
+        let Some((threads, span)) = server.explicit_number("threads") else { continue };
         let host = model.host(server.node.host);
         let cpus = host.spec.cpus.as_ref().filter(|cpus| cpus.value > 0 && threads > cpus.value);
-        if cpus.is_none() && threads <= MOST {
+        if cpus.is_none() && threads <= MAX_THREADS {
             continue;
         }
         let title = match cpus {
@@ -27,8 +27,8 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             ),
             None => format!("`threads = {threads}` of `{}` is more than memcached recommends", server.name()),
         };
-        let mut finding = Diagnostic::new(RULE, place, title)
-            .help(format!("write {} or fewer", cpus.map_or(MOST, |cpus| cpus.value)))
+        let mut finding = Diagnostic::new(RULE, span, title)
+            .help(format!("write {} or fewer", cpus.map_or(MAX_THREADS, |cpus| cpus.value)))
             .note("extra workers do not increase throughput, and wait for each other's locks");
         if let Some(cpus) = cpus {
             finding = finding.related(cpus.span, "its CPUs");

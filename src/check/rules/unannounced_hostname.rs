@@ -1,4 +1,4 @@
-//! The rule `unannounced-hostname`.
+//! Detects a cluster that redirects clients by host name while some nodes announce none.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};
@@ -7,16 +7,16 @@ use crate::servers::value::Value;
 
 rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
-const TYPE: &str = "cluster-preferred-endpoint-type";
-const NAME: &str = "cluster-announce-hostname";
+const ENDPOINT_TYPE: &str = "cluster-preferred-endpoint-type";
+const ANNOUNCE_HOSTNAME: &str = "cluster-announce-hostname";
 
 /// The title names up to this many nodes, and otherwise says how many there are.
-const NAMED: usize = 3;
+const MAX_LISTED_NODES: usize = 3;
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model).filter(Servers::in_cluster) {
-        if !servers.has_invalid(&[TYPE, NAME, "config", "profiles"]) {
-            findings.extend(unannounced(&servers));
+        if !servers.has_invalid(&[ENDPOINT_TYPE, ANNOUNCE_HOSTNAME, "config", "profiles"]) {
+            findings.extend(check_cluster(&servers));
         }
     }
 }
@@ -25,27 +25,30 @@ fn value<'s>(servers: &'s Servers<'_>, node: &'s Node, name: &str) -> Option<&'s
     node.own.get(name).or_else(|| servers.shared.get(name)).map(|setting| &setting.value)
 }
 
-fn unannounced(servers: &Servers<'_>) -> Option<Diagnostic> {
-    let by_name =
-        |node: &&Node| value(servers, node, TYPE) == Some(&Assigned::Value(Value::Word("hostname")));
-    let asks = servers.nodes.iter().find(by_name)?;
-    let is_silent = |node: &&Node| match value(servers, node, NAME) {
+fn check_cluster(servers: &Servers<'_>) -> Option<Diagnostic> {
+    let prefers_hostname =
+        |node: &&Node| value(servers, node, ENDPOINT_TYPE) == Some(&Assigned::Value(Value::Word("hostname")));
+    let redirecting = servers.nodes.iter().find(prefers_hostname)?;
+    let lacks_hostname = |node: &&Node| match value(servers, node, ANNOUNCE_HOSTNAME) {
         Some(Assigned::Value(Value::Text(text))) => text.is_empty(),
         Some(_) => false,
         None => true,
     };
-    let silent: Vec<&str> = servers.nodes.iter().filter(is_silent).map(|node| node.id.0.as_str()).collect();
-    let first = silent.first()?;
-    let who = match silent.len() {
+    let unannounced: Vec<&str> =
+        servers.nodes.iter().filter(lacks_hostname).map(|node| node.id.0.as_str()).collect();
+    let first = unannounced.first()?;
+    let reason = match unannounced.len() {
         all if all == servers.nodes.len() => "no node announces one".to_owned(),
-        1..=NAMED => format!("{} announce{} none", listed(&silent), if silent.len() == 1 { "s" } else { "" }),
+        1..=MAX_LISTED_NODES => {
+            format!("{} announce{} none", listed(&unannounced), if unannounced.len() == 1 { "s" } else { "" })
+        }
         many => format!("{many} nodes announce none"),
     };
-    let title = format!("clients of {servers} are redirected to `?` instead of a host name: {who}");
+    let title = format!("clients of {servers} are redirected to `?` instead of a host name: {reason}");
     Some(
-        Diagnostic::new(RULE, servers.on(asks).place_or_node(TYPE), title)
-            .help(format!("set `{NAME}` under `config` of each node, such as `nodes.{first}`"))
-            .help(format!("or remove `{TYPE}`: clients then get IP addresses"))
+        Diagnostic::new(RULE, servers.on(redirecting).place_or_node(ENDPOINT_TYPE), title)
+            .help(format!("set `{ANNOUNCE_HOSTNAME}` under `config` of each node, such as `nodes.{first}`"))
+            .help(format!("or remove `{ENDPOINT_TYPE}`: clients then get IP addresses"))
             .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
             .of(servers.owner()),
     )

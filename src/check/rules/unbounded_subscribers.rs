@@ -1,4 +1,4 @@
-//! The rule `unbounded-subscribers`.
+//! Detects unlimited Pub/Sub output buffers, with which one slow subscriber can exhaust the server's memory.
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
@@ -9,45 +9,45 @@ use crate::servers::value::Value;
 rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The limit for all clients together, since 7.0.
-const TOGETHER: &str = "maxmemory-clients";
+const TOTAL_LIMIT: &str = "maxmemory-clients";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), unbounded) {
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), unbounded) {
             let title = format!(
                 "a subscriber that stops reading can use up all memory of {}",
                 describe_nodes(&nodes)
             );
             let limited =
                 nodes.iter().any(|running| running.number("maxmemory").is_some_and(|bytes| bytes > 0));
-            let end = if limited {
+            let consequence = if limited {
                 "its unread messages count towards `maxmemory`: the server evicts keys, then refuses writes"
             } else {
                 "there is no `maxmemory`: the server grows until the kernel kills it"
             };
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .help("write `pubsub 32mb 8mb 60`, the default, or a limit that leaves room for the data")
-                    .note(end)
+                    .note(consequence)
                     .of(&deployment.name),
             );
         }
     }
 }
 
-/// The place of the setting, if subscribers have no limit of their own and there is none for all clients.
+/// The span of the setting, if subscribers have no limit of their own and there is none for all clients.
 fn unbounded(running: &Running<'_>) -> Option<Span> {
     let limit = running.output_limits()?.pubsub?;
-    let bounded_together = running.knows(TOGETHER)
-        && !matches!(running.value(TOGETHER), Some(Value::Bytes(0) | Value::Percent(0)));
-    running.place(OUTPUT_LIMITS).filter(|_| limit.hard == 0 && limit.soft == 0 && !bounded_together)
+    let has_total_limit = running.knows(TOTAL_LIMIT)
+        && !matches!(running.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
+    running.place(OUTPUT_LIMITS).filter(|_| limit.hard == 0 && limit.soft == 0 && !has_total_limit)
 }
 
 #[cfg(test)]
 mod tests {
     use crate::testing::rule_names;
 
-    fn with(version: &str, config: &str) -> Vec<&'static str> {
+    fn check_with(version: &str, config: &str) -> Vec<&'static str> {
         let spec =
             super::RULE.failing().spec.replace("client-output-buffer-limit = \"pubsub 0 0 0\"", config);
         rule_names(&spec.replace("\"7.2\"", &format!("\"{version}\"")))
@@ -56,18 +56,19 @@ mod tests {
     #[test]
     fn any_limit_is_enough() {
         for version in ["6.0", "6.2", "7.0", "8.0"] {
-            let with = |limits: &str| with(version, &format!("client-output-buffer-limit = {limits}"));
-            assert_eq!(with("\"pubsub 0 0 60\""), ["unbounded-subscribers"], "{version}");
-            assert_eq!(with("\"pubsub 1gb 0 0\""), [""; 0], "{version}");
-            assert_eq!(with("\"pubsub 0 8mb 60\""), [""; 0], "{version}");
-            assert_eq!(with("\"replica 0 0 0\""), [""; 0], "{version}");
+            let check_with =
+                |limits: &str| check_with(version, &format!("client-output-buffer-limit = {limits}"));
+            assert_eq!(check_with("\"pubsub 0 0 60\""), ["unbounded-subscribers"], "{version}");
+            assert_eq!(check_with("\"pubsub 1gb 0 0\""), [""; 0], "{version}");
+            assert_eq!(check_with("\"pubsub 0 8mb 60\""), [""; 0], "{version}");
+            assert_eq!(check_with("\"replica 0 0 0\""), [""; 0], "{version}");
         }
     }
 
     #[test]
     fn a_limit_for_all_clients_is_enough() {
         let both = |limit: &str| {
-            with(
+            check_with(
                 "7.2",
                 &format!("client-output-buffer-limit = \"pubsub 0 0 0\"\nmaxmemory-clients = \"{limit}\""),
             )

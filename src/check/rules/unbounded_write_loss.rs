@@ -1,4 +1,5 @@
-//! The rule `unbounded-write-loss`.
+//! Detects a store or queue with automatic failover but no `min-replicas-to-write`: an isolated primary keeps
+//! accepting writes that the failover discards.
 
 use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
@@ -7,23 +8,22 @@ use crate::model::{Model, Running, Servers, Topology};
 
 rule!("unbounded-write-loss", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-/// The setting in question.
 const NAME: &str = "min-replicas-to-write";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let fails_over = matches!(deployment.topology, Topology::Sentinel { .. } | Topology::Cluster { .. });
         let Some(purpose) = durable_purpose(deployment).filter(|_| fails_over) else { continue };
-        let none = |running: &Running<'_>| {
+        let offending_span = |running: &Running<'_>| {
             (running.number(NAME) == Some(0)).then(|| running.place(NAME).unwrap_or(purpose.span))
         };
-        for (place, nodes) in group_by_span(Servers::of_deployment(deployment), none) {
+        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), offending_span) {
             let title = format!(
                 "if {} is cut off from its replicas, it accepts writes that a failover loses",
                 describe_nodes(&nodes)
             );
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .suggest("limit the loss to `min-replicas-max-lag` seconds of writes", NAME, 1)
                     .note("the downside: while all of its replicas are down, a primary refuses writes")
                     .of(&deployment.name),

@@ -1,4 +1,4 @@
-//! The rule `uncovered-keyspace`.
+//! Detects a user whose explicit ACL rules lack keys or commands that its keyspaces need.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -10,13 +10,16 @@ rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, 
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for Application { deployment, user, grants, .. } in model.applications().into_values().flatten() {
-        let (rights, in_cluster) = (deployment.rights(user), Servers::of_deployment(deployment).in_cluster());
+        let (permissions, in_cluster) =
+            (deployment.rights(user), Servers::of_deployment(deployment).in_cluster());
         for grant in grants.into_iter().filter(|_| user.complete) {
             let needs = Needs::of(grant, &deployment.target, in_cluster);
-            let reaches = |key: &str| {
-                rights.all().any(|access| access.reaches(key, false) && access.reaches(key, grant.writes))
+            let can_access = |key: &str| {
+                permissions
+                    .all()
+                    .any(|access| access.reaches(key, false) && access.reaches(key, grant.writes))
             };
-            let sign = if grant.writes || deployment.target.versions.first < Version::new(7, 0, 0) {
+            let prefix = if grant.writes || deployment.target.versions.first < Version::new(7, 0, 0) {
                 "~"
             } else {
                 "%R~"
@@ -24,13 +27,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             let keys = needs
                 .keys
                 .iter()
-                .filter(|(_, key)| !reaches(key))
-                .map(|(pattern, _)| format!("{sign}{pattern}"));
+                .filter(|(_, key)| !can_access(key))
+                .map(|(pattern, _)| format!("{prefix}{pattern}"));
             // An application that sends its own commands may need only some of them.
             let commands = needs
                 .commands
                 .iter()
-                .filter(|(name, sub)| grant.keyspace.is_cached() && !rights.may(name, *sub));
+                .filter(|(name, sub)| grant.keyspace.is_cached() && !permissions.may(name, *sub));
             let commands =
                 commands.map(|(name, sub)| sub.map_or(format!("+{name}"), |sub| format!("+{name}|{sub}")));
             let missing: Vec<String> = keys.chain(commands).collect();

@@ -1,4 +1,4 @@
-//! The rule `undone-rule`.
+//! Detects ACL rules that a later rule cancels, such as `+info` before `-@dangerous`.
 
 use std::collections::BTreeMap;
 
@@ -15,46 +15,52 @@ rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Sett
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived.is_none() && user.complete) {
-            findings.append(undone_by_order(model, deployment, user));
-            findings.extend(needless_nopass(deployment, user));
-            findings.extend(two_states(deployment, user));
+            findings.append(check_order(model, deployment, user));
+            findings.extend(check_nopass(deployment, user));
+            findings.extend(check_enabled_conflict(deployment, user));
         }
     }
 }
 
 /// One finding for each rule that reverses others.
-fn undone_by_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnostics {
-    let mut by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for at in 0..user.rules.len() {
-        let undoing = undoes(deployment, user, at);
-        if let Some(undoing) =
-            undoing.filter(|_| !is_reported(model, deployment, user, &user.rules[at].value))
+fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnostics {
+    let mut cancelled_by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for index in 0..user.rules.len() {
+        let cancelling = cancelling_rule(deployment, user, index);
+        if let Some(cancelling) =
+            cancelling.filter(|_| !is_reported(model, deployment, user, &user.rules[index].value))
         {
-            by.entry(undoing).or_default().push(at);
+            cancelled_by.entry(cancelling).or_default().push(index);
         }
     }
-    by.into_iter().filter_map(|(undoing, undone)| finding(deployment, user, undoing, &undone)).collect()
+    cancelled_by
+        .into_iter()
+        .filter_map(|(cancelling, cancelled)| finding(deployment, user, cancelling, &cancelled))
+        .collect()
 }
 
-/// The later rule that reverses a rule.
-pub(super) fn undoes(deployment: &Deployment, user: &User, at: usize) -> Option<usize> {
-    let rule = &user.rules[at].value;
-    let later = || user.rules.iter().enumerate().skip(at + 1);
-    let last = |speaks: &dyn Fn(&AclRule) -> bool| {
-        later().filter(|(_, other)| speaks(&other.value)).last().map(|(at, other)| (at, &other.value))
+/// The index of the later rule that cancels the rule at `index`.
+pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize) -> Option<usize> {
+    let rule = &user.rules[index].value;
+    let later = || user.rules.iter().enumerate().skip(index + 1);
+    let last = |is_relevant: &dyn Fn(&AclRule) -> bool| {
+        later()
+            .filter(|(_, other)| is_relevant(&other.value))
+            .last()
+            .map(|(index, other)| (index, &other.value))
     };
     match rule {
         AclRule::Command { allow, name, sub } => {
-            let (at, by) = last(&|other| covers(deployment, other, name, sub.as_deref()))?;
-            (grants(by) != *allow).then_some(at)
+            let (index, later_rule) = last(&|other| covers(deployment, other, name, sub.as_deref()))?;
+            (grants(later_rule) != *allow).then_some(index)
         }
         AclRule::AllCommands | AclRule::Category { allow: true, .. } => {
-            let (at, by) = last(&|other| match (rule, other) {
+            let (index, later_rule) = last(&|other| match (rule, other) {
                 (_, AclRule::AllCommands | AclRule::NoCommands | AclRule::Reset) => true,
                 (AclRule::Category { name, .. }, AclRule::Category { name: other, .. }) => name == other,
                 _ => false,
             })?;
-            (!grants(by)).then_some(at)
+            (!grants(later_rule)).then_some(index)
         }
         // A later rule allows commands of a forbidden category again.
         AclRule::Category { allow: false, name } => later()
@@ -65,40 +71,40 @@ pub(super) fn undoes(deployment: &Deployment, user: &User, at: usize) -> Option<
                 }
                 _ => false,
             })
-            .map(|(at, _)| at)
-            .filter(|at| !forbidden_again(user, *at, name)),
+            .map(|(index, _)| index)
+            .filter(|index| !forbidden_again(user, *index, name)),
         AclRule::KeyPattern { .. } => {
-            let (at, _) =
+            let (index, _) =
                 last(&|other| matches!(other, AclRule::AllKeys | AclRule::ResetKeys | AclRule::Reset))?;
-            Some(at)
+            Some(index)
         }
         AclRule::AllKeys => {
-            let (at, by) =
+            let (index, later_rule) =
                 last(&|other| matches!(other, AclRule::AllKeys | AclRule::ResetKeys | AclRule::Reset))?;
-            (*by != AclRule::AllKeys).then_some(at)
+            (*later_rule != AclRule::AllKeys).then_some(index)
         }
         AclRule::Channel(_) => {
-            let (at, _) = last(&|other| {
+            let (index, _) = last(&|other| {
                 matches!(other, AclRule::AllChannels | AclRule::ResetChannels | AclRule::Reset)
             })?;
-            Some(at)
+            Some(index)
         }
         AclRule::AllChannels => {
-            let (at, by) = last(&|other| {
+            let (index, later_rule) = last(&|other| {
                 matches!(other, AclRule::AllChannels | AclRule::ResetChannels | AclRule::Reset)
             })?;
-            (*by != AclRule::AllChannels).then_some(at)
+            (*later_rule != AclRule::AllChannels).then_some(index)
         }
         AclRule::Selector(_) => {
-            last(&|other| matches!(other, AclRule::ClearSelectors | AclRule::Reset)).map(|(at, _)| at)
+            last(&|other| matches!(other, AclRule::ClearSelectors | AclRule::Reset)).map(|(index, _)| index)
         }
         _ => None,
     }
 }
 
-/// Whether a rule after another one forbids the category, or everything, again.
-fn forbidden_again(user: &User, at: usize, category: &str) -> bool {
-    user.rules.iter().skip(at + 1).any(|rule| match &rule.value {
+/// Whether a rule after `index` forbids the category, or everything, again.
+fn forbidden_again(user: &User, index: usize, category: &str) -> bool {
+    user.rules.iter().skip(index + 1).any(|rule| match &rule.value {
         AclRule::NoCommands | AclRule::Reset => true,
         AclRule::Category { allow: false, name } => name == category,
         _ => false,
@@ -106,18 +112,18 @@ fn forbidden_again(user: &User, at: usize, category: &str) -> bool {
 }
 
 /// The commands of a forbidden category that a later rule allows, as far as the user has them.
-fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, by: &AclRule) -> Vec<String> {
+fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_rule: &AclRule) -> Vec<String> {
     let target = deployment.target;
-    let rights = deployment.rights(user);
+    let permissions = deployment.rights(user);
     let in_both = |command: &&'static acl::Command| {
         let Some(facts) = command.at(target.versions.first) else { return false };
-        let granted = match by {
+        let granted = match later_rule {
             AclRule::Category { name, .. } => facts.categories.contains(&name.as_str()),
             _ => true,
         };
         granted && facts.categories.contains(&forbidden)
     };
-    let named = |command: &acl::Command| {
+    let has_explicit_rule = |command: &acl::Command| {
         user.rules.iter().any(|rule| match &rule.value {
             AclRule::Command { name, sub, .. } => {
                 let full = sub.as_ref().map_or_else(|| name.clone(), |sub| format!("{name}|{sub}"));
@@ -126,15 +132,15 @@ fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, by: &Acl
             _ => false,
         })
     };
-    let commands = acl::commands(target).iter().filter(in_both).filter(|command| !named(command));
-    let has = |command: &&acl::Command| {
+    let commands = acl::commands(target).iter().filter(in_both).filter(|command| !has_explicit_rule(command));
+    let is_allowed = |command: &&acl::Command| {
         let (name, sub) = match command.name.split_once('|') {
             Some((name, sub)) => (name, Some(sub)),
             None => (command.name, None),
         };
-        rights.root.may(name, sub)
+        permissions.root.may(name, sub)
     };
-    commands.filter(has).map(|command| command.name.to_owned()).collect()
+    commands.filter(is_allowed).map(|command| command.name.to_owned()).collect()
 }
 
 /// Whether a rule applies to a whole command or subcommand.
@@ -146,16 +152,16 @@ fn covers(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>
             name == other && (other_sub.is_none() || other_sub.as_deref() == sub)
         }
         AclRule::Category { name: category, .. } => {
-            let holds = |command: &acl::Command| {
+            let in_category = |command: &acl::Command| {
                 let facts = command.at(target.versions.first);
                 facts.is_some_and(|facts| facts.categories.contains(&category.as_str()))
             };
-            let itself = acl::command(target, name, sub).is_some_and(holds);
+            let itself = acl::command(target, name, sub).is_some_and(in_category);
             // The category of a container command itself does not matter: clients run its subcommands.
             let mut subs = acl::subcommands(target, name, target.versions.first)
                 .filter(|sub| !sub.name.ends_with("|help"))
                 .peekable();
-            itself || (sub.is_none() && subs.peek().is_some() && subs.all(holds))
+            itself || (sub.is_none() && subs.peek().is_some() && subs.all(in_category))
         }
         _ => false,
     }
@@ -168,32 +174,40 @@ fn grants(rule: &AclRule) -> bool {
     )
 }
 
-fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize]) -> Option<Diagnostic> {
-    let by = &user.rules[undoing];
-    let first = &user.rules[*undone.first()?];
-    let names: Vec<String> = undone.iter().map(|at| format_acl_rule(&user.rules[*at].value)).collect();
-    let (name, what, word) = (&user.name.value, short_list(&names), format_acl_rule(&by.value));
-    let them = if names.len() == 1 { "it" } else { "them" };
-    let after = format!("write {what} after `{word}`, or remove {them}");
-    let (title, help) = match (&first.value, &by.value) {
+fn finding(
+    deployment: &Deployment,
+    user: &User,
+    cancelling: usize,
+    cancelled: &[usize],
+) -> Option<Diagnostic> {
+    let later_rule = &user.rules[cancelling];
+    let first = &user.rules[*cancelled.first()?];
+    let names: Vec<String> =
+        cancelled.iter().map(|index| format_acl_rule(&user.rules[*index].value)).collect();
+    let (name, cancelled_text, rule_text) =
+        (&user.name.value, short_list(&names), format_acl_rule(&later_rule.value));
+    let pronoun = if names.len() == 1 { "it" } else { "them" };
+    let reorder_help = format!("write {cancelled_text} after `{rule_text}`, or remove {pronoun}");
+    let (title, help) = match (&first.value, &later_rule.value) {
         (AclRule::Category { allow: false, name: category }, granting) if grants(granting) => {
             let again = allowed_again(deployment, user, category, granting);
             let title = format!(
-                "`{name}` can run {} despite {what}, because `{word}` comes later",
+                "`{name}` can run {} despite {cancelled_text}, because `{rule_text}` comes later",
                 short_list(&again)
             );
-            (title, after)
+            (title, reorder_help)
         }
-        (AclRule::Command { allow: false, .. }, _) => {
-            (format!("`{name}` can run what {what} forbids, because `{word}` comes later"), after)
-        }
+        (AclRule::Command { allow: false, .. }, _) => (
+            format!("`{name}` can run what {cancelled_text} forbids, because `{rule_text}` comes later"),
+            reorder_help,
+        ),
         (AclRule::KeyPattern { .. }, AclRule::AllKeys) => {
-            let help = format!("remove `{word}`, or remove {what} to allow all keys");
-            (format!("`{name}` is not limited to {what}: `{word}` allows all keys"), help)
+            let help = format!("remove `{rule_text}`, or remove {cancelled_text} to allow all keys");
+            (format!("`{name}` is not limited to {cancelled_text}: `{rule_text}` allows all keys"), help)
         }
         (AclRule::Channel(_), AclRule::AllChannels) => {
-            let help = format!("remove `{word}`, or remove {what} to allow all channels");
-            (format!("`{name}` is not limited to {what}: `{word}` allows all channels"), help)
+            let help = format!("remove `{rule_text}`, or remove {cancelled_text} to allow all channels");
+            (format!("`{name}` is not limited to {cancelled_text}: `{rule_text}` allows all channels"), help)
         }
         (
             _,
@@ -203,21 +217,24 @@ fn finding(deployment: &Deployment, user: &User, undoing: usize, undone: &[usize
             | AclRule::ResetChannels
             | AclRule::ClearSelectors,
         ) => {
-            let title = format!("`{name}` does not have {what}: `{word}` revokes {them}");
-            (title, format!("write `{word}` first, or remove it"))
+            let title = format!("`{name}` does not have {cancelled_text}: `{rule_text}` revokes {pronoun}");
+            (title, format!("write `{rule_text}` first, or remove it"))
         }
-        _ => (format!("`{name}` does not have {what}: `{word}` revokes {them}"), after),
+        _ => (
+            format!("`{name}` does not have {cancelled_text}: `{rule_text}` revokes {pronoun}"),
+            reorder_help,
+        ),
     };
     let mut finding = Diagnostic::new(RULE, first.span, title);
     // In a text with escapes, both spans are the whole text.
-    if by.span != first.span {
-        finding = finding.related(by.span, "this comes later and wins");
+    if later_rule.span != first.span {
+        finding = finding.related(later_rule.span, "this comes later and wins");
     }
     Some(finding.help(help).note("servers read rules from left to right").of(&deployment.name))
 }
 
 /// `nopass` of a user with passwords.
-fn needless_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let password = user.passwords.first()?;
     if !deployment.rights(user).free {
@@ -235,22 +252,24 @@ fn needless_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
 }
 
 /// An `on` or `off` in the rules that contradicts `enabled`.
-fn two_states(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_enabled_conflict(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let declared: At<bool> = deployment.spec.users.get(&user.name)?.enabled?;
     let is_state = |rule: &&At<AclRule>| matches!(rule.value, AclRule::On | AclRule::Off);
     let state = user.rules.iter().skip(1).rfind(is_state)?;
     if deployment.rights(user).enabled == declared.value {
         return None;
     }
-    let (name, word) = (&user.name.value, format_acl_rule(&state.value));
+    let (name, rule_text) = (&user.name.value, format_acl_rule(&state.value));
     let becomes = if declared.value { "off" } else { "on" };
-    let title =
-        format!("`{name}` is {becomes} although `enabled = {}`: `{word}` in its rules wins", declared.value);
-    let place: Span = state.span;
+    let title = format!(
+        "`{name}` is {becomes} although `enabled = {}`: `{rule_text}` in its rules wins",
+        declared.value
+    );
+    let span: Span = state.span;
     Some(
-        Diagnostic::new(RULE, place, title)
+        Diagnostic::new(RULE, span, title)
             .related(declared.span, "declared here")
-            .help(format!("remove `{word}` from the rules"))
+            .help(format!("remove `{rule_text}` from the rules"))
             .of(&deployment.name),
     )
 }
@@ -281,9 +300,9 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_orders_are_silent() {
+    fn common_rule_orders_are_not_reported() {
         for version in ["6.0", "6.2", "7.2", "8.0"] {
-            for sound in [
+            for valid in [
                 "~a:* +@read +@write -@dangerous",
                 "~a:* +@read +@write -@dangerous +info +client|list",
                 "~* +@all -flushall -flushdb",
@@ -294,14 +313,14 @@ mod tests {
                 "~* +@all -@dangerous +@admin -@dangerous",
                 "~* +get +@read",
             ] {
-                assert_eq!(rules(version, sound), [""; 0], "{version} {sound}");
+                assert_eq!(rules(version, valid), [""; 0], "{version} {valid}");
             }
         }
         assert_eq!(rules("7.2", "resetchannels &a:* +subscribe"), [""; 0]);
     }
 
     #[test]
-    fn revoked_rights_are_reported() {
+    fn revoked_permissions_are_reported() {
         for version in ["6.0", "6.2", "7.0", "8.0"] {
             assert_eq!(
                 rules(version, "~* +info -@dangerous"),
@@ -339,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_that_limit_nothing() {
+    fn cancelled_patterns_and_selectors_are_reported() {
         assert_eq!(
             rules("7.2", "~a:* allkeys +get"),
             ["`app` is not limited to `~a:*`: `~*` allows all keys"]
@@ -349,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn states_and_passwords() {
+    fn rules_that_contradict_enabled_or_passwords_are_reported() {
         assert_eq!(rules("7.2", "nopass ~* +get").len(), 1);
         assert_eq!(titles("7.2", "rules = \"nopass ~* +get\""), [""; 0]);
         assert_eq!(
@@ -364,7 +383,7 @@ mod tests {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
              users.app = { passwords = { env = \"P\" }, rules = \"+info -@dangerous +nope\" }\n";
-        let codes: Vec<_> = diagnose(spec).iter().map(|finding| finding.rule.name).collect();
-        assert_eq!(codes, ["invalid-acl"]);
+        let names: Vec<_> = diagnose(spec).iter().map(|finding| finding.rule.name).collect();
+        assert_eq!(names, ["invalid-acl"]);
     }
 }

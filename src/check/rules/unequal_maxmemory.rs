@@ -1,4 +1,4 @@
-//! The rule `unequal-maxmemory`.
+//! Detects a promotable replica with a lower `maxmemory` than its primary.
 
 use crate::check::failover::can_be_primary;
 use crate::check::footprint::shards;
@@ -18,11 +18,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
-            for (primary, smaller) in smaller(deployment, &servers, &shard) {
-                let place = servers.on(smaller).place_or_node("maxmemory");
-                if !reported.contains(&place) {
-                    reported.push(place);
-                    findings.push(finding(deployment, &servers, primary, smaller));
+            for (primary, replica) in smaller_replicas(deployment, &servers, &shard) {
+                let span = servers.on(replica).place_or_node("maxmemory");
+                if !reported.contains(&span) {
+                    reported.push(span);
+                    findings.push(finding(deployment, &servers, primary, replica));
                 }
             }
         }
@@ -30,7 +30,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// Nodes that can be promoted but have a lower limit than the first primary of their shard, each with that primary.
-fn smaller<'m>(
+fn smaller_replicas<'m>(
     deployment: &'m Deployment,
     servers: &Servers<'m>,
     shard: &[&'m Node],
@@ -39,17 +39,17 @@ fn smaller<'m>(
         servers.on(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
     };
     let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
-    let Some(most) = limit(primary) else { return Vec::new() };
-    let less = |node: &&&'m Node| limit(node).is_some_and(|bytes| bytes < most);
+    let Some(primary_limit) = limit(primary) else { return Vec::new() };
+    let is_smaller = |node: &&&'m Node| limit(node).is_some_and(|bytes| bytes < primary_limit);
     let may_lead = |node: &&&'m Node| can_be_primary(deployment, node);
-    replicas.iter().filter(less).filter(may_lead).map(|node| (primary, *node)).collect()
+    replicas.iter().filter(is_smaller).filter(may_lead).map(|node| (primary, *node)).collect()
 }
 
 fn finding<'m>(
     deployment: &Deployment,
     servers: &Servers<'m>,
     primary: &'m Node,
-    smaller: &'m Node,
+    replica: &'m Node,
 ) -> Diagnostic {
     let name = &deployment.name.value;
     let limit = |node: &'m Node| match servers.on(node).bytes("maxmemory") {
@@ -58,21 +58,21 @@ fn finding<'m>(
     };
     let title = format!(
         "`{}` can become primary of `{name}`, but its `maxmemory` is {} instead of {}",
-        smaller.id,
-        limit(smaller),
+        replica.id,
+        limit(replica),
         limit(primary)
     );
-    let never = match deployment.topology {
+    let disable_promotion = match deployment.topology {
         Topology::Cluster { .. } => "cluster-replica-no-failover = true",
         _ => "replica-priority = 0",
     };
-    let mut finding = Diagnostic::new(RULE, servers.on(smaller).place_or_node("maxmemory"), title);
-    let set = servers.on(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
-    if let Some(set) = set {
-        finding = finding.related(set, format!("the limit of `{}`", primary.id));
+    let mut finding = Diagnostic::new(RULE, servers.on(replica).place_or_node("maxmemory"), title);
+    let primary_span = servers.on(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
+    if let Some(primary_span) = primary_span {
+        finding = finding.related(primary_span, format!("the limit of `{}`", primary.id));
     }
     finding
-        .help(format!("write the same `maxmemory` for both, or `{never}` for `{}`", smaller.id))
+        .help(format!("write the same `maxmemory` for both, or `{disable_promotion}` for `{}`", replica.id))
         .note("as soon as it is promoted, it evicts keys or refuses writes")
         .of(name)
 }
@@ -83,7 +83,7 @@ mod tests {
 
     const NONE: [&str; 0] = [];
 
-    fn codes(primary: &str, replica: &str) -> Vec<&'static str> {
+    fn check_pair(primary: &str, replica: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
@@ -94,11 +94,11 @@ mod tests {
     #[test]
     fn nodes_that_can_be_promoted_need_the_same_limit() {
         let found = ["unequal-maxmemory"];
-        assert_eq!(codes("maxmemory = \"2gb\"", "maxmemory = \"1gb\""), found);
-        assert_eq!(codes("", "maxmemory = \"1gb\""), found);
-        assert_eq!(codes("maxmemory = \"1gb\"", "maxmemory = \"2gb\""), NONE);
-        assert_eq!(codes("maxmemory = \"1gb\"", "maxmemory = \"1024mb\""), NONE);
-        assert_eq!(codes("maxmemory = \"2gb\"", "maxmemory = \"1gb\", replica-priority = 0"), NONE);
-        assert_eq!(codes("maxmemory = \"2gb\"", "maxmemory = \"lots\""), ["invalid-value"]);
+        assert_eq!(check_pair("maxmemory = \"2gb\"", "maxmemory = \"1gb\""), found);
+        assert_eq!(check_pair("", "maxmemory = \"1gb\""), found);
+        assert_eq!(check_pair("maxmemory = \"1gb\"", "maxmemory = \"2gb\""), NONE);
+        assert_eq!(check_pair("maxmemory = \"1gb\"", "maxmemory = \"1024mb\""), NONE);
+        assert_eq!(check_pair("maxmemory = \"2gb\"", "maxmemory = \"1gb\", replica-priority = 0"), NONE);
+        assert_eq!(check_pair("maxmemory = \"2gb\"", "maxmemory = \"lots\""), ["invalid-value"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `unfit-log-level`.
+//! Detects the log levels `debug`, which floods the log, and `nothing`, which hides failures.
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
@@ -7,14 +7,13 @@ use crate::model::{Model, Running, Servers};
 
 rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// The setting in question.
 const NAME: &str = "loglevel";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        for (place, nodes) in group_by_span(servers, unfit) {
+        for (span, nodes) in group_by_span(servers, offending_span) {
             let silent = nodes.first().is_some_and(|running| running.says(NAME, "nothing"));
-            let (what, note) = if silent {
+            let (problem, note) = if silent {
                 ("logs nothing", "it does not even log why it stopped")
             } else {
                 (
@@ -22,7 +21,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "one line for each client that connects or disconnects, and in a cluster for each packet",
                 )
             };
-            let finding = Diagnostic::new(RULE, place, format!("{} {what}", describe_nodes(&nodes)))
+            let finding = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
                 .suggest_at(nodes[0].value_place(NAME), "use the default", NAME, "notice")
                 .note(note);
             findings.push(finding.of(servers.owner()));
@@ -30,9 +29,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-fn unfit(running: &Running<'_>) -> Option<Span> {
-    let unfit = running.says(NAME, "debug") || running.says(NAME, "nothing");
-    running.place(NAME).filter(|_| unfit)
+fn offending_span(running: &Running<'_>) -> Option<Span> {
+    let is_extreme = running.says(NAME, "debug") || running.says(NAME, "nothing");
+    running.place(NAME).filter(|_| is_extreme)
 }
 
 #[cfg(test)]
@@ -41,11 +40,11 @@ mod tests {
 
     #[test]
     fn verbose_and_warning_are_fine() {
-        let with = |level: &str| rule_names(&super::RULE.passing().spec.replace("notice", level));
+        let check_with = |level: &str| rule_names(&super::RULE.passing().spec.replace("notice", level));
         for level in ["verbose", "notice", "warning"] {
-            assert_eq!(with(level), [""; 0], "{level}");
+            assert_eq!(check_with(level), [""; 0], "{level}");
         }
-        assert_eq!(with("nothing"), ["unfit-log-level"]);
+        assert_eq!(check_with("nothing"), ["unfit-log-level"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The rule `unfit-mcp-user`.
+//! Detects an MCP user that is undefined, can do more than read, or has no password in an environment variable.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -10,9 +10,13 @@ rule!("unfit-mcp-user", group: Security, level: Error, enabled: Always, needs: S
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let Some(name) = model.mcp.as_ref().and_then(|mcp| mcp.user.as_ref()) else { return };
-    let users: Vec<_> = model.deployments.iter().filter_map(|one| Some((one, one.user(name)?))).collect();
-    let finding = |why: &str| {
-        Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {why}", name.value)).help(
+    let users: Vec<_> = model
+        .deployments
+        .iter()
+        .filter_map(|deployment| Some((deployment, deployment.user(name)?)))
+        .collect();
+    let finding = |reason: &str| {
+        Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {reason}", name.value)).help(
             "declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info\"`",
         )
     };
@@ -20,21 +24,22 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         findings.push(finding("is not a user of any deployment"));
     }
     for (deployment, user) in users {
-        let why = flaw(deployment, user);
-        findings.extend(
-            why.map(|why| finding(&why).related(user.name.span, "declared here").of(&deployment.name)),
-        );
+        let reason = unsuitable_reason(deployment, user);
+        findings
+            .extend(reason.map(|reason| {
+                finding(&reason).related(user.name.span, "declared here").of(&deployment.name)
+            }));
     }
 }
 
-fn flaw(deployment: &Deployment, user: &User) -> Option<String> {
+fn unsuitable_reason(deployment: &Deployment, user: &User) -> Option<String> {
     if !matches!(user.plain_password(), Some(SecretRef::Env(_))) {
         return Some("has no password in an environment variable".to_owned());
     }
-    let changes = |categories: &[&str]| categories.contains(&"write") || categories.contains(&"admin");
+    let is_mutating = |categories: &[&str]| categories.contains(&"write") || categories.contains(&"admin");
     let mut commands = deployment.rights(user).all().flat_map(Access::commands);
     let version = deployment.target.versions.first;
     let command =
-        commands.find(|command| command.at(version).is_some_and(|facts| changes(facts.categories)))?;
+        commands.find(|command| command.at(version).is_some_and(|facts| is_mutating(facts.categories)))?;
     Some(format!("can do more than read: it may run `{}`", command.name))
 }

@@ -1,4 +1,4 @@
-//! The rule `unlimited-memory`.
+//! Detects a cache, a queue or an eviction policy without `maxmemory`.
 
 use crate::check::nodes::matching_nodes;
 use crate::check::rule;
@@ -10,16 +10,17 @@ rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, nee
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let unlimited =
-            matching_nodes(Servers::of_deployment(deployment), |running| wants_a_limit(deployment, running));
+        let unlimited = matching_nodes(Servers::of_deployment(deployment), |running| {
+            lacks_required_limit(deployment, running)
+        });
         findings.extend(finding(deployment, &unlimited));
     }
 }
 
 /// Whether a server has no limit, although its purpose or policy needs one.
-pub(super) fn wants_a_limit(deployment: &Deployment, running: &Running<'_>) -> bool {
+pub(super) fn lacks_required_limit(deployment: &Deployment, running: &Running<'_>) -> bool {
     let grows = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
-    running.bytes("maxmemory") == Some(0) && (grows || evicting(running).is_some())
+    running.bytes("maxmemory") == Some(0) && (grows || eviction_policy(running).is_some())
 }
 
 fn purpose(deployment: &Deployment) -> Option<Purpose> {
@@ -27,7 +28,7 @@ fn purpose(deployment: &Deployment) -> Option<Purpose> {
 }
 
 /// The policy that evicts keys once there is a limit.
-fn evicting(running: &Running<'_>) -> Option<&'static str> {
+fn eviction_policy(running: &Running<'_>) -> Option<&'static str> {
     running.word("maxmemory-policy").filter(|policy| *policy != "noeviction")
 }
 
@@ -35,7 +36,7 @@ fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Diagnostic>
     let running = nodes.first()?;
     let name = &deployment.name.value;
     let origin = |name: &str| running.setting(name).map(|setting| setting.origin);
-    let policy = evicting(running);
+    let policy = eviction_policy(running);
     let title = match policy {
         Some(policy) => format!("the policy `{policy}` of `{name}` has no effect: there is no `maxmemory`"),
         None if purpose(deployment) == Some(Purpose::Queue) => {
@@ -47,17 +48,18 @@ fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Diagnostic>
             format!("the cache `{name}` has no `maxmemory` and grows until the machine runs out of memory")
         }
     };
-    let zero = origin("maxmemory").and_then(Origin::span);
-    let written = origin("maxmemory-policy").filter(|_| policy.is_some());
+    let zero_span = origin("maxmemory").and_then(Origin::span);
+    let policy_origin = origin("maxmemory-policy").filter(|_| policy.is_some());
     let purpose = deployment.spec.purpose.map(|purpose| purpose.span);
-    // Not in a profile: other deployments may use the same one and have a limit.
-    let own = written.filter(|origin| !matches!(origin, Origin::Profile(_))).and_then(Origin::span);
-    let place = zero.or(own).or(purpose).unwrap_or(deployment.name.span);
-    let mut finding = Diagnostic::new(RULE, place, title);
-    if zero.is_some() {
+    // Do not point into a profile: other deployments may use it and have a limit.
+    let policy_span =
+        policy_origin.filter(|origin| !matches!(origin, Origin::Profile(_))).and_then(Origin::span);
+    let span = zero_span.or(policy_span).or(purpose).unwrap_or(deployment.name.span);
+    let mut finding = Diagnostic::new(RULE, span, title);
+    if zero_span.is_some() {
         finding = finding.label("0 means no limit");
     }
-    if let Some(policy) = written.and_then(Origin::span).filter(|policy| *policy != place) {
+    if let Some(policy) = policy_origin.and_then(Origin::span).filter(|policy| *policy != span) {
         finding = finding.related(policy, "the policy");
     }
     if nodes.len() < deployment.nodes.len() {
@@ -74,38 +76,71 @@ fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Diagnostic>
 
 #[cfg(test)]
 mod tests {
-    use crate::testing::rule_names;
+    use crate::testing::check_standalone;
 
     const NONE: [&str; 0] = [];
     const FOUND: [&str; 1] = ["unlimited-memory"];
 
-    fn codes(table: &str) -> Vec<&'static str> {
-        rule_names(&format!(
-            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
-             topology = \"standalone\"\nhosts = [\"a\"]\n{table}"
-        ))
-    }
-
     #[test]
     fn caches_queues_and_policies_need_a_limit() {
-        assert_eq!(codes(""), NONE);
-        assert_eq!(codes("purpose = \"cache\"\nconfig = { save = [] }\n"), FOUND);
-        assert_eq!(codes("purpose = \"store\"\nconfig = { appendonly = true }\n"), NONE);
-        assert_eq!(codes("purpose = \"queue\"\nconfig = { appendonly = true }\n"), FOUND);
-        assert_eq!(codes("purpose = \"queue\"\nconfig = { appendonly = true, maxmemory = \"1gb\" }\n"), NONE);
-        assert_eq!(codes("config = { maxmemory-policy = \"volatile-ttl\" }\n"), FOUND);
-        assert_eq!(codes("config = { maxmemory-policy = \"noeviction\" }\n"), NONE);
-        assert_eq!(codes("config = { maxmemory-policy = \"allkeys-lfu\", maxmemory = 0 }\n"), FOUND);
-        assert_eq!(codes("config = { maxmemory-policy = \"allkeys-lfu\", maxmemory = \"1gb\" }\n"), NONE);
+        assert_eq!(check_standalone("redis", "7.2", ""), NONE);
+        assert_eq!(check_standalone("redis", "7.2", "purpose = \"cache\"\nconfig = { save = [] }\n"), FOUND);
+        assert_eq!(
+            check_standalone("redis", "7.2", "purpose = \"store\"\nconfig = { appendonly = true }\n"),
+            NONE
+        );
+        assert_eq!(
+            check_standalone("redis", "7.2", "purpose = \"queue\"\nconfig = { appendonly = true }\n"),
+            FOUND
+        );
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "purpose = \"queue\"\nconfig = { appendonly = true, maxmemory = \"1gb\" }\n"
+            ),
+            NONE
+        );
+        assert_eq!(
+            check_standalone("redis", "7.2", "config = { maxmemory-policy = \"volatile-ttl\" }\n"),
+            FOUND
+        );
+        assert_eq!(
+            check_standalone("redis", "7.2", "config = { maxmemory-policy = \"noeviction\" }\n"),
+            NONE
+        );
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "config = { maxmemory-policy = \"allkeys-lfu\", maxmemory = 0 }\n"
+            ),
+            FOUND
+        );
+        assert_eq!(
+            check_standalone(
+                "redis",
+                "7.2",
+                "config = { maxmemory-policy = \"allkeys-lfu\", maxmemory = \"1gb\" }\n"
+            ),
+            NONE
+        );
     }
 
     #[test]
     fn unreadable_values_are_reported_once() {
         assert_eq!(
-            codes("purpose = \"cache\"\nconfig = { maxmemory = \"lots\", save = [] }\n"),
+            check_standalone(
+                "redis",
+                "7.2",
+                "purpose = \"cache\"\nconfig = { maxmemory = \"lots\", save = [] }\n"
+            ),
             ["invalid-value"]
         );
-        assert_eq!(codes("purpose = \"cache\"\nconfig = 3\n"), ["wrong-type"]);
-        assert_eq!(codes("purpose = \"cache\"\nprofiles = [\"p\"]\n"), ["undefined-profile"]);
+        assert_eq!(check_standalone("redis", "7.2", "purpose = \"cache\"\nconfig = 3\n"), ["wrong-type"]);
+        assert_eq!(
+            check_standalone("redis", "7.2", "purpose = \"cache\"\nprofiles = [\"p\"]\n"),
+            ["undefined-profile"]
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `unlocked-commands`.
+//! Detects `DEBUG`, `MODULE LOAD` or protected settings enabled for remote clients.
 
 use crate::check::access::{Reach, reach, refuses_other_hosts};
 use crate::check::nodes::group_by_span;
@@ -9,7 +9,7 @@ use crate::servers::value::Value;
 
 rule!("unlocked-commands", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// Each switch, what it unlocks, and what that allows.
+/// Each directive, what it unlocks, and the risk.
 const SWITCHES: [(&str, &str, &str); 3] = [
     ("enable-debug-command", "DEBUG", "DEBUG can crash the server and change data in memory"),
     ("enable-module-command", "MODULE LOAD", "MODULE LOAD runs any library on the host as the server's user"),
@@ -22,20 +22,20 @@ const SWITCHES: [(&str, &str, &str); 3] = [
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        for (name, what, note) in SWITCHES {
+        for (name, commands, note) in SWITCHES {
             let unlocked = |running: &Running<'_>| {
                 let yes = Assigned::Value(Value::Word("yes"));
                 running.setting(name).filter(|setting| setting.value == yes)?;
-                let from = reach(model, servers.shared, running.node)?;
+                let reachable_from = reach(model, servers.shared, running.node)?;
                 let refused = running
                     .servers
                     .deployment
                     .is_some_and(|deployment| refuses_other_hosts(deployment, running.node));
-                (from > Reach::Host && !refused).then(|| running.place_or_node(name))
+                (reachable_from > Reach::Host && !refused).then(|| running.place_or_node(name))
             };
-            for (place, nodes) in group_by_span(servers, unlocked) {
-                let title = format!("`{name}` of {servers} lets clients on other hosts use {what}");
-                let finding = Diagnostic::new(RULE, place, title)
+            for (span, nodes) in group_by_span(servers, unlocked) {
+                let title = format!("`{name}` of {servers} lets clients on other hosts use {commands}");
+                let finding = Diagnostic::new(RULE, span, title)
                     .suggest_at(
                         nodes[0].value_place(name),
                         "remove the line, or allow it only for clients on the same host",
@@ -56,7 +56,7 @@ mod tests {
 
     const NONE: [&str; 0] = [];
 
-    fn of(address: &str, config: &str) -> Vec<&'static str> {
+    fn check_on_address(address: &str, config: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\n\
@@ -66,7 +66,9 @@ mod tests {
 
     #[test]
     fn only_yes_is_reported_once_for_each_switch() {
-        let locked = |config: &str| of("10.0.0.1", &format!("requirepass = {{ env = \"P\" }}\n{config}"));
+        let locked = |config: &str| {
+            check_on_address("10.0.0.1", &format!("requirepass = {{ env = \"P\" }}\n{config}"))
+        };
         assert_eq!(locked("enable-module-command = \"local\""), NONE);
         assert_eq!(locked("enable-module-command = false"), NONE);
         let two = "enable-module-command = \"yes\"\nenable-protected-configs = true";
@@ -76,8 +78,8 @@ mod tests {
     #[test]
     fn nothing_is_reported_if_protected_mode_refuses_other_hosts() {
         let debug = "enable-debug-command = \"yes\"";
-        assert_eq!(of("10.0.0.1", debug), ["clients-locked-out"]);
-        let open = of("10.0.0.1", &format!("{debug}\nprotected-mode = false"));
+        assert_eq!(check_on_address("10.0.0.1", debug), ["clients-locked-out"]);
+        let open = check_on_address("10.0.0.1", &format!("{debug}\nprotected-mode = false"));
         assert_eq!(open, ["unlocked-commands", "open-server"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `unpinned-node`.
+//! Detects a cluster in which only some nodes are pinned, so that the others can move when the spec changes.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, listed};

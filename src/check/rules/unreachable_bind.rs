@@ -1,4 +1,4 @@
-//! The rule `unreachable-bind`.
+//! Detects servers that peers on other machines cannot reach because of a loopback address.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -13,28 +13,28 @@ use crate::servers::value::Value;
 rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 /// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
-const ORDER_IS_FREE: Version = Version::new(7, 0, 0);
+const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
     for servers in Servers::all(model) {
-        let written = |node: &&Node| {
+        let explicit = |node: &&Node| {
             let setting = servers.on(node).setting("bind");
             setting.is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
         };
         // Looking up the peers is slow and almost never needed.
-        let mut written = servers.nodes.iter().filter(written).peekable();
+        let mut explicit = servers.nodes.iter().filter(explicit).peekable();
         let local = servers.nodes.iter().map(|node| node.host).find(|host| model.host(*host).is_loopback());
-        if written.peek().is_none() && local.is_none() {
+        if explicit.peek().is_none() && local.is_none() {
             continue;
         }
         let peers = peers(model, &servers);
-        findings.extend(written.find_map(|node| unreachable(model, &servers, node, &peers)));
+        findings.extend(explicit.find_map(|node| check_bind(model, &servers, node, &peers)));
         let remote = peers.iter().find(|peer| !model.host(**peer).is_loopback());
         if let (Some(local), Some(remote)) = (local, remote)
             && reported.insert(local)
         {
-            findings.push(local_address(model, &servers, local, *remote));
+            findings.push(loopback_host_diagnostic(model, &servers, local, *remote));
         }
     }
 }
@@ -43,7 +43,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 fn peers(model: &Model, servers: &Servers<'_>) -> Vec<HostId> {
     let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
     for (deployment, _, set) in monitored_deployments(model) {
-        if servers.deployment.is_some_and(|own| own.name.value == deployment.name.value) {
+        if servers.deployment.is_some_and(|current| current.name.value == deployment.name.value) {
             hosts.extend(set.nodes.iter().map(|node| node.host));
         }
         if servers.deployment.is_none() && set.name.value == servers.name.value {
@@ -51,36 +51,40 @@ fn peers(model: &Model, servers: &Servers<'_>) -> Vec<HostId> {
         }
     }
     // Standalone servers do not connect to each other.
-    let alone =
-        servers.deployment.is_some_and(|own| matches!(own.topology, crate::model::Topology::Standalone));
-    if alone { Vec::new() } else { hosts }
+    let standalone = servers
+        .deployment
+        .is_some_and(|current| matches!(current.topology, crate::model::Topology::Standalone));
+    if standalone { Vec::new() } else { hosts }
 }
 
-fn unreachable(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
+fn check_bind(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
     let setting = node.own.get("bind").or_else(|| servers.shared.get("bind"))?;
     let Assigned::Value(Value::Addresses(addresses)) = &setting.value else { return None };
-    let (own, host) = (model.machine(node.host), model.host(node.host));
-    let peer = peers.iter().find(|peer| model.machine(**peer) != own)?;
+    let (machine, host) = (model.machine(node.host), model.host(node.host));
+    let peer = peers.iter().find(|peer| model.machine(**peer) != machine)?;
     let first = addresses.first().filter(|first| is_loopback(first))?;
-    let only = addresses.iter().all(|address| is_loopback(address));
-    let starts_there = servers.deployment.is_none() && servers.target.versions.first < ORDER_IS_FREE;
-    if host.is_loopback() || !(only || starts_there) {
+    let loopback_only = addresses.iter().all(|address| is_loopback(address));
+    let connects_from_first =
+        servers.deployment.is_none() && servers.target.versions.first < BIND_SOURCE_ADDR_SINCE;
+    if host.is_loopback() || !(loopback_only || connects_from_first) {
         return None;
     }
     let first = String::from_utf8_lossy(first);
-    let (there, address) = (&model.host(*peer).name.value, &host.address.value);
-    let title = if only {
+    let (peer_name, address) = (&model.host(*peer).name.value, &host.address.value);
+    let title = if loopback_only {
         format!(
-            "`{there}` cannot reach {servers} on `{}`: `bind` only has loopback addresses",
+            "`{peer_name}` cannot reach {servers} on `{}`: `bind` only has loopback addresses",
             host.name.value
         )
     } else {
-        format!("{servers} cannot reach `{there}`: they connect from {first}, the first address in `bind`")
+        format!(
+            "{servers} cannot reach `{peer_name}`: they connect from {first}, the first address in `bind`"
+        )
     };
-    let place = setting.origin.span().unwrap_or(node.span);
-    let finding = Diagnostic::new(RULE, place, title)
+    let span = setting.origin.span().unwrap_or(node.span);
+    let finding = Diagnostic::new(RULE, span, title)
         .related(host.address.span, format!("other hosts reach `{}` at this address", host.name.value));
-    let finding = if only {
+    let finding = if loopback_only {
         finding.help("remove the line: cachewright sets `bind` to the host's address")
     } else {
         finding.help(format!("write {address} first, or remove the line"))
@@ -89,13 +93,19 @@ fn unreachable(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostI
 }
 
 /// A host with a loopback address, although other hosts need to reach it.
-fn local_address(model: &Model, servers: &Servers<'_>, local: HostId, remote: HostId) -> Diagnostic {
+fn loopback_host_diagnostic(
+    model: &Model,
+    servers: &Servers<'_>,
+    local: HostId,
+    remote: HostId,
+) -> Diagnostic {
     let (local, remote) = (model.host(local), model.host(remote));
-    let (here, there, address) = (&local.name.value, &remote.name.value, &local.address.value);
-    let title = format!("`{there}` cannot reach {servers} on `{here}`: {address} is a loopback address");
+    let (host_name, peer_name, address) = (&local.name.value, &remote.name.value, &local.address.value);
+    let title =
+        format!("`{peer_name}` cannot reach {servers} on `{host_name}`: {address} is a loopback address");
     Diagnostic::new(RULE, local.address.span, title)
-        .related(remote.address.span, format!("`{there}` is another machine"))
-        .help(format!("write the address that other hosts use to reach `{here}`"))
+        .related(remote.address.span, format!("`{peer_name}` is another machine"))
+        .help(format!("write the address that other hosts use to reach `{host_name}`"))
         .of(servers.owner())
 }
 
@@ -129,15 +139,15 @@ mod tests {
     #[test]
     fn other_hosts_cannot_use_a_loopback_address() {
         let spec = &super::RULE.passing().spec;
-        for own in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
-            assert_eq!(rule_names(&spec.replace("10.0.1.11", own)), FOUND, "{own}");
+        for loopback in ["127.0.0.1", "127.9.9.9", "::1", "localhost"] {
+            assert_eq!(rule_names(&spec.replace("10.0.1.11", loopback)), FOUND, "{loopback}");
         }
         let all = spec.replace("10.0.1.11", "127.0.0.1").replace("10.0.2.11", "127.0.0.2");
         assert_eq!(rule_names(&all), NONE);
-        let alone = "[redis.sessions]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"cache-a\", \"cache-b\"]\n";
+        let standalone = "[redis.sessions]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"cache-a\", \"cache-b\"]\n";
         let (hosts, _) = spec.split_once("[redis.sessions]").unwrap();
-        let alone = format!("{}{alone}", hosts.replace("10.0.1.11", "127.0.0.1"));
-        assert!(!rule_names(&alone).contains(&FOUND[0]));
+        let standalone = format!("{}{standalone}", hosts.replace("10.0.1.11", "127.0.0.1"));
+        assert!(!rule_names(&standalone).contains(&FOUND[0]));
     }
 
     #[test]

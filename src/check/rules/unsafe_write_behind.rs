@@ -1,4 +1,4 @@
-//! The rule `unsafe-write-behind`.
+//! Detects a write-behind keyspace whose queue can be evicted, or lost in a restart.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};

@@ -1,4 +1,4 @@
-//! The rule `unsaved-primary`.
+//! Detects a node without persistence that can become primary of nodes with it. If it restarts empty, it wipes them.
 
 use std::collections::BTreeSet;
 
@@ -14,46 +14,48 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
-            findings.extend(judge(deployment));
+            findings.extend(check_deployment(deployment));
         }
     }
 }
 
-fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
-    let some = |wanted| {
+fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
+    let any_with_persistence = |wanted| {
         Running::each(Servers::of_deployment(deployment)).any(|running| running.persists() == Some(wanted))
     };
-    if !(some(true) && some(false)) {
+    if !(any_with_persistence(true) && any_with_persistence(false)) {
         return Vec::new();
     }
-    let mut blamed = BTreeSet::new();
+    let mut offenders = BTreeSet::new();
     for group in replica_sets(deployment) {
         let saved = |running: &Running<'_>| running.persists() == Some(true);
         if !group.iter().any(saved) {
             continue;
         }
-        let leaders =
-            group.iter().enumerate().filter(|(at, running)| may_lead(deployment, running, *at == 0));
-        let unsaved = leaders.filter(|(_, running)| running.persists() == Some(false));
-        blamed.extend(unsaved.map(|(_, running)| &running.node.id));
+        let candidates = group
+            .iter()
+            .enumerate()
+            .filter(|(index, running)| can_be_primary(deployment, running, *index == 0));
+        let unsaved = candidates.filter(|(_, running)| running.persists() == Some(false));
+        offenders.extend(unsaved.map(|(_, running)| &running.node.id));
     }
-    let place = |running: &Running<'_>| {
-        let own = running.place("save").or_else(|| running.place("appendonly"));
-        blamed.contains(&running.node.id).then(|| own.unwrap_or(running.node.span))
+    let offending_span = |running: &Running<'_>| {
+        let setting_span = running.place("save").or_else(|| running.place("appendonly"));
+        offenders.contains(&running.node.id).then(|| setting_span.unwrap_or(running.node.span))
     };
-    let faults = group_by_span(Servers::of_deployment(deployment), place);
-    let finding = |(place, nodes): (_, Vec<Running<'_>>)| {
+    let faults = group_by_span(Servers::of_deployment(deployment), offending_span);
+    let finding = |(span, nodes): (_, Vec<Running<'_>>)| {
         let title =
             format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
-        let keep = match deployment.topology {
+        let alternative = match deployment.topology {
             Topology::Sentinel { .. } => "; or keep it from being promoted with `replica-priority = 0`",
             Topology::Cluster { .. } => {
                 "; or keep it from being promoted with `cluster-replica-no-failover = true`"
             }
             _ => "",
         };
-        Diagnostic::new(RULE, place, title)
-            .help(format!("let it save too, with `appendonly = true` or `save` points{keep}"))
+        Diagnostic::new(RULE, span, title)
+            .help(format!("let it save too, with `appendonly = true` or `save` points{alternative}"))
             .note("if it restarts empty, its replicas copy that and overwrite what they saved")
             .of(&deployment.name)
     };
@@ -61,8 +63,8 @@ fn judge(deployment: &Deployment) -> Vec<Diagnostic> {
 }
 
 /// Whether a node is the initial primary, or can be promoted automatically.
-fn may_lead(deployment: &Deployment, running: &Running<'_>, first: bool) -> bool {
-    first
+fn can_be_primary(deployment: &Deployment, running: &Running<'_>, is_initial_primary: bool) -> bool {
+    is_initial_primary
         || match deployment.topology {
             Topology::Sentinel { .. } => {
                 running.number("replica-priority").is_some_and(|priority| priority != 0)
@@ -76,17 +78,12 @@ fn may_lead(deployment: &Deployment, running: &Running<'_>, first: bool) -> bool
 mod tests {
     use crate::testing::rule_names;
 
-    fn codes(own: &str) -> Vec<&'static str> {
-        let spec = super::RULE.passing().spec.replace("save = []", own);
-        rule_names(&spec)
-    }
-
     #[test]
     fn replicas_that_stay_replicas_need_not_save() {
         let replica = |priority| {
             let spec = super::RULE.passing().spec.replace("nodes.cache-a.config", "nodes.cache-b.config");
-            let own = format!("appendonly = false\nsave = []\nreplica-priority = {priority}");
-            rule_names(&spec.replace("save = []", &own))
+            let config = format!("appendonly = false\nsave = []\nreplica-priority = {priority}");
+            rule_names(&spec.replace("save = []", &config))
         };
         assert_eq!(replica(100), ["unsaved-primary"]);
         assert_eq!(replica(0), [""; 0]);
@@ -94,6 +91,9 @@ mod tests {
 
     #[test]
     fn invalid_values_are_reported_once() {
-        assert_eq!(codes("appendonly = 3\nsave = []"), ["invalid-value"]);
+        assert_eq!(
+            rule_names(&super::RULE.passing().spec.replace("save = []", "appendonly = 3\nsave = []")),
+            ["invalid-value"]
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! The rule `unseen-include`.
+//! Detects `include`, whose settings cachewright cannot check.
 
 use super::relative_path::first_relative;
 use crate::check::nodes::{describe_nodes, group_by_span};
@@ -8,7 +8,6 @@ use crate::model::{Model, Running, Servers};
 
 rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
-/// The setting in question.
 const NAME: &str = "include";
 
 fn check(model: &Model, findings: &mut Diagnostics) {
@@ -17,13 +16,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let includes = |running: &Running<'_>| -> Option<Span> {
             running.place(NAME).filter(|_| first_relative(running, NAME).is_none())
         };
-        for (place, nodes) in group_by_span(servers, includes) {
+        for (span, nodes) in group_by_span(servers, includes) {
             let title = format!(
                 "cachewright cannot check the settings that `{NAME}` adds to {}",
                 describe_nodes(&nodes)
             );
             findings.push(
-                Diagnostic::new(RULE, place, title)
+                Diagnostic::new(RULE, span, title)
                     .help("move the settings into the spec: you can share them with profiles and layers (`extends`)")
                     .note("a failover or CONFIG REWRITE writes the included values to the server's own file: changes to the included one then have no effect")
                     .of(servers.owner()),

@@ -1,4 +1,4 @@
-//! The rule `unused-lint-level`.
+//! Detects an `allow` entry in `[lints]` that suppresses nothing.
 
 use std::collections::BTreeSet;
 
@@ -16,22 +16,22 @@ fn is_for_analyze(name: &str) -> bool {
         .any(|rule| rule.name == name || rule.group.name() == name)
 }
 
-/// The entries in the spec's own text that silence nothing. `silenced` has the places of those that do.
+/// The entries in the spec's own text that silence nothing. `silenced` has the spans of those that do.
 pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
     let mut findings = Diagnostics::default();
     for (deployment, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
             let allows = lint.level.is_some_and(|level| level.value == LintLevel::Allow);
-            let elsewhere = name.span.source != model.span.source;
+            let in_other_file = name.span.source != model.span.source;
             // The first two could only silence themselves. `drift` uses the third: it knows the patch releases that run.
             let used = [RULE.name, RULE.group.name(), crate::check::rules::exposed_version::RULE.name];
             let used = used.contains(&name.value.as_str()) || is_for_analyze(name);
-            if !allows || lint.is_over(today) || elsewhere || used || silenced.contains(&name.span) {
+            if !allows || lint.is_over(today) || in_other_file || used || silenced.contains(&name.span) {
                 continue;
             }
-            let what = if RuleGroup::from_name(name).is_some() { "the group " } else { "" };
+            let prefix = if RuleGroup::from_name(name).is_some() { "the group " } else { "" };
             let scope = deployment.map_or("this spec".to_owned(), |deployment| format!("`{deployment}`"));
-            let title = format!("{what}`{}` is silenced, but reports nothing for {scope}", name.value);
+            let title = format!("{prefix}`{}` is silenced, but reports nothing for {scope}", name.value);
             let finding = Diagnostic::new(RULE, name.span, title)
                 .help("remove the line: it would hide future findings")
                 .fix_by_removing(name.span);

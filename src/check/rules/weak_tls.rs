@@ -1,4 +1,4 @@
-//! The rule `weak-tls`.
+//! Detects deprecated TLS versions and broken ciphers.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -9,7 +9,7 @@ rule!("weak-tls", group: Security, level: Warning, enabled: ByDefault, needs: Se
 
 fn check(model: &Model, findings: &mut Diagnostics) {
     for servers in Servers::all(model) {
-        findings.append(of_servers(&servers));
+        findings.append(check_servers(&servers));
     }
     for deployment in &model.memcached {
         let mut reported: Vec<Span> = Vec::new();
@@ -19,15 +19,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 Some("1" | "tlsv1.1") => "1.1",
                 _ => continue,
             };
-            let place = option.origin.span().unwrap_or(deployment.name.span);
-            if !reported.contains(&place) {
-                reported.push(place);
+            let span = option.origin.span().unwrap_or(deployment.name.span);
+            if !reported.contains(&span) {
+                reported.push(span);
                 let title = format!(
                     "`ssl_min_version` of `{}` allows TLS {version}, which is deprecated",
                     deployment.name.value
                 );
                 findings.push(
-                    Diagnostic::new(RULE, place, title)
+                    Diagnostic::new(RULE, span, title)
                         .help("write 2 for TLS 1.2 and later, which is the default, or 3 for TLS 1.3 only")
                         .of(&deployment.name),
                 );
@@ -36,19 +36,19 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
 }
 
-fn of_servers(servers: &Servers<'_>) -> Diagnostics {
+fn check_servers(servers: &Servers<'_>) -> Diagnostics {
     let mut findings = Diagnostics::default();
     let mut reported: Vec<(&str, Span)> = Vec::new();
     for node in servers.nodes {
         for (name, weak) in
-            [("tls-protocols", protocols as fn(&str) -> Vec<String>), ("tls-ciphers", ciphers)]
+            [("tls-protocols", weak_protocols as fn(&str) -> Vec<String>), ("tls-ciphers", weak_ciphers)]
         {
             let Some(text) = text(servers, node, name) else { continue };
-            let (weak, place) = (weak(&text), servers.on(node).place_or_node(name));
-            if weak.is_empty() || reported.contains(&(name, place)) {
+            let (weak, span) = (weak(&text), servers.on(node).place_or_node(name));
+            if weak.is_empty() || reported.contains(&(name, span)) {
                 continue;
             }
-            reported.push((name, place));
+            reported.push((name, span));
             let names: Vec<String> = weak.iter().map(|word| format!("`{word}`")).collect();
             let title = format!("`{name}` of {servers} is insecure: it allows {}", names.join(", "));
             let (help, note) = if name == "tls-protocols" {
@@ -62,7 +62,7 @@ fn of_servers(servers: &Servers<'_>) -> Diagnostics {
                     "attackers can read or change data that these ciphers protect (RFC 7465, RFC 9325)",
                 )
             };
-            findings.push(Diagnostic::new(RULE, place, title).help(help).note(note).of(servers.owner()));
+            findings.push(Diagnostic::new(RULE, span, title).help(help).note(note).of(servers.owner()));
         }
     }
     findings
@@ -77,15 +77,15 @@ fn text(servers: &Servers<'_>, node: &Node, name: &str) -> Option<String> {
     }
 }
 
-fn protocols(text: &str) -> Vec<String> {
+fn weak_protocols(text: &str) -> Vec<String> {
     let deprecated =
         |word: &&str| ["TLSv1", "TLSv1.0", "TLSv1.1"].iter().any(|old| old.eq_ignore_ascii_case(word));
     text.split_whitespace().filter(deprecated).map(str::to_owned).collect()
 }
 
-/// The entries of OpenSSL's list that add a broken cipher; `!` and `-` take away.
-fn ciphers(text: &str) -> Vec<String> {
-    const PARTS: [&str; 14] = [
+/// The entries of an OpenSSL cipher list that add a broken cipher. Entries with `!` or `-` remove ciphers.
+fn weak_ciphers(text: &str) -> Vec<String> {
+    const WEAK_ALGORITHMS: [&str; 14] = [
         "NULL", "ENULL", "ANULL", "RC4", "RC2", "MD5", "DES", "3DES", "EXPORT", "EXP", "LOW", "ADH", "AECDH",
         "CBC3",
     ];
@@ -96,7 +96,7 @@ fn ciphers(text: &str) -> Vec<String> {
     let adds = |word: &&str| !word.starts_with(['!', '-', '@', '+']);
     let is_weak = |word: &&str| {
         let weak: Vec<String> =
-            parts(word).into_iter().filter(|part| PARTS.contains(&part.as_str())).collect();
+            parts(word).into_iter().filter(|part| WEAK_ALGORITHMS.contains(&part.as_str())).collect();
         !weak.is_empty()
             && !weak.iter().any(|part| banned.contains(part))
             && !banned.contains(&word.to_ascii_uppercase())
@@ -106,18 +106,18 @@ fn ciphers(text: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{ciphers, protocols};
+    use super::{weak_ciphers, weak_protocols};
     use crate::testing::rule_names;
 
     #[test]
     fn deprecated_versions() {
-        assert_eq!(protocols("TLSv1.2 TLSv1.3"), [""; 0]);
-        assert_eq!(protocols("tlsv1 TLSv1.1 TLSv1.2"), ["tlsv1", "TLSv1.1"]);
+        assert_eq!(weak_protocols("TLSv1.2 TLSv1.3"), [""; 0]);
+        assert_eq!(weak_protocols("tlsv1 TLSv1.1 TLSv1.2"), ["tlsv1", "TLSv1.1"]);
     }
 
     #[test]
     fn deprecated_ciphers() {
-        for sound in [
+        for valid in [
             "DEFAULT:!MEDIUM",
             "HIGH:!aNULL:!MD5",
             "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES256-GCM-SHA384",
@@ -125,15 +125,18 @@ mod tests {
             "HIGH:RC4:!RC4",
             "DEFAULT@SECLEVEL=2",
         ] {
-            assert_eq!(ciphers(sound), [""; 0], "{sound}");
+            assert_eq!(weak_ciphers(valid), [""; 0], "{valid}");
         }
-        assert_eq!(ciphers("HIGH:RC4-SHA:DES-CBC3-SHA:eNULL"), ["RC4-SHA", "DES-CBC3-SHA", "eNULL"]);
-        assert_eq!(ciphers("ADH-AES128-SHA,aNULL EXP-RC4-MD5"), ["ADH-AES128-SHA", "aNULL", "EXP-RC4-MD5"]);
+        assert_eq!(weak_ciphers("HIGH:RC4-SHA:DES-CBC3-SHA:eNULL"), ["RC4-SHA", "DES-CBC3-SHA", "eNULL"]);
+        assert_eq!(
+            weak_ciphers("ADH-AES128-SHA,aNULL EXP-RC4-MD5"),
+            ["ADH-AES128-SHA", "aNULL", "EXP-RC4-MD5"]
+        );
     }
 
     #[test]
     fn only_servers_with_tls_are_reported() {
-        let of = |tls: &str| {
+        let check = |tls: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{tls}\n\
@@ -141,10 +144,10 @@ mod tests {
             ))
         };
         assert_eq!(
-            of("tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }"),
+            check("tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }"),
             ["weak-tls"]
         );
-        assert_eq!(of(""), [""; 0]);
+        assert_eq!(check(""), [""; 0]);
         let memcached = |version: &str| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\

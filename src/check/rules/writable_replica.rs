@@ -1,4 +1,4 @@
-//! The rule `writable-replica`.
+//! Detects `replica-read-only no`: writes to a replica are lost at its next full sync.
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -11,23 +11,23 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let replicates =
             matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
         if replicates && deployment.complete && deployment.nodes.len() > 1 {
-            findings.append(writable(deployment));
+            findings.append(check_deployment(deployment));
         }
     }
 }
 
-/// One finding for each place where it is set. The primary's own setting counts too, because it may become a replica.
-fn writable(deployment: &Deployment) -> Diagnostics {
+/// Reports each spec line once. The primary's setting counts too, because it may become a replica.
+fn check_deployment(deployment: &Deployment) -> Diagnostics {
     const NAME: &str = "replica-read-only";
     let servers = Servers::of_deployment(deployment);
     let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
-        let place = servers.on(node).place_or_node(NAME);
-        if servers.on(node).switch(NAME) != Some(false) || reported.contains(&place) {
+        let span = servers.on(node).place_or_node(NAME);
+        if servers.on(node).switch(NAME) != Some(false) || reported.contains(&span) {
             continue;
         }
-        reported.push(place);
+        reported.push(span);
         let name = &deployment.name.value;
         let problem = if node.own.get(NAME).is_some() {
             format!("as a replica, `{}` of `{name}` accepts writes and loses them", node.id)
@@ -35,7 +35,7 @@ fn writable(deployment: &Deployment) -> Diagnostics {
             format!("replicas of `{name}` accept writes and lose them")
         };
         let title = format!("{problem}: `{NAME}` is off");
-        let finding = Diagnostic::new(RULE, place, title)
+        let finding = Diagnostic::new(RULE, span, title)
             .suggest_at(servers.on(node).value_place(NAME), "use the default", NAME, true)
             .note("the writes stay on that replica until its next full sync discards them")
             .of(name);
@@ -49,7 +49,7 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn each_place_is_reported_once() {
+    fn each_spec_line_is_reported_once() {
         let spec = &super::RULE.failing().spec;
         let (head, _) = spec.split_once("\n[redis.sessions.config]").unwrap();
         assert_eq!(

@@ -1,4 +1,4 @@
-//! The rule `writes-need-every-replica`.
+//! Detects a `min-replicas-to-write` equal to the number of replicas, so that losing one stops all writes.
 
 use super::impossible_writes::describe_replicas;
 use crate::check::failover::{
@@ -15,34 +15,35 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         // `does-not-survive` checks what a deployment promises to survive.
         let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
         if deployment.complete && !declared && requires_replicas_to_write(deployment) {
-            findings.append(fragile(deployment));
+            findings.append(check_deployment(deployment));
         }
     }
 }
 
-/// One finding for each place where the number is set.
-fn fragile(deployment: &Deployment) -> Diagnostics {
+/// Reports each spec line that sets the number once.
+fn check_deployment(deployment: &Deployment) -> Diagnostics {
     const NAME: &str = "min-replicas-to-write";
     let servers = Servers::of_deployment(deployment);
     let mut findings = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
-    for (node, followers) in possible_primaries(deployment) {
-        let place = servers.on(node).place_or_node(NAME);
-        let wanted = replicas_to_write(&servers.on(node)).and_then(|wanted| usize::try_from(wanted).ok());
-        if followers == 0 || wanted != Some(followers) || reported.contains(&place) {
+    for (node, replicas) in possible_primaries(deployment) {
+        let span = servers.on(node).place_or_node(NAME);
+        let required =
+            replicas_to_write(&servers.on(node)).and_then(|required| usize::try_from(required).ok());
+        if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
             continue;
         }
-        reported.push(place);
+        reported.push(span);
         let name = &deployment.name.value;
         let title = format!(
-            "if one replica of `{name}` fails, its primary refuses writes: `{NAME}` is {followers}, and {}",
-            describe_replicas(deployment, followers)
+            "if one replica of `{name}` fails, its primary refuses writes: `{NAME}` is {replicas}, and {}",
+            describe_replicas(deployment, replicas)
         );
-        let help = match followers {
+        let help = match replicas {
             1 => "add a replica".to_owned(),
-            _ => format!("write `{NAME} = {}`, or add a replica", followers - 1),
+            _ => format!("write `{NAME} = {}`, or add a replica", replicas - 1),
         };
-        let mut finding = Diagnostic::new(RULE, place, title).help(help);
+        let mut finding = Diagnostic::new(RULE, span, title).help(help);
         if !matches!(deployment.topology, Topology::Replicated { .. }) {
             finding = finding.note("after a failover, the new primary has one replica fewer and refuses writes until the old one is back");
         }
