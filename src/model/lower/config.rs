@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::resolve::{self, ResolvedName};
 use super::setting;
-use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, builtin};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Owner, Sources, Span, builtin};
 use crate::model::origin::Origin;
 use crate::model::settings::{Assigned, Setting, Settings};
 use crate::servers::catalog::Target;
 use crate::servers::catalog::sentinel::Scope;
-use crate::spec::{Config, ConfigEntry};
+use crate::spec::{Config, ConfigEntry, SecretRef};
 
 /// Which `config` table a setting comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,6 +88,13 @@ pub(super) struct MergedConfig {
     pub(super) invalid: BTreeSet<String>,
     /// Options whose value memcached misinterprets. They are still checked for conflicts with other options.
     pub(super) misread: BTreeMap<String, Span>,
+}
+
+impl MergedConfig {
+    pub(super) fn requirepass(&self) -> Option<At<SecretRef>> {
+        let setting = self.settings.get("requirepass")?;
+        Some(At::new(setting.secret()?.clone(), setting.value_span?))
+    }
 }
 
 /// Merges a `config` table into the settings.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::Lowering;
 use super::config::{ConfigContext, MergedConfig};
 use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
@@ -229,13 +230,14 @@ impl DerivedCache {
 /// Adds derived settings. An explicit value for the same directive must be equal or use `{ override = … }`.
 /// `explicit` is ordered by precedence, highest first.
 pub(super) fn add(
+    lowering: &mut Lowering<'_>,
     merged: &mut MergedConfig,
     explicit: &[&MergedConfig],
     derived: Vec<DerivedSetting>,
-    cache: &mut DerivedCache,
+
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
 ) {
+    let Lowering { derived_cache: cache, findings, .. } = lowering;
     for derived in derived {
         let Some(setting) = cache.setting(&derived, context, findings) else { continue };
         add_setting(merged, explicit, setting, derived.is_default, context, findings);

@@ -64,13 +64,7 @@ fn deployment(
     }
     let (topology, layout) = (spec.topology?, layout?);
 
-    // A TLS table for a build without TLS is reported once, without its consequences.
-    let tls = spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
-        plain_too: tls.port.is_some(),
-        replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
-        cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
-        span: tls.span,
-    });
+    let tls = tls(spec, topology, &target);
     let replication = spec.replication.as_ref().and_then(login);
     let observer = spec.observer.as_ref().and_then(observer);
 
@@ -80,10 +74,8 @@ fn deployment(
     }
     let sentinel = spec.sentinel.as_ref().and_then(|sentinel| sentinel.set.as_ref());
     let sentinel = sentinel.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
-    let requirepass = explicit.settings.get("requirepass").and_then(|setting| match &setting.value {
-        Assigned::Secret(secret) => Some(At::new(secret.clone(), setting.value_span?)),
-        _ => None,
-    });
+    let requirepass = explicit.requirepass();
+    let analyze = spec.observer.as_ref().and_then(|observer| observer.analyze);
     let users = users(
         &UserInputs {
             declared: &spec.users,
@@ -91,11 +83,7 @@ fn deployment(
             replication: replication.as_ref(),
             sentinel: sentinel.as_ref(),
             observer: observer.as_ref(),
-            samples_keys: spec
-                .observer
-                .as_ref()
-                .and_then(|observer| observer.analyze)
-                .is_some_and(|on| on.value),
+            samples_keys: analyze.is_some_and(|on| on.value),
             in_cluster: topology.value == TopologyKind::Cluster,
             target: &target,
             channels_open: channels_open(&explicit.settings),
@@ -108,14 +96,7 @@ fn deployment(
     let mut shared = explicit.clone();
     let mut derived_settings = derived::shared(spec, topology, replication.as_ref(), tls.as_ref());
     derived_settings.retain(|_| !lowering.existing);
-    derived::add(
-        &mut shared,
-        &[&explicit],
-        derived_settings,
-        &mut lowering.derived_cache,
-        context,
-        lowering.findings,
-    );
+    derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 
     let node_context = NodeContext {
         spec,
@@ -153,6 +134,16 @@ fn deployment(
         tls,
         spec: Arc::new(spec.clone()),
         invalid,
+    })
+}
+
+fn tls(spec: &RedisSpec, topology: At<TopologyKind>, target: &Target) -> Option<Tls> {
+    // A TLS table for a build without TLS is reported once, without its consequences.
+    spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
+        plain_too: tls.port.is_some(),
+        replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
+        cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
+        span: tls.span,
     })
 }
 
@@ -384,14 +375,7 @@ fn node(
     derived_settings.extend(derived::announced(&inputs, topology.value, users));
     derived_settings.retain(|_| !lowering.existing);
     let mut own = node_explicit.clone();
-    derived::add(
-        &mut own,
-        &[&node_explicit, explicit],
-        derived_settings,
-        &mut lowering.derived_cache,
-        context,
-        lowering.findings,
-    );
+    derived::add(lowering, &mut own, &[&node_explicit, explicit], derived_settings, context);
     Node { id: bare.id.clone(), host: bare.host, span: bare.span, port: bare.port, own: own.settings }
 }
 

@@ -11,7 +11,7 @@ use super::target::target;
 use super::{Lowering, derived, sentinel_setting};
 use crate::diagnostic::{At, Diagnostic, Owner, Span, builtin};
 use crate::model::origin::Derivation;
-use crate::model::settings::{Assigned, Settings};
+use crate::model::settings::Settings;
 use crate::model::topology::{Deployment, Host, Login, Sentinel, SentinelSet, Tls, Topology, User};
 use crate::model::users::sentinel_users;
 use crate::servers::catalog::sentinel::{Scope, behaviour, directive};
@@ -60,15 +60,7 @@ fn set(
         (bare_nodes, complete)
     });
     let version = spec.version?;
-    // By default, they have the same engine as what they watch.
-    let mut watched = deployments
-        .iter()
-        .filter(|deployment| is_watched_by(deployment, name))
-        .map(|deployment| deployment.target.engine)
-        .peekable();
-    let only_valkey = watched.peek().is_some() && watched.all(|engine| engine == Engine::Valkey);
-    let default_engine = if only_valkey { Engine::Valkey } else { Engine::Redis };
-    let engine = spec.engine.map_or(default_engine, |engine| engine.value.into());
+    let engine = spec.engine.map_or_else(|| default_engine(deployments, name), |engine| engine.value.into());
     let build = spec.build.as_ref().map(|build| &build.value);
     let target = target(engine, version, build, &lowering.facts, lowering.findings)?;
     let (bare_nodes, complete) = bare_nodes?;
@@ -94,22 +86,9 @@ fn set(
     let mut global = MergedConfig::default();
     if let Some(config) = &spec.config {
         let (sentinel_config, server_config) = split(&config.value, context);
-        merge_config(
-            &mut explicit,
-            None,
-            ConfigLevel::Deployment,
-            &server_config,
-            context,
-            lowering.findings,
-        );
-        merge_config(
-            &mut global,
-            None,
-            ConfigLevel::Deployment,
-            &sentinel_config,
-            sentinel_context,
-            lowering.findings,
-        );
+        let level = ConfigLevel::Deployment;
+        merge_config(&mut explicit, None, level, &server_config, context, lowering.findings);
+        merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.findings);
     }
     if !lowering.existing {
         enable_hostnames(lowering, &mut global, deployments, sentinel_context);
@@ -118,14 +97,7 @@ fn set(
     let observer = spec.observer.as_ref().and_then(observer);
     let users = users(lowering, observer.as_ref(), spec, &explicit, context);
     let mut shared = explicit.clone();
-    derived::add(
-        &mut shared,
-        &[&explicit],
-        derived_shared(spec, tls.as_ref()),
-        &mut lowering.derived_cache,
-        context,
-        lowering.findings,
-    );
+    derived::add(lowering, &mut shared, &[&explicit], derived_shared(spec, tls.as_ref()), context);
     let node_context = NodeContext {
         spec,
         name,
@@ -168,6 +140,14 @@ fn set(
         invalid,
         target,
     })
+}
+
+/// Valkey if the set watches only Valkey deployments, otherwise Redis.
+fn default_engine(deployments: &[Deployment], set: &str) -> Engine {
+    let mut watched = deployments.iter().filter(|deployment| is_watched_by(deployment, set)).peekable();
+    let only_valkey =
+        watched.peek().is_some() && watched.all(|deployment| deployment.target.engine == Engine::Valkey);
+    if only_valkey { Engine::Valkey } else { Engine::Redis }
 }
 
 /// Whether the watched servers use TLS for replication. Their sentinels must then use it too.
@@ -278,10 +258,7 @@ fn users(
             reject(entry.name.span, "`requirepass` of one sentinel has no effect next to the ACL file", help);
         }
     }
-    let requirepass = explicit.settings.get("requirepass").and_then(|setting| match &setting.value {
-        Assigned::Secret(secret) => Some(At::new(secret.clone(), setting.value_span?)),
-        _ => None,
-    });
+    let requirepass = explicit.requirepass();
     sentinel_users(observer, target, requirepass.as_ref(), lowering.findings)
 }
 
@@ -330,14 +307,7 @@ fn sentinel(
     let mut derived_settings = derived::listening(&inputs);
     derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
     derived_settings.retain(|_| !lowering.existing);
-    derived::add(
-        &mut own,
-        &[&node_explicit, explicit],
-        derived_settings,
-        &mut lowering.derived_cache,
-        context,
-        lowering.findings,
-    );
+    derived::add(lowering, &mut own, &[&node_explicit, explicit], derived_settings, context);
     let node = Sentinel {
         id: bare.id.clone(),
         host: bare.host,

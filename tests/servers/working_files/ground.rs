@@ -53,7 +53,11 @@ fn an_unchanged_start_does_not_touch_the_root() {
         let file = script.rendered.join("start.sh");
         let text = std::fs::read_to_string(&file).unwrap();
         assert!(text.contains("\"$staging/"));
-        write(&file, text.replace("\"$staging/", &format!("\"{}$staging/", root.display())).as_bytes(), 0o755);
+        write(
+            &file,
+            text.replace("\"$staging/", &format!("\"{}$staging/", root.display())).as_bytes(),
+            0o755,
+        );
         script.prepare();
         assert_eq!(contents(&script.data), before, "{shell:?}");
         assert_eq!(contents(&root), others, "{shell:?}");
