@@ -11,7 +11,7 @@ use crate::spec::SecretRef;
 #[derive(Debug)]
 pub struct Explanation<'m> {
     pub key: ExplainedKey<'m>,
-    pub provenance: Provenance<'m>,
+    pub source: SettingSource<'m>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -25,7 +25,7 @@ pub enum ExplainedKey<'m> {
 }
 
 #[derive(Debug)]
-pub enum Provenance<'m> {
+pub enum SettingSource<'m> {
     /// Set in the spec or derived from it.
     Set {
         setting: &'m Setting,
@@ -117,14 +117,14 @@ impl<'m> Explainer<'m> {
         };
         let facts =
             directive.at(last_known(target)).ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
-        let provenance = match self.node {
+        let source = match self.node {
             AnyNode::Server(deployment, node) if directive.name == "replicaof" => {
                 let primary = initial_primary(deployment).filter(|primary| primary.id != node.id);
-                Provenance::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
+                SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
             }
             _ => self.invalid_or_unset(facts.name, facts.default),
         };
-        Ok(Explanation { key: ExplainedKey::Plain(facts.name), provenance })
+        Ok(Explanation { key: ExplainedKey::Plain(facts.name), source })
     }
 
     fn memcached_option(&self, node: &'m Node, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
@@ -137,8 +137,8 @@ impl<'m> Explainer<'m> {
             return Err(NoSuchSetting::Unknown { engine, similar });
         };
         let facts = option.within(versions).last().ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
-        let provenance = self.invalid_or_unset(option.name, facts.default.or(Some("off")));
-        Ok(Explanation { key: ExplainedKey::Plain(option.name), provenance })
+        let source = self.invalid_or_unset(option.name, facts.default.or(Some("off")));
+        Ok(Explanation { key: ExplainedKey::Plain(option.name), source })
     }
 
     /// Returns `None` if `name` is not a `sentinel …` directive.
@@ -161,8 +161,8 @@ impl<'m> Explainer<'m> {
             globals.map(|setting| sentinel_value(setting, None)).collect()
         };
         if explanations.is_empty() {
-            let provenance = self.invalid_or_unset(facts.name, facts.default.or(Some("")));
-            explanations.push(Explanation { key: ExplainedKey::SentinelGlobal(facts.name), provenance });
+            let source = self.invalid_or_unset(facts.name, facts.default.or(Some("")));
+            explanations.push(Explanation { key: ExplainedKey::SentinelGlobal(facts.name), source });
         }
         Some(explanations)
     }
@@ -178,20 +178,20 @@ impl<'m> Explainer<'m> {
         if let Some(setting) = watch.settings.get(name) {
             return Some(sentinel_value(setting, Some(watch)));
         }
-        let provenance = match (name, &set.auth) {
+        let source = match (name, &set.auth) {
             _ if deployment.invalid.contains(name) => self.invalid(&deployment.name, name),
             ("monitor", _) => {
                 let node = initial_primary(deployment)?;
                 let primary = At::new(self.replication_address(deployment, node), node.span);
-                Provenance::Monitor { primary, quorum: watch.quorum }
+                SettingSource::Monitor { primary, quorum: watch.quorum }
             }
-            ("auth-user", Some(login)) => Provenance::AuthUser(login.user.as_ref()?),
-            ("auth-pass", Some(login)) => Provenance::AuthPass(&login.password),
-            _ => Provenance::Unset { default: Some(facts.default?) },
+            ("auth-user", Some(login)) => SettingSource::AuthUser(login.user.as_ref()?),
+            ("auth-pass", Some(login)) => SettingSource::AuthPass(&login.password),
+            _ => SettingSource::Unset { default: Some(facts.default?) },
         };
         Some(Explanation {
             key: ExplainedKey::SentinelPrimary { name, master_name: &watch.master_name },
-            provenance,
+            source,
         })
     }
 
@@ -204,11 +204,11 @@ impl<'m> Explainer<'m> {
         };
         Explanation {
             key: ExplainedKey::Plain(&setting.name),
-            provenance: Provenance::Set { setting, default },
+            source: SettingSource::Set { setting, default },
         }
     }
 
-    fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> Provenance<'m> {
+    fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
         let invalid = match self.node {
             AnyNode::Server(deployment, _) => &deployment.invalid,
             AnyNode::Sentinel(set, _) => &set.invalid,
@@ -217,17 +217,17 @@ impl<'m> Explainer<'m> {
         if invalid.contains(name) {
             self.invalid(self.node.declared(), name)
         } else {
-            Provenance::Unset { default }
+            SettingSource::Unset { default }
         }
     }
 
-    fn invalid(&self, owner: &str, name: &str) -> Provenance<'m> {
+    fn invalid(&self, owner: &str, name: &str) -> SettingSource<'m> {
         let quoted = format!("`{name}`");
         let mut matching = self.diagnostics.iter().filter(|diagnostic| {
             diagnostic.title.contains(&quoted)
                 && diagnostic.owner.as_ref().is_none_or(|other| other.name() == owner)
         });
-        Provenance::Invalid(matching.find_map(Diagnostic::span))
+        SettingSource::Invalid(matching.find_map(Diagnostic::span))
     }
 
     fn replication_address(&self, deployment: &Deployment, node: &Node) -> (&'m str, u16) {
@@ -240,7 +240,7 @@ fn sentinel_value<'m>(setting: &'m Setting, watch: Option<&'m Watch>) -> Explana
         Some(watch) => ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &watch.master_name },
         None => ExplainedKey::SentinelGlobal(&setting.name),
     };
-    Explanation { key, provenance: Provenance::Set { setting, default: None } }
+    Explanation { key, source: SettingSource::Set { setting, default: None } }
 }
 
 fn initial_primary(deployment: &Deployment) -> Option<&Node> {

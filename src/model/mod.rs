@@ -18,7 +18,7 @@ pub mod users;
 pub use any_node::{AnyNode, NodeLookupError};
 pub use artifacts::{OwnArtifact, OwnTemplates};
 pub use expected::{Expected, Row, Surroundings, effective, hidden, readable};
-pub use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, Provenance};
+pub use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub use keyspace::{Application, Grant, Keyspace, Tag, estimate, identifier};
 pub use lower::lower;
 pub use origin::{Derivation, Origin};
@@ -26,6 +26,6 @@ pub(crate) use running::{OUTPUT_LIMITS, Running, Servers};
 pub use service::Service;
 pub use settings::{Assigned, Setting, Settings};
 pub use topology::{
-    ClusterMember, Deployment, Host, HostId, Login, Memcached, Model, Node, NodeId, Sentinel, SentinelSet,
-    Shard, ShardId, SlotRange, Slots, Tls, Topology, User, Watch,
+    Deployment, Host, HostId, Login, Memcached, Model, Node, NodeId, Sentinel, SentinelSet, Shard, ShardId,
+    ShardMember, SlotRange, Slots, Tls, Topology, User, Watch,
 };

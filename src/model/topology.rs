@@ -175,14 +175,14 @@ impl Deployment {
     }
 
     /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.
-    pub fn cluster_members(&self) -> Vec<ClusterMember<'_>> {
+    pub fn cluster_members(&self) -> Vec<ShardMember<'_>> {
         let Topology::Cluster { shards } = &self.topology else { return Vec::new() };
         let mut members = Vec::new();
         for shard in shards {
             let replicas = shard.replicas.iter().map(|&index| (index, PinRole::Replica));
             for (index, role) in std::iter::once((shard.primary, PinRole::Primary)).chain(replicas) {
                 let node = &self.nodes[index];
-                members.push(ClusterMember {
+                members.push(ShardMember {
                     node,
                     shard,
                     role,
@@ -313,7 +313,7 @@ pub struct Shard {
 
 /// A node's position in its cluster when the cluster is created.
 #[derive(Debug, Clone, Copy)]
-pub struct ClusterMember<'d> {
+pub struct ShardMember<'d> {
     pub node: &'d Node,
     pub shard: &'d Shard,
     pub role: PinRole,

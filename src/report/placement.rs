@@ -3,7 +3,7 @@
 use toml_edit::{InlineTable, Key};
 
 use super::table::Table;
-use crate::model::{ClusterMember, Deployment, Host, Model};
+use crate::model::{Deployment, Host, Model, ShardMember};
 use crate::spec::PinRole;
 
 /// Marks a file as generated. `place --write` overwrites no other file.
@@ -14,7 +14,7 @@ pub(crate) fn table(model: &Model) -> Table {
     let mut table =
         Table::with_header(["CLUSTER", "SHARD", "INITIAL ROLE", "NODE", "ZONE", "PINNED", "SLOTS"]);
     for cluster in model.clusters() {
-        for ClusterMember { node, shard, role, is_pinned } in cluster.cluster_members() {
+        for ShardMember { node, shard, role, is_pinned } in cluster.cluster_members() {
             table.row([
                 cluster.name.value.as_str(),
                 &shard.id.0.to_string(),
@@ -40,7 +40,7 @@ pub(crate) fn pins_table(hosts: &[Host], cluster: &Deployment) -> String {
     // Pins are read back in name order. Sorting replicas the same way keeps a second `place --write` from changing the file.
     members.sort_by_key(|member| (member.shard.id, member.role == PinRole::Replica, &member.node.id));
     let mut lines = vec![format!("[{}.{}.pins]\n", cluster.target.engine, Key::new(cluster.name.as_str()))];
-    for ClusterMember { node, shard, role, .. } in members {
+    for ShardMember { node, shard, role, .. } in members {
         let mut pin = InlineTable::new();
         pin.insert("host", hosts[node.host.0].name.as_str().into());
         pin.insert("port", i64::from(node.port).into());

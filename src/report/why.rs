@@ -2,7 +2,7 @@
 
 use crate::diagnostic::{Redaction, Sources, Span, listed};
 use crate::model::{
-    AnyNode, Derivation, ExplainedKey, Explanation, NoSuchSetting, NodeLookupError, Origin, Provenance,
+    AnyNode, Derivation, ExplainedKey, Explanation, NoSuchSetting, NodeLookupError, Origin, SettingSource,
 };
 use crate::servers::catalog::Engine;
 
@@ -23,22 +23,22 @@ impl WhyReport<'_> {
         self.redaction.message(&paragraphs.join("\n")).into_owned()
     }
 
-    fn paragraph(&self, Explanation { key, provenance }: &Explanation<'_>) -> String {
+    fn paragraph(&self, Explanation { key, source }: &Explanation<'_>) -> String {
         let key = match *key {
             ExplainedKey::Plain(name) => name.to_owned(),
             ExplainedKey::SentinelGlobal(name) => format!("sentinel {name}"),
             ExplainedKey::SentinelPrimary { name, master_name } => format!("sentinel {name} {master_name}"),
         };
-        let value = value(provenance).map(|value| format!(" = {}", quote_empty(&value))).unwrap_or_default();
-        format!("{key}{value}  ({})\n  {}\n", self.node.name(), self.details(provenance).join("\n  "))
+        let value = value(source).map(|value| format!(" = {}", quote_empty(&value))).unwrap_or_default();
+        format!("{key}{value}  ({})\n  {}\n", self.node.name(), self.details(source).join("\n  "))
     }
 
-    fn details(&self, provenance: &Provenance<'_>) -> Vec<String> {
+    fn details(&self, source: &SettingSource<'_>) -> Vec<String> {
         let target = self.node.target();
         let version = format!("{} {}", target.engine.title(), target.versions);
         let set_by = |origin| format!("set by     {}", self.origin(origin));
-        match *provenance {
-            Provenance::Set { setting, default } => {
+        match *source {
+            SettingSource::Set { setting, default } => {
                 let mut lines = vec![set_by(setting.origin)];
                 lines.extend(
                     setting.overrode.iter().map(|origin| format!("overrides  {}", self.origin(*origin))),
@@ -48,16 +48,16 @@ impl WhyReport<'_> {
                 );
                 lines
             }
-            Provenance::Unset { default: Some(_) } => {
+            SettingSource::Unset { default: Some(_) } => {
                 vec![format!("not set: this is the default of {version}")]
             }
-            Provenance::Unset { default: None } => vec!["not set, and without a default".to_owned()],
-            Provenance::Invalid(span) => {
+            SettingSource::Unset { default: None } => vec!["not set, and without a default".to_owned()],
+            SettingSource::Invalid(span) => {
                 let mut lines = vec!["its value in the spec is invalid, see below".to_owned()];
                 lines.extend(span.map(Origin::Deployment).map(set_by));
                 lines
             }
-            Provenance::ReplicaOf(primary) => vec![
+            SettingSource::ReplicaOf(primary) => vec![
                 "managed by the servers: no rendered file sets it".to_owned(),
                 match primary {
                     Some((host, port)) => {
@@ -67,12 +67,14 @@ impl WhyReport<'_> {
                 },
                 "later, start.sh keeps the value that the server last saved in its working file".to_owned(),
             ],
-            Provenance::Monitor { primary, quorum } => {
+            SettingSource::Monitor { primary, quorum } => {
                 let (primary, quorum) = (self.sources.locate(primary.span), self.sources.locate(quorum.span));
                 vec![format!("set by     {primary}  (derived from the topology; the quorum: {quorum})")]
             }
-            Provenance::AuthUser(user) => vec![set_by(Origin::Derived(Derivation::SentinelAuth, user.span))],
-            Provenance::AuthPass(secret) => {
+            SettingSource::AuthUser(user) => {
+                vec![set_by(Origin::Derived(Derivation::SentinelAuth, user.span))]
+            }
+            SettingSource::AuthPass(secret) => {
                 vec![set_by(Origin::Derived(Derivation::SentinelAuth, secret.span))]
             }
         }
@@ -99,17 +101,17 @@ impl WhyReport<'_> {
     }
 }
 
-fn value(provenance: &Provenance<'_>) -> Option<String> {
-    match provenance {
-        Provenance::Set { setting, .. } => Some(setting.value.to_string()),
-        Provenance::Unset { default } => default.map(str::to_owned),
-        Provenance::Monitor { primary, quorum } => {
+fn value(source: &SettingSource<'_>) -> Option<String> {
+    match source {
+        SettingSource::Set { setting, .. } => Some(setting.value.to_string()),
+        SettingSource::Unset { default } => default.map(str::to_owned),
+        SettingSource::Monitor { primary, quorum } => {
             let (host, port) = primary.value;
             Some(format!("{host} {port} {}", quorum.value))
         }
-        Provenance::AuthUser(user) => Some(user.value.clone()),
-        Provenance::AuthPass(secret) => Some(format!("the secret {}", secret.value)),
-        Provenance::Invalid(_) | Provenance::ReplicaOf(_) => None,
+        SettingSource::AuthUser(user) => Some(user.value.clone()),
+        SettingSource::AuthPass(secret) => Some(format!("the secret {}", secret.value)),
+        SettingSource::Invalid(_) | SettingSource::ReplicaOf(_) => None,
     }
 }
 

@@ -98,7 +98,7 @@ fn set(
     let users = users(lowering, observer.as_ref(), spec, &explicit, context);
     let mut shared = explicit.clone();
     derived::add(lowering, &mut shared, &[&explicit], derived_shared(spec, tls.as_ref()), context);
-    let node_context = NodeContext {
+    let node_context = SentinelSetContext {
         spec,
         name,
         context,
@@ -209,7 +209,7 @@ fn enable_hostnames(
 }
 
 /// What the sentinels of one set share while they are lowered.
-struct NodeContext<'a> {
+struct SentinelSetContext<'a> {
     spec: &'a SentinelsSpec,
     name: &'a At<String>,
     context: ConfigContext<'a>,
@@ -266,11 +266,11 @@ fn users(
 /// invalid settings to `invalid`.
 fn sentinel(
     lowering: &mut Lowering<'_>,
-    node_context: &NodeContext<'_>,
+    node_context: &SentinelSetContext<'_>,
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
 ) -> (Sentinel, Settings) {
-    let NodeContext { spec, name, context, tls, explicit, global, users } = *node_context;
+    let SentinelSetContext { spec, name, context, tls, explicit, global, users } = *node_context;
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut own = MergedConfig::default();
     let mut own_global = MergedConfig::default();

@@ -26,7 +26,7 @@ fn unwrap_override(entry: &ConfigEntry) -> (&Node, bool) {
 }
 
 #[derive(Debug)]
-pub(super) struct ParsedValue {
+pub(super) struct ParsedEntry {
     pub(super) assigned: Assigned,
     /// Whether it was written as `{ override = … }`.
     pub(super) forced: bool,
@@ -42,10 +42,10 @@ pub(super) fn value(
     resolved: &ResolvedName,
     context: ConfigContext<'_>,
     findings: &mut Diagnostics,
-) -> Option<ParsedValue> {
+) -> Option<ParsedEntry> {
     let (node, forced) = unwrap_override(entry);
     let raw = RawSetting { name: &entry.name, node, context };
-    let parsed = |assigned| ParsedValue { assigned, forced, is_suspect: false, misread: None };
+    let parsed = |assigned| ParsedEntry { assigned, forced, is_suspect: false, misread: None };
     if SecretRef::is_reference(node, resolved.is_secret()) {
         return raw.secret(resolved, findings).map(|secret| parsed(Assigned::Secret(secret)));
     }
@@ -73,7 +73,7 @@ pub(super) fn value(
     };
     // Leave out the consequences of a value that was not intended.
     let is_suspect = raw.report_placeholder(findings) || is_suspect;
-    Some(ParsedValue { is_suspect, misread, ..parsed(assigned) })
+    Some(ParsedEntry { is_suspect, misread, ..parsed(assigned) })
 }
 
 /// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.

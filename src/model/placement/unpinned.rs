@@ -120,7 +120,7 @@ impl<'a> PartialPlacement<'a> {
         if !self.exact {
             return;
         }
-        for domain in [FailureDomain::Machine, FailureDomain::Zone] {
+        for domain in [DomainLevel::Machine, DomainLevel::Zone] {
             for shard in 0..self.nodes.len() {
                 for rank in 0..self.nodes[shard].len() {
                     if self.is_unpinned(shard, rank)
@@ -141,7 +141,7 @@ impl<'a> PartialPlacement<'a> {
     }
 
     /// Finds a new site for a node that gave up its old one. Other nodes may have to move.
-    fn relocate(&mut self, shard: usize, rank: usize, domain: FailureDomain, visited: &mut [bool]) -> bool {
+    fn relocate(&mut self, shard: usize, rank: usize, domain: DomainLevel, visited: &mut [bool]) -> bool {
         let candidates: Vec<usize> =
             (0..self.sites.len()).filter(|&site| !self.clashes(shard, rank, site, domain)).collect();
         if let Some(&site) = candidates.iter().find(|&&site| !self.is_full(site)) {
@@ -194,12 +194,12 @@ impl<'a> PartialPlacement<'a> {
     }
 
     /// Whether putting the node on `site` would put a primary and its replica in the same failure domain.
-    fn clashes(&self, shard: usize, rank: usize, site: usize, domain: FailureDomain) -> bool {
+    fn clashes(&self, shard: usize, rank: usize, site: usize, domain: DomainLevel) -> bool {
         let (on_machine, in_zone) = self.colocation_cost(shard, rank, site);
         let primary_weight = self.nodes[shard].len();
         match domain {
-            FailureDomain::Machine => on_machine >= primary_weight,
-            FailureDomain::Zone => in_zone >= primary_weight,
+            DomainLevel::Machine => on_machine >= primary_weight,
+            DomainLevel::Zone => in_zone >= primary_weight,
         }
     }
 
@@ -215,7 +215,7 @@ impl<'a> PartialPlacement<'a> {
 }
 
 #[derive(Clone, Copy)]
-enum FailureDomain {
+enum DomainLevel {
     Machine,
     Zone,
 }
