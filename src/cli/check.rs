@@ -10,9 +10,9 @@ use super::output::Output;
 use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::files::{ConfinedReader, is_stdin};
 use crate::pipeline::Compiled;
-use crate::pipeline::fix::{Fixed, apply_fixes};
+use crate::pipeline::fix::{Fixed, Outcome, apply_fixes};
 use crate::pipeline::input::{Input, check_command, save_edits};
-use crate::pipeline::layers;
+use crate::pipeline::layers::{SplitInputs, split_layers};
 use crate::report::ci::{self, CiFormat, Suite};
 use crate::report::json::Report;
 use crate::report::{self, Options};
@@ -43,7 +43,7 @@ pub(super) struct CheckArgs {
 
     /// How to print findings
     #[arg(long, value_name = "FORMAT", default_value = "human")]
-    format: FormatArg,
+    format: CheckFormat,
 
     /// Also exit with 1 if there are only warnings
     #[arg(long, value_name = "WHAT", value_parser = ["warnings"])]
@@ -55,7 +55,7 @@ pub(super) struct CheckArgs {
 
 /// How findings are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum FormatArg {
+pub(super) enum CheckFormat {
     /// For people
     Human,
     /// For programs: see docs/json.md
@@ -90,80 +90,69 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     for command in &args.argv {
         results.push(("command line".into(), check_command(command, policy, args.release, today())));
     }
-    let (inputs, compiled): (Vec<PathBuf>, Vec<Compiled>) = results.into_iter().unzip();
-    if args.fix && compiled.iter().any(|one| one.existing.is_some()) {
+    if args.fix && results.iter().any(|(_, compiled)| compiled.existing.is_some()) {
         return output.usage("`--fix` only changes specs");
     }
     let reader = ConfinedReader::for_inputs(&args.specs, policy);
-    let extended_by = layers::extended_by(&inputs, &compiled, &reader);
-    let is_spec = |at: &usize| extended_by[*at].is_empty();
-    let specs: Vec<PathBuf> = (0..compiled.len()).filter(is_spec).map(|at| inputs[at].clone()).collect();
-    let compiled = compiled.into_iter().enumerate().filter(|(at, _)| is_spec(at));
-    let compiled = compiled.map(|(_, compiled)| compiled).collect();
-    let checked = if args.fix {
-        match fix(&specs, compiled, &reader, output) {
-            Ok(checked) => checked,
+    let SplitInputs { specs, compiled, layers } = split_layers(results, &reader);
+    let outcome = if args.fix {
+        match fix_and_save(&specs, compiled, &reader, output) {
+            Ok(outcome) => outcome,
             Err(exit) => return exit,
         }
     } else {
-        Checked { compiled, fixed: Vec::new() }
+        Outcome { compiled, ..Outcome::default() }
     };
     let deny = args.deny.is_some();
-    let secrets: Vec<Vec<Span>> = checked.compiled.iter().map(Compiled::secrets).collect();
-    let reports: Vec<Report<'_>> = checked.compiled.iter().zip(&secrets).map(report_of).collect();
+    let secrets: Vec<Vec<Span>> = outcome.compiled.iter().map(Compiled::secrets).collect();
+    let reports: Vec<Report<'_>> = outcome.compiled.iter().zip(&secrets).map(spec_report).collect();
     let names: Vec<Cow<'_, str>> = specs.iter().map(|path| path.to_string_lossy()).collect();
     let render_ci = |format| {
         let suites = names.iter().zip(&reports).map(|(name, report)| Suite::from_report(name, report));
         ci::render(format, "check", suites, |_, level| deny || level == Level::Error)
     };
     match args.format {
-        FormatArg::Human => {
-            for (name, (compiled, report)) in names.iter().zip(checked.compiled.iter().zip(&reports)) {
-                human(name, compiled, report, output);
+        CheckFormat::Human => {
+            for (name, (compiled, report)) in names.iter().zip(outcome.compiled.iter().zip(&reports)) {
+                print_human(name, compiled, report, output);
             }
-            for (layer, specs) in inputs.iter().zip(&extended_by).filter(|(_, specs)| !specs.is_empty()) {
-                let specs: Vec<_> = specs.iter().map(|at| inputs[*at].to_string_lossy()).collect();
+            for (layer, specs) in &layers {
+                let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
                 output.out(report::human::layer_line(&layer.to_string_lossy(), &specs));
             }
             if reports.len() > 1 {
                 output.out(report::human::total_line(&reports));
             }
         }
-        FormatArg::Json => {
-            let fixed: Vec<Report<'_>> = checked.fixed.iter().map(fixed_report).collect();
+        CheckFormat::Json => {
+            let fixed: Vec<Report<'_>> = outcome.fixed.iter().map(fixed_report).collect();
             output.out(report::json::render_all(&reports, &fixed));
         }
-        FormatArg::Junit => output.out(render_ci(CiFormat::Junit)),
+        CheckFormat::Junit => output.out(render_ci(CiFormat::Junit)),
         // `out` would neutralize the workflow commands.
-        FormatArg::Github => output.exact(render_ci(CiFormat::Github)),
-        FormatArg::Sarif => output.out(render_ci(CiFormat::Sarif)),
+        CheckFormat::Github => output.exact(render_ci(CiFormat::Github)),
+        CheckFormat::Sarif => output.out(render_ci(CiFormat::Sarif)),
     }
-    checked.compiled.iter().map(|compiled| exit_of(compiled, deny)).fold(Exit::Clean, Exit::and)
-}
-
-/// The specs, with the remaining findings and those that were fixed.
-struct Checked {
-    compiled: Vec<Compiled>,
-    fixed: Vec<Fixed>,
+    outcome.compiled.iter().map(|compiled| exit_code(compiled, deny)).fold(Exit::Clean, Exit::and)
 }
 
 /// Applies fixes, writes the changed files, and then prints what was fixed.
-fn fix(
+fn fix_and_save(
     specs: &[PathBuf],
     compiled: Vec<Compiled>,
     reader: &ConfinedReader,
     output: &mut Output,
-) -> Result<Checked, Exit> {
+) -> Result<Outcome, Exit> {
     let outcome = apply_fixes(specs, compiled, reader, today());
-    save_edits(reader, &outcome.texts).map_err(|why| output.usage(&why))?;
+    save_edits(reader, &outcome.texts).map_err(|error| output.usage(&error))?;
     for fixed in &outcome.fixed {
         let options = Options { color: false, redact: &fixed.secrets };
         output.err(report::human::fixed_lines(&fixed.findings, &fixed.sources, &options));
     }
-    Ok(Checked { compiled: outcome.compiled, fixed: outcome.fixed })
+    Ok(outcome)
 }
 
-fn report_of<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> Report<'a> {
+fn spec_report<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> Report<'a> {
     Report { findings: &compiled.findings, sources: &compiled.sources, redact: secrets }
 }
 
@@ -171,7 +160,7 @@ fn fixed_report(fixed: &Fixed) -> Report<'_> {
     Report { findings: &fixed.findings, sources: &fixed.sources, redact: &fixed.secrets }
 }
 
-fn human(name: &str, compiled: &Compiled, report: &Report<'_>, output: &mut Output) {
+fn print_human(name: &str, compiled: &Compiled, report: &Report<'_>, output: &mut Output) {
     let options = Options { color: output.color_out(), redact: report.redact };
     if let Some(version) = &compiled.existing {
         let redaction = Redaction::new(report.sources, report.redact);
@@ -179,11 +168,11 @@ fn human(name: &str, compiled: &Compiled, report: &Report<'_>, output: &mut Outp
     }
     output.out(report::human::render(report.findings, report.sources, &options));
     if compiled.findings.is_empty() {
-        output.out(clean(name, compiled));
+        output.out(clean_line(name, compiled));
     }
 }
 
-fn exit_of(compiled: &Compiled, deny_warnings: bool) -> Exit {
+fn exit_code(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
@@ -194,7 +183,7 @@ fn fails(findings: &Diagnostics, deny_warnings: bool) -> bool {
     findings.iter().any(|finding| finding.level == Level::Error || deny_warnings)
 }
 
-fn clean(name: &str, compiled: &Compiled) -> String {
+fn clean_line(name: &str, compiled: &Compiled) -> String {
     if compiled.existing.is_some() {
         return "no findings\n".to_owned();
     }

@@ -58,7 +58,7 @@ pub(super) struct DriftArgs {
 
     /// Copies of the hosts' files, as DIR/HOST/PATH-ON-THE-HOST (what `rsync -R` and ansible's `fetch` make): shows what
     /// has not been rolled out, needs a restart, or would be lost at the next one
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = super::args::direct_path)]
     files: Option<PathBuf>,
 
     #[command(flatten)]

@@ -30,9 +30,9 @@ pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
             Exit::Clean
         }
         None => {
-            let near = nearest(name, pages.map(|(name, _)| name));
-            let hint = match near {
-                Some(near) => format!("did you mean `{near}`?"),
+            let suggestion = nearest(name, pages.map(|(name, _)| name));
+            let hint = match suggestion {
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
                 None => "`cachewright explain` lists them".to_owned(),
             };
             output.usage(&format!("there is no rule `{name}`; {hint}"))

@@ -25,10 +25,6 @@ pub(super) fn in_days(days: i64) -> Date {
     Date { year: u16::try_from(date.year()).unwrap_or(u16::MAX), month: date.month().into(), day: date.day() }
 }
 
-pub(super) fn read_file(path: &Path) -> Result<Vec<u8>, crate::files::FileError> {
-    crate::files::read_unconfined(path)
-}
-
 pub(super) fn refuse_foreign(
     path: &Path,
     bytes: &[u8],

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use super::drift::access::password;
 use super::exit::Exit;
-use super::files::{refuse_foreign, write_whole};
 use super::output::Output;
 use crate::diagnostic::counted;
+use crate::files::{check_overwrite, write_atomic};
 use crate::learn::{FIRST_LINE, facts_file, learn_program, learn_server};
 use crate::live::redis::Login;
 use crate::live::{Address, Protocol};
@@ -56,11 +56,11 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
     match &args.out {
         None => output.exact(&text),
         Some(path) => {
-            let is_ours = |old: &[u8]| old.starts_with(FIRST_LINE.as_bytes());
-            let written = refuse_foreign(path, text.as_bytes(), is_ours)
-                .and_then(|()| write_whole(path, text.as_bytes(), 0o644));
-            if let Err(why) = written {
-                return output.usage(&why);
+            let is_generated = |old: &[u8]| old.starts_with(FIRST_LINE.as_bytes());
+            let written =
+                check_overwrite(path, is_generated).and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
+            if let Err(error) = written {
+                return output.usage(&error);
             }
         }
     }

@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::change::{self, Baseline, Context, Copies, NodeReport};
 use crate::check::Checked;
 use crate::diagnostic::Diagnostic;
+use crate::files::ConfinedReader;
 use crate::live::{self, Access, Route};
 use crate::model::{AnyNode, Model};
 use crate::spec::Date;
@@ -35,8 +36,9 @@ pub(crate) fn detect<'m>(
     on_done: impl Fn(),
 ) -> Drift<'m> {
     let states = live::observe(model, selected, access, on_done);
+    let reader = copies_dir.and_then(|dir| dir.canonicalize().ok()).map(|dir| ConfinedReader::for_dir(&dir));
     let read_copy = |host: &str, path: &str| {
-        std::fs::read(copies_dir?.join(host).join(path.trim_start_matches('/'))).ok()
+        reader.as_ref()?.read_bytes(&Path::new(host).join(path.trim_start_matches('/'))).ok()
     };
     let copies = copies_dir.is_some().then_some(&read_copy as Copies<'_>);
     let context = Context { secrets: access.secrets, copies, now: time::OffsetDateTime::now_utc() };

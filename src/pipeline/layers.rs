@@ -5,12 +5,32 @@ use std::path::{Path, PathBuf};
 
 use super::{Compiled, fix};
 
+#[derive(Default)]
+pub(crate) struct SplitInputs {
+    pub(crate) specs: Vec<PathBuf>,
+    /// In the same order as `specs`.
+    pub(crate) compiled: Vec<Compiled>,
+    /// Each layer, with the specs that extend it.
+    pub(crate) layers: Vec<(PathBuf, Vec<PathBuf>)>,
+}
+
+pub(crate) fn split_layers(inputs: Vec<(PathBuf, Compiled)>, files: &dyn fix::Files) -> SplitInputs {
+    let (paths, compiled): (Vec<_>, Vec<_>) = inputs.into_iter().unzip();
+    let dependents = extended_by(&paths, &compiled, files);
+    let mut split = SplitInputs::default();
+    for ((path, compiled), dependents) in paths.iter().zip(compiled).zip(dependents) {
+        if dependents.is_empty() {
+            split.specs.push(path.clone());
+            split.compiled.push(compiled);
+        } else {
+            split.layers.push((path.clone(), dependents.iter().map(|index| paths[*index].clone()).collect()));
+        }
+    }
+    split
+}
+
 /// For each input that is only a layer, the indexes of the specs that extend it. Empty for all other inputs.
-pub(crate) fn extended_by(
-    inputs: &[PathBuf],
-    compiled: &[Compiled],
-    files: &dyn fix::Files,
-) -> Vec<Vec<usize>> {
+fn extended_by(inputs: &[PathBuf], compiled: &[Compiled], files: &dyn fix::Files) -> Vec<Vec<usize>> {
     let real_paths: Vec<PathBuf> = inputs.iter().map(|path| files.canonical_path(path)).collect();
     let source_paths: Vec<Vec<PathBuf>> = compiled
         .iter()

@@ -356,9 +356,8 @@ fn specs_only_read_allowed_files() {
         ("alone/inside.toml", false),
     ] {
         let run = finish(program().arg("check").arg(at(spec)));
-        assert_eq!(run.all().contains("specs may only read files in"), refused, "{spec}: {}", run.all());
-        let help = format!("add `--allow-path {}`", allow.canonicalize().unwrap().display());
-        assert_eq!(run.out.contains(&help), refused, "{spec}: {}", run.out);
+        assert_eq!(run.all().contains("it is outside"), refused, "{spec}: {}", run.all());
+        assert_eq!(run.out.contains("`--allow-path DIR`"), refused, "{spec}: {}", run.out);
         let allowed = finish(program().arg("check").arg(at(spec)).arg("--allow-path").arg(&allow));
         assert_eq!(allowed.code, Some(0), "{spec}: {}", allowed.all());
     }

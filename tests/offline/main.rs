@@ -15,6 +15,7 @@ mod corpus;
 mod examples;
 mod fix;
 mod generated_cli;
+mod hostile;
 mod messages;
 mod observed_values;
 mod one_token;

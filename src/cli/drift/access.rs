@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use super::super::args::{AccessArgs, TlsArgs, Via};
-use super::super::files::{read_file, reason};
 use super::super::secrets::Secrets;
 use super::via;
+use crate::files::{read_argument, read_unconfined};
 use crate::live::{Access, GivenLogin, Limits, TlsSettings};
 use crate::model::{AnyNode, Model};
 use crate::servers::text::acl::Sensitive;
@@ -50,7 +50,7 @@ pub(in crate::cli) fn access<'s>(
         via: via::addresses(&args.via, model)?,
         without_napi_ids: args.without_napi_ids,
         secrets,
-        read: &|path: &Path| read_file(path).ok(),
+        read: &|path: &Path| read_unconfined(path).ok(),
         limits: args.limits(),
         at_once: args.parallel.into(),
     })
@@ -73,9 +73,9 @@ fn tls_options(args: &TlsArgs) -> Vec<String> {
 pub(in crate::cli) fn tls(args: &TlsArgs) -> Result<TlsSettings, String> {
     let read = |path: &Option<PathBuf>| match path {
         None => Ok(None),
-        Some(path) => match std::fs::read(path) {
+        Some(path) => match read_argument(path) {
             Ok(bytes) => Ok(Some(bytes)),
-            Err(error) => Err(format!("cannot read {}: {}", path.display(), reason(&error))),
+            Err(error) => Err(format!("cannot read {}: {error}", path.display())),
         },
     };
     Ok(TlsSettings {

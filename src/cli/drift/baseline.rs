@@ -4,11 +4,12 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use super::super::exit::Exit;
-use super::super::files::{in_days, reason, write_whole};
+use super::super::files::in_days;
 use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;
 use crate::diagnostic::counted;
+use crate::files::{read_argument, write_atomic};
 use crate::report::drift::Report;
 use crate::report::{self, Options};
 use crate::spec::secrets;
@@ -39,10 +40,10 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
         (None, None) => return Ok(None),
     };
     let name = path.display().to_string();
-    let bytes = match std::fs::read(path) {
+    let bytes = match read_argument(path) {
         Ok(bytes) => bytes,
-        Err(error) if is_overwriting && error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(format!("cannot read {name}: {}", reason(&error)).into()),
+        Err(error) if is_overwriting && error.is_not_found() => return Ok(None),
+        Err(error) => return Err(format!("cannot read {name}: {error}").into()),
     };
     if is_overwriting && !Baseline::is_ours(&bytes) {
         let message = "was not written by `drift --write-baseline`: choose another file";
@@ -75,7 +76,7 @@ pub(super) fn write(
         report.deny_moved,
         in_days(DEFAULT_VALIDITY_DAYS),
     );
-    write_whole(path, text.as_bytes(), 0o644)?;
+    write_atomic(path, text.as_bytes(), 0o644)?;
     let mut line = format!("{} accepts {}", path.display(), counted(count, "difference"));
     match text.lines().filter(|line| *line == "reason = \"\"").count() {
         0 => {}

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::super::args::{Via, one_via};
-use super::super::files::reason;
 use crate::diagnostic::nearest;
+use crate::files::read_argument;
 use crate::live::{Address, address_of};
 use crate::model::{AnyNode, Model};
 
@@ -39,8 +39,9 @@ pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, 
 
 fn read_mappings(path: &Path) -> Result<Vec<Mapping>, String> {
     let name = path.display();
-    let text =
-        std::fs::read_to_string(path).map_err(|error| format!("cannot read {name}: {}", reason(&error)))?;
+    let text = read_argument(path)
+        .and_then(|bytes| Ok(String::from_utf8(bytes)?))
+        .map_err(|error| format!("cannot read {name}: {error}"))?;
     let (list, errors) = read(&name.to_string(), &text);
     if errors.is_empty() { Ok(list) } else { Err(errors.join("\nerror: ")) }
 }
