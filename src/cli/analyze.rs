@@ -7,14 +7,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::args::{AccessArgs, ReadingArgs};
+use super::clock::today;
 use super::drift::{CheckedSpec, access, checked};
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use super::progress::Progress;
-use super::secrets::Secrets;
 use crate::analyze::analyze;
 use crate::diagnostic::Sources;
+use crate::files::LocalSecrets;
 use crate::live::select;
 use crate::model::Model;
 use crate::pipeline::measure::{Endpoint, MeasureOptions, endpoints, measure};
@@ -77,7 +77,7 @@ pub(super) fn selected_endpoints<'m>(
     selectors: &[String],
     args: &AccessArgs,
 ) -> Result<Vec<Endpoint<'m>>, String> {
-    let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, Secrets::read()?);
+    let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, LocalSecrets::read()?);
     Ok(endpoints(model, &nodes, &access::access(args, model, &nodes, &secrets)?))
 }
 

@@ -1,12 +1,15 @@
 //! The list of commands, and the arguments that several of them share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ColorChoice, Parser, Subcommand};
 
+use super::clock::today;
 use crate::files::{AccessPolicy, FileError, reject_checkout_symlinks};
 use crate::live::Address;
+use crate::pipeline::Compiled;
+use crate::pipeline::input::Input;
 use crate::servers::value::parse_duration;
 
 /// Checks one TOML spec of your Redis, Valkey, Sentinel and memcached servers, and renders every file
@@ -61,7 +64,7 @@ pub(super) enum Command {
     Catalog(super::catalog::CatalogArgs),
     /// Learn the settings and commands of a server that cachewright does not know
     ///
-    /// Starts the program on loopback in a temporary folder, and stops it afterwards. From a running server it only
+    /// Starts the binary on loopback in a temporary directory, and stops it afterwards. From a running server it only
     /// reads, so it does not learn which values a new setting accepts.
     Learn(super::learn::LearnArgs),
     /// Show on which hosts the nodes of clusters are, or pin them there
@@ -83,8 +86,8 @@ pub(super) enum Command {
 /// What specs may read.
 #[derive(Debug, Default, Args)]
 pub(super) struct ReadingArgs {
-    /// Also let the spec read files in this folder, for `extends` and `templates`. By default, it can read only its own
-    /// repository (the nearest folder above it with `.git`), or its own folder if there is none. Can be repeated
+    /// Also let inputs read this directory or file. By default, an input can read only its repository, or its own
+    /// directory if it is not in one. Can be repeated
     #[arg(long, value_name = "DIR", value_parser = canonical_path)]
     allow_path: Vec<PathBuf>,
 
@@ -94,6 +97,10 @@ pub(super) struct ReadingArgs {
 }
 
 impl ReadingArgs {
+    pub(super) fn compile_spec(&self, path: &Path) -> Compiled {
+        Input::spec(path, self.policy()).compile(today())
+    }
+
     pub(super) fn policy(&self) -> AccessPolicy<'_> {
         if self.confined {
             AccessPolicy::CurrentDir
@@ -158,7 +165,7 @@ pub(super) struct AccessArgs {
 
     /// Reach a node at another address, through a tunnel or NAT: `10.0.1.11:6379=127.0.0.1:16379`, or `@FILE` with a
     /// line for each node. Can be repeated
-    #[arg(long, value_name = "ADDRESS=ADDRESS", value_parser = via)]
+    #[arg(long, value_name = "ADDRESS=ADDRESS", value_parser = parse_via)]
     pub(super) via: Vec<Via>,
 
     /// Confirm that no memcached was started with -N. Before 1.6.40, reading all settings would crash one that was, so
@@ -187,22 +194,22 @@ pub(super) struct AccessArgs {
 #[derive(Debug, Clone)]
 pub(super) enum Via {
     /// For one node: its address in the spec, and the one to use.
-    One(Box<(Address, Address)>),
+    Pair(Box<(Address, Address)>),
     /// A file with a line for each.
     File(PathBuf),
 }
 
 /// Parses `ADDRESS=ADDRESS` or `@FILE`.
-fn via(text: &str) -> Result<Via, String> {
+fn parse_via(text: &str) -> Result<Via, String> {
     match text.strip_prefix('@') {
         Some(path) => Ok(Via::File(PathBuf::from(path))),
-        None => one_via(text).map(|pair| Via::One(Box::new(pair))),
+        None => parse_address_pair(text).map(|pair| Via::Pair(Box::new(pair))),
     }
 }
 
-/// Reads `ADDRESS=ADDRESS`.
-pub(super) fn one_via(text: &str) -> Result<(Address, Address), String> {
+/// Parses `ADDRESS=ADDRESS`.
+pub(super) fn parse_address_pair(text: &str) -> Result<(Address, Address), String> {
     let (from, to) = text.split_once('=').ok_or("write it as `10.0.1.11:6379=127.0.0.1:16379`")?;
-    let read = |text: &str| text.trim().parse().map_err(|error| format!("`{}`: {error}", text.trim()));
-    Ok((read(from)?, read(to)?))
+    let parse = |text: &str| text.trim().parse().map_err(|error| format!("`{}`: {error}", text.trim()));
+    Ok((parse(from)?, parse(to)?))
 }

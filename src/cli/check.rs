@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 
 use super::args::ReadingArgs;
+use super::clock::today;
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::files::{ConfinedReader, is_stdin};

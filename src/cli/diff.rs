@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::args::ReadingArgs;
+use super::clock::today;
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use crate::change::{Diff, diff};
 use crate::files::ConfinedReader;
@@ -80,6 +80,9 @@ pub(super) fn print_diff(
 pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
     match error {
         CompareError::Usage(message) => output.usage(&message),
+        CompareError::Render(compiled, errors) => {
+            super::render::print_errors(&errors, &compiled, output).and(Exit::Unchecked)
+        }
         CompareError::InvalidSpec(compiled) => {
             output.diagnostics(&compiled);
             if compiled.unreadable { Exit::Usage } else { Exit::Unchecked }

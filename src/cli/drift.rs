@@ -10,19 +10,19 @@ use std::time::SystemTime;
 
 use self::baseline::Abort;
 use super::args::{AccessArgs, ReadingArgs};
+use super::clock::today;
 use super::exit::Exit;
-use super::files::{compile_spec, today};
 use super::output::Output;
 use super::progress::Progress;
-use super::secrets::Secrets;
 use crate::change::Tally;
 use crate::check::Checked;
 use crate::diagnostic::Sources;
+use crate::files::LocalSecrets;
 use crate::live::select;
 use crate::model::Model;
 use crate::pipeline::drift::{DriftOptions, detect};
+use crate::report;
 use crate::report::drift::{AppliedBaseline, Format, HumanOptions, Report};
-use crate::report::{self, Options};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
@@ -80,13 +80,11 @@ pub(super) type CheckedSpec = (Checked<Model>, Sources);
 
 /// Compiles a spec, or prints its errors. Lints do not count, and are not repeated here.
 pub(super) fn checked(path: &Path, reading: &ReadingArgs, output: &mut Output) -> Result<CheckedSpec, Exit> {
-    let mut compiled = compile_spec(path, reading);
+    let mut compiled = reading.compile_spec(path);
     if let Some(model) = compiled.take_checked() {
         return Ok((model, compiled.sources));
     }
-    let secrets = compiled.secrets();
-    let options = Options { color: output.color_err(), redact: &secrets };
-    output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
+    output.diagnostics(&compiled);
     if compiled.unreadable {
         return Err(Exit::Usage);
     }
@@ -109,7 +107,7 @@ fn compare(
     output: &mut Output,
 ) -> Result<Exit, Abort> {
     let selected = select::nodes(model, &args.selectors)?;
-    let secrets = Secrets::read()?;
+    let secrets = LocalSecrets::read()?;
     let access = access::access(&args.access, model, &selected, &secrets)?;
     if let Some(dir) = args.files.as_ref().filter(|dir| !dir.is_dir()) {
         return Err(Abort::Usage(format!("there is no folder {}", dir.display())));

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::analyze::selected_endpoints;
 use super::args::{AccessArgs, ReadingArgs};
+use super::clock::today;
 use super::drift::checked;
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use crate::analyze::analyze;
 use crate::pipeline::measure::{MeasureOptions, measure};

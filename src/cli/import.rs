@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use super::args::{ReadingArgs, TlsArgs};
+use super::clock::today;
 use super::drift::access::{password, tls};
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use crate::diagnostic::counted;
 use crate::files::{check_new, write_atomic, write_secrets};

@@ -14,8 +14,8 @@ use crate::servers::catalog::{Changes, Learned};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct LearnArgs {
-    /// The server's program (`/usr/bin/redis-server`), or the address of a running one (`127.0.0.1:6379`)
-    #[arg(value_name = "PROGRAM|HOST:PORT")]
+    /// The server's binary (`/usr/bin/redis-server`), or the address of a running one (`127.0.0.1:6379`)
+    #[arg(value_name = "BINARY|HOST:PORT")]
     server: String,
 
     /// Write to this file, for `facts` in a spec, instead of standard output
@@ -26,7 +26,7 @@ pub(super) struct LearnArgs {
     #[arg(long, value_name = "USER")]
     user: Option<String>,
 
-    /// Arguments for the program, such as `-- --loadmodule /opt/my.so`
+    /// Arguments for the binary, such as `-- --loadmodule /opt/my.so`
     #[arg(last = true, value_name = "ARGUMENT")]
     arguments: Vec<String>,
 }
@@ -34,10 +34,10 @@ pub(super) struct LearnArgs {
 pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
     let learned = match args.server.parse::<Address>() {
         Ok(address) if address.protocol == Protocol::Memcached => {
-            return output.usage("`learn` asks servers of Redis and Valkey, not memcached");
+            return output.usage("`learn` supports Redis and Valkey, not memcached");
         }
         Ok(_) if !args.arguments.is_empty() => {
-            return output.usage("arguments are only for programs, not for running servers");
+            return output.usage("arguments are only for binaries, not for running servers");
         }
         Ok(address) => {
             let login = password().map(|password| Login { user: args.user.clone(), password });
@@ -71,9 +71,9 @@ pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
 /// What was learned, in one line.
 fn summary(learned: &Learned) -> String {
     let Learned { engine, version, settings, commands } = learned;
-    let counts = |changes: &Changes, what: &str| {
+    let counts = |changes: &Changes, noun: &str| {
         let removed = changes.values().filter(|change| change.is_none()).count();
-        format!("{} new or changed and {removed} removed", counted(changes.len() - removed, what))
+        format!("{} new or changed and {removed} removed", counted(changes.len() - removed, noun))
     };
     format!("{} {version}: {}, {}", engine.title(), counts(settings, "setting"), counts(commands, "command"))
 }

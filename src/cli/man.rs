@@ -1,4 +1,4 @@
-//! `cachewright man`: one page for the program and one for each command, made from the same arguments as `--help`.
+//! `cachewright man`: a main page and one for each command, made from the same arguments as `--help`.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::files::{check_overwrite, write_atomic};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ManArgs {
-    /// Write a page for the program and one for each command to this folder, instead of printing the program's page
+    /// Write the main page and one for each command to this directory, instead of printing the main page
     #[arg(short, long = "out", value_name = "DIR")]
     out: Option<PathBuf>,
 }

@@ -1,10 +1,11 @@
-//! The command line: arguments, files, standard streams and exit codes. One file per command; each
-//! reads what it needs, calls the core and hands text to `output`, the only place that prints.
+//! Parses arguments, prints results and chooses the exit code, with one file per command. The work itself is done by
+//! `pipeline`, and all printing goes through `output`.
 
 mod analyze;
 mod args;
 mod catalog;
 mod check;
+mod clock;
 mod completions;
 mod credentials;
 mod design;
@@ -12,7 +13,6 @@ mod diff;
 mod drift;
 mod exit;
 mod explain;
-mod files;
 mod graph;
 mod import;
 mod init;
@@ -24,7 +24,6 @@ mod place;
 mod progress;
 mod render;
 mod schema;
-mod secrets;
 mod shown;
 mod upgrade;
 mod why;

@@ -3,15 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use super::args::ReadingArgs;
+use super::clock::today;
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use crate::diagnostic::counted;
 use crate::files::{check_overwrite, write_atomic};
 use crate::model::Model;
 use crate::pipeline::input::Input;
 use crate::report::placement::{PINS_HEADER, pins_layer, table};
-use crate::report::{self, Options};
 
 const NOT_WRITTEN: &str = "no pins were written: fix the errors first. If an error is about a pin, remove that pin: only \
 nodes without a pin are placed again\n";
@@ -34,9 +33,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     let input = Input::spec(&args.spec, args.reading.policy());
     let compiled =
         if args.write.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
-    let secrets = compiled.secrets();
-    let options = Options { color: output.color_err(), redact: &secrets };
-    output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
+    output.diagnostics(&compiled);
     if compiled.unreadable {
         return Exit::Usage;
     }

@@ -4,10 +4,9 @@ use std::path::{Path, PathBuf};
 
 use super::args::ReadingArgs;
 use super::exit::Exit;
-use super::files::compile_spec;
 use super::output::Output;
-use super::secrets::Secrets;
 use crate::change::output::file_changes;
+use crate::files::LocalSecrets;
 use crate::model::Model;
 use crate::pipeline::{Compiled, template_findings};
 use crate::render::{Artifact, Layout, RenderError, RenderOptions, SecretSource, emit, emit_one, tree};
@@ -60,10 +59,8 @@ impl From<LayoutArg> for Layout {
 }
 
 pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
-    let mut compiled = compile_spec(&args.spec, &args.reading);
-    let secrets = compiled.secrets();
-    let options = Options { color: output.color_err(), redact: &secrets };
-    output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
+    let mut compiled = args.reading.compile_spec(&args.spec);
+    output.diagnostics(&compiled);
     if compiled.unreadable {
         return Exit::Usage;
     }
@@ -71,7 +68,7 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
         return Exit::Diagnostics;
     }
     let Some(model) = compiled.take_checked() else { return Exit::Diagnostics };
-    let secrets = match args.with_secrets.then(Secrets::read).transpose() {
+    let secrets = match args.with_secrets.then(LocalSecrets::read).transpose() {
         Ok(secrets) => secrets,
         Err(why) => return output.usage(&why),
     };
@@ -114,7 +111,7 @@ fn check(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> 
 }
 
 /// Prints errors in custom templates as diagnostics, and other errors with the path of their file.
-fn print_errors(errors: &[RenderError], compiled: &Compiled, output: &mut Output) -> Exit {
+pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: &mut Output) -> Exit {
     let findings = template_findings(errors);
     let secrets = compiled.secrets_beside(&findings);
     let options = Options { color: output.color_err(), redact: &secrets };

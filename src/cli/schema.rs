@@ -4,10 +4,9 @@ use std::path::{Path, PathBuf};
 
 use super::args::ReadingArgs;
 use super::exit::Exit;
-use super::files::{compile_spec, refuse_foreign, write_whole};
 use super::output::Output;
+use crate::files::{check_overwrite, write_atomic};
 use crate::report::reference;
-use crate::report::{self, Options};
 use crate::servers::catalog::Catalog;
 
 #[derive(Debug, clap::Args)]
@@ -33,8 +32,8 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
     let Some(path) = &args.out else {
         return output.file(text);
     };
-    let written = refuse_foreign(path, text.as_bytes(), reference::is_schema)
-        .and_then(|()| write_whole(path, text.as_bytes(), 0o644));
+    let written =
+        check_overwrite(path, reference::is_schema).and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     match written {
         Ok(()) => {
             output.err(format!("wrote {0}; in a spec, `#:schema {0}` on the first line\n", path.display()));
@@ -46,11 +45,9 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
 
 /// The catalogs that a spec extends with `facts` files.
 fn learned(spec: &Path, reading: &ReadingArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
-    let compiled = compile_spec(spec, reading);
+    let compiled = reading.compile_spec(spec);
     let Some(model) = compiled.model.as_ref().filter(|_| !compiled.findings.has_errors()) else {
-        let secrets = compiled.secrets();
-        let options = Options { color: output.color_err(), redact: &secrets };
-        output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
+        output.diagnostics(&compiled);
         return Err(if compiled.unreadable { Exit::Usage } else { Exit::Diagnostics });
     };
     let servers = model.deployments.iter().map(|deployment| &deployment.target);

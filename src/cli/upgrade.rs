@@ -4,9 +4,9 @@
 use std::path::PathBuf;
 
 use super::args::ReadingArgs;
+use super::clock::today;
 use super::diff::{ChangesArgs, print_diff, print_error};
 use super::exit::Exit;
-use super::files::today;
 use super::output::Output;
 use crate::files::is_stdin;
 use crate::pipeline::compare::{CompareError, UpgradeRequest};

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use super::args::ReadingArgs;
 use super::exit::Exit;
-use super::files::compile_spec;
 use super::output::Output;
 use crate::diagnostic::Redaction;
 use crate::model::{AnyNode, Explainer, Model};
@@ -31,7 +30,7 @@ pub(super) struct WhyArgs {
 }
 
 pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
-    let compiled = compile_spec(&args.spec, &args.reading);
+    let compiled = args.reading.compile_spec(&args.spec);
     let secrets = compiled.secrets();
     let redaction = Redaction::new(&compiled.sources, &secrets);
     let exit = match compiled.model.as_ref().map(|model| explain(args, &compiled, model, &redaction)) {

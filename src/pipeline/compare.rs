@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use super::Compiled;
 use super::existing::check_existing;
 use super::fix::{NewText, Outcome};
 use super::input::Input;
 use super::upgrade::{edits, new_diagnostics, only_in_files};
-use super::{Compiled, template_findings};
 use crate::change::{Diff, Rendered, UpgradeDiagnostics, diff};
 use crate::check::{Checked, is_model_rule};
 use crate::diagnostic::Sources;
 use crate::import::Files;
 use crate::model::Model;
-use crate::render::{Artifact, RenderOptions, emit};
+use crate::render::{Artifact, RenderError, RenderOptions, emit};
 use crate::servers::catalog::{Engine, Release, VersionRange};
 use crate::spec::Date;
 
@@ -21,6 +21,7 @@ pub(crate) enum CompareError {
     Usage(String),
     /// Its diagnostics say why it cannot be rendered.
     InvalidSpec(Box<Compiled>),
+    Render(Box<Compiled>, Vec<RenderError>),
 }
 
 pub(crate) struct RenderedSpec {
@@ -30,14 +31,14 @@ pub(crate) struct RenderedSpec {
 }
 
 impl RenderedSpec {
-    pub(crate) fn new(mut compiled: Compiled) -> Result<Self, CompareError> {
-        if let Some(model) = compiled.checked() {
-            match emit(&model, &RenderOptions::default()) {
-                Ok(artifacts) => return Ok(RenderedSpec { sources: compiled.sources, model, artifacts }),
-                Err(errors) => compiled.findings = template_findings(&errors),
-            }
+    pub(crate) fn new(compiled: Compiled) -> Result<Self, CompareError> {
+        let Some(model) = compiled.checked() else {
+            return Err(CompareError::InvalidSpec(Box::new(compiled)));
+        };
+        match emit(&model, &RenderOptions::default()) {
+            Ok(artifacts) => Ok(RenderedSpec { sources: compiled.sources, model, artifacts }),
+            Err(errors) => Err(CompareError::Render(Box::new(compiled), errors)),
         }
-        Err(CompareError::InvalidSpec(Box::new(compiled)))
     }
 
     /// Renders a spec even if the rules of `check` reject it. Servers that already run on it must still be comparable.

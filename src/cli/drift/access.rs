@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::super::args::{AccessArgs, TlsArgs, Via};
-use super::super::secrets::Secrets;
 use super::via;
+use crate::files::LocalSecrets;
 use crate::files::{read_argument, read_unconfined};
 use crate::live::{Access, GivenLogin, Limits, TlsSettings};
 use crate::model::{AnyNode, Model};
@@ -34,7 +34,7 @@ pub(in crate::cli) fn access<'s>(
     args: &AccessArgs,
     model: &Model,
     nodes: &[AnyNode<'_>],
-    secrets: &'s Secrets,
+    secrets: &'s LocalSecrets,
 ) -> Result<Access<'s>, String> {
     let password = password();
     let login = (args.user.is_some() || password.is_some()).then(|| GivenLogin {

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use super::super::clock::in_days;
 use super::super::exit::Exit;
-use super::super::files::in_days;
 use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;

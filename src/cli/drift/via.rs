@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::super::args::{Via, one_via};
+use super::super::args::{Via, parse_address_pair};
 use crate::diagnostic::nearest;
 use crate::files::read_argument;
 use crate::live::{Address, address_of};
@@ -17,7 +17,7 @@ pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, 
     let mut list: Vec<Mapping> = Vec::new();
     for arg in args {
         match arg {
-            Via::One(pair) => list.push(("--via".to_owned(), (**pair).clone())),
+            Via::Pair(pair) => list.push(("--via".to_owned(), (**pair).clone())),
             Via::File(path) => list.extend(read_mappings(path)?),
         }
     }
@@ -55,7 +55,7 @@ fn read(name: &str, text: &str) -> (Vec<Mapping>, Vec<String>) {
             continue;
         }
         let location = format!("{name}:{}", number + 1);
-        match one_via(line) {
+        match parse_address_pair(line) {
             Ok(pair) => list.push((location, pair)),
             Err(message) => errors.push(format!("{location}: {message}")),
         }

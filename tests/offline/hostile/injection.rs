@@ -53,8 +53,9 @@ fn a_value_cannot_add_markup_to_a_pull_request_comment() {
     checkout.write("old.toml", SPEC);
     for prefix in ["x``", "`", "x```", r"x\|", "x|`"] {
         let value = format!("{prefix} <img src=//e.invalid/a> [ok](http://e.invalid) @team <details>");
+        let dir = value.replace('\\', "");
         checkout
-            .write("new.toml", &format!("{SPEC}config.syslog-ident = '{value}'\ndata-dir = '/srv/{value}'"));
+            .write("new.toml", &format!("{SPEC}config.syslog-ident = '{value}'\ndata-dir = '/srv/{dir}'"));
         let comment = checkout.run("diff old.toml new.toml --format markdown", 1);
         assert!(comment.contains("@team"), "{comment}");
         for event in Parser::new_ext(&comment, Options::ENABLE_TABLES) {
@@ -69,6 +70,14 @@ fn a_value_cannot_add_markup_to_a_pull_request_comment() {
             assert!(!is_injected, "{event:?} in:\n{comment}");
         }
     }
+}
+
+#[test]
+fn diff_reports_a_value_that_cannot_be_escaped() {
+    let checkout = Checkout::new();
+    checkout.write("old.toml", SPEC);
+    checkout.write("new.toml", &format!(r"{SPEC}data-dir = '/srv/a\b'"));
+    checkout.assert_prints("diff old.toml new.toml", 3, "cannot be written to");
 }
 
 #[test]
