@@ -1,8 +1,10 @@
 //! `cachewright completions`.
 
+use clap::CommandFactory;
+
+use super::args::Cli;
 use super::exit::Exit;
 use super::output::Output;
-use super::shown::program;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CompletionsArgs {
@@ -12,7 +14,7 @@ pub(super) struct CompletionsArgs {
 }
 
 pub(super) fn run(args: &CompletionsArgs, output: &mut Output) -> Exit {
-    let mut command = program();
+    let mut command = Cli::command();
     let name = command.get_name().to_owned();
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, name, &mut script);

@@ -3,12 +3,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use clap::Command;
+use clap::{Command, CommandFactory};
 use clap_mangen::Man;
 
+use super::args::Cli;
 use super::exit::Exit;
 use super::output::Output;
-use super::shown;
 use crate::files::{check_overwrite, write_atomic};
 
 #[derive(Debug, clap::Args)]
@@ -33,7 +33,7 @@ pub(super) fn run(args: &ManArgs, output: &mut Output) -> Exit {
 
 /// Built, so that subcommands know their full names.
 fn root_command() -> Command {
-    let mut command = shown::program().disable_help_subcommand(true);
+    let mut command = Cli::command().disable_help_subcommand(true);
     command.build();
     command
 }

@@ -24,7 +24,6 @@ mod place;
 mod progress;
 mod render;
 mod schema;
-mod shown;
 mod upgrade;
 mod why;
 
