@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::diagnostic::Span;
+use crate::diagnostic::{Help, Span, Syntax};
 use crate::spec::SecretRef;
 
 /// What a difference is about. Reports are in this order.
@@ -212,6 +212,8 @@ pub enum Action {
     Restart,
     /// Instructions for a person.
     ByHand(String),
+    /// An edit of the input, which has this syntax.
+    Edit(Help, Syntax),
 }
 
 impl Action {

@@ -1,23 +1,22 @@
 //! What to do about a diagnostic. Suggested settings stay typed, so that `report` can print them in the syntax of the
 //! input.
 
-/// One line of advice, printed as "TEXT: `SUGGESTION` and `SUGGESTION`".
+/// One line of advice, printed as "TEXT: `SUGGESTION`".
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Help {
     pub text: String,
-    /// Changes that belong together. Often empty.
-    pub suggestions: Vec<Suggestion>,
+    pub suggestion: Option<Suggestion>,
 }
 
 impl Help {
     pub fn new(text: impl Into<String>, suggestion: Suggestion) -> Self {
-        Help { text: text.into(), suggestions: vec![suggestion] }
+        Help { text: text.into(), suggestion: Some(suggestion) }
     }
 }
 
 impl<T: Into<String>> From<T> for Help {
     fn from(text: T) -> Self {
-        Help { text: text.into(), suggestions: Vec::new() }
+        Help { text: text.into(), suggestion: None }
     }
 }
 
@@ -49,6 +48,8 @@ pub enum Literal {
     Integer(i128),
     /// One argument, such as `allkeys-lru` or `64mb`.
     Text(String),
+    /// The arguments of each line, for a directive such as `save`.
+    Lines(Vec<Vec<String>>),
 }
 
 impl Literal {
@@ -56,6 +57,10 @@ impl Literal {
         match self {
             Literal::Bool(flag) => flag.to_string(),
             Literal::Integer(number) => number.to_string(),
+            Literal::Lines(lines) => match lines.as_slice() {
+                [line] => toml::Value::from(line.join(" ")).to_string(),
+                _ => toml::Value::Array(lines.iter().map(|line| line.join(" ").into()).collect()).to_string(),
+            },
             Literal::Text(text) => toml::Value::from(text.as_str()).to_string(),
         }
     }

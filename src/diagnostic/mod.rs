@@ -2,6 +2,7 @@
 //! Everything here is data; `report` prints it.
 
 pub mod builtin;
+mod fix;
 mod help;
 mod owner;
 mod redact;
@@ -9,6 +10,7 @@ mod rule;
 mod source;
 mod wording;
 
+pub use fix::{Certainty, Edit, Fix};
 pub use help::{Help, Literal, Suggestion, Syntax};
 pub use owner::Owner;
 pub(crate) use redact::{MASK, Redaction, clamp};
@@ -37,14 +39,13 @@ impl Level {
     }
 }
 
-/// Where a finding points.
+/// Where a diagnostic points.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
-    /// A part of a text.
     Span(Span),
     /// A line of an artifact.
     Output {
-        /// The path of the artifact below the output folder.
+        /// The path of the artifact below the output directory.
         path: String,
         /// The line, counted from 1.
         line: usize,
@@ -52,107 +53,49 @@ pub enum Place {
     /// A whole file, or something without lines, by its name.
     Named(String),
     /// A running server that no file describes, with the syntax for suggestions about it.
-    Server { address: String, syntax: Syntax },
+    Server {
+        address: String,
+        syntax: Syntax,
+    },
 }
 
-/// Another place that helps to explain a finding.
+/// A secondary span, such as the other half of a contradiction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Related {
-    /// Where.
     pub span: Span,
-    /// What is there.
     pub label: String,
 }
 
-/// Whether a fix is certain.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Certainty {
-    /// There is only one right fix, and `check --fix` applies it. Servers that could start before behave the same.
-    Sure,
-    /// What was probably meant, or what most people choose. It may change what servers do, so it is only shown.
-    Guess,
-}
-
-/// A change of the spec. `spec::edits` turns it into a change of the text, in TOML or JSON.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Edit {
-    /// Replace a text.
-    Replace {
-        /// The text to replace.
-        span: Span,
-        /// The new text.
-        text: String,
-    },
-    /// Remove an entry of a table or an item of a list. If a list has no other items, its entry is removed too.
-    Remove {
-        /// The entry's key, or the item.
-        span: Span,
-    },
-    /// Add an entry to a table.
-    Insert {
-        /// The key after which it is added.
-        beside: Span,
-        /// Its key.
-        key: String,
-        /// Its value, as both TOML and JSON write it.
-        value: String,
-    },
-}
-
-impl Edit {
-    /// The place of the change.
-    pub const fn span(&self) -> Span {
-        match self {
-            Edit::Replace { span, .. } | Edit::Remove { span } | Edit::Insert { beside: span, .. } => *span,
-        }
-    }
-}
-
-/// A change of the spec that fixes a finding.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fix {
-    /// The edits, which belong together.
-    pub edits: Vec<Edit>,
-    /// Whether it is certain.
-    pub certainty: Certainty,
-}
-
-/// A problem in a spec.
+/// A problem in a file or on a server, or a recommendation. Reports call it a finding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// The rule.
     pub rule: &'static Rule,
-    /// Its severity.
     pub level: Level,
     /// What is wrong, in one line, naming the thing as the user wrote it.
     pub title: String,
-    /// Where.
     pub place: Place,
     /// The affected nodes, as `deployment/node` or by address. Empty if it is only about a file.
     pub nodes: Vec<String>,
-    /// A few words about the place.
+    /// A few words that are printed under the span.
     pub label: Option<String>,
-    /// Other places that help to explain it.
     pub related: Vec<Related>,
-    /// What to do.
+    /// What to do. Several entries are alternatives.
     pub help: Vec<Help>,
     /// More information, such as what the server would do.
     pub notes: Vec<String>,
-    /// A change that fixes it.
     pub fix: Option<Fix>,
     /// The deployment or set that it belongs to, or `None` if it concerns the whole spec.
     pub owner: Option<Owner<String>>,
-    /// The rule and place of an error that causes it. As long as that error exists, this finding is not reported.
+    /// The rule and span of an error that causes it. As long as that error exists, this finding is not reported.
     pub cause: Option<(&'static Rule, Span)>,
 }
 
 impl Diagnostic {
-    /// A finding at a place in a text, with the default level of its code.
+    /// Starts with the rule's default level.
     pub fn new(rule: &'static Rule, span: Span, title: impl Into<String>) -> Self {
         Diagnostic::at(rule, Place::Span(span), title)
     }
 
-    /// A finding at any place.
     pub fn at(rule: &'static Rule, place: Place, title: impl Into<String>) -> Self {
         Diagnostic {
             rule,
@@ -184,21 +127,18 @@ impl Diagnostic {
         }
     }
 
-    /// Adds a few words about the place.
     #[must_use]
     pub fn label(mut self, text: impl Into<String>) -> Self {
         self.label = Some(text.into());
         self
     }
 
-    /// Adds another place.
     #[must_use]
     pub fn related(mut self, span: Span, label: impl Into<String>) -> Self {
         self.related.push(Related { span, label: label.into() });
         self
     }
 
-    /// Adds what to do.
     #[must_use]
     pub fn help(mut self, text: impl Into<Help>) -> Self {
         self.help.push(text.into());
@@ -227,33 +167,32 @@ impl Diagnostic {
         }
     }
 
-    /// Adds more information.
     #[must_use]
     pub fn note(mut self, text: impl Into<String>) -> Self {
         self.notes.push(text.into());
         self
     }
 
-    /// Adds a certain fix: a new text for a place.
+    /// Adds a replacement that `--fix` applies.
     #[must_use]
     pub fn fix(self, span: Span, replacement: impl Into<String>) -> Self {
         self.fix_by_edits(vec![Edit::Replace { span, text: replacement.into() }])
     }
 
-    /// Adds a certain fix: removes the entry with this key, or this item.
+    /// Adds a safe fix that removes the entry with this key, or this item.
     #[must_use]
     pub fn fix_by_removing(self, span: Span) -> Self {
         self.fix_by_edits(vec![Edit::Remove { span }])
     }
 
-    /// Adds a certain fix with several edits.
+    /// Adds a safe fix with several edits.
     #[must_use]
     pub fn fix_by_edits(mut self, edits: Vec<Edit>) -> Self {
         self.fix = Some(Fix { edits, certainty: Certainty::Sure });
         self
     }
 
-    /// Adds a fix that is only a guess: a new text for a place.
+    /// Adds a replacement that is shown, but not applied by `--fix`.
     #[must_use]
     pub fn guess(mut self, span: Span, replacement: impl Into<String>) -> Self {
         let edits = vec![Edit::Replace { span, text: replacement.into() }];
@@ -261,7 +200,7 @@ impl Diagnostic {
         self
     }
 
-    /// Suggests the right name of a key or a setting. The fix is certain if only `-` and `_` differ.
+    /// Suggests the right name of a key or a setting. The fix is safe if only `-` and `_` differ.
     #[must_use]
     pub fn meant(self, written: At<&str>, name: &str) -> Self {
         let finding = self.help(format!("did you mean `{name}`?"));
@@ -286,7 +225,7 @@ impl Diagnostic {
         self
     }
 
-    /// Its place, if that is in a text of the spec.
+    /// `None` if it does not point into a source file.
     pub fn span(&self) -> Option<Span> {
         match self.place {
             Place::Span(span) => Some(span),
@@ -294,40 +233,34 @@ impl Diagnostic {
         }
     }
 
-    /// Its place and all related places in the texts.
+    /// The primary span, then the related ones.
     pub fn spans(&self) -> impl Iterator<Item = Span> {
         self.span().into_iter().chain(self.related.iter().map(|related| related.span))
     }
 }
 
-/// A list of findings.
 #[derive(Debug, Clone, Default)]
 pub struct Diagnostics {
     list: Vec<Diagnostic>,
 }
 
 impl Diagnostics {
-    /// Adds a finding.
     pub fn push(&mut self, finding: Diagnostic) {
         self.list.push(finding);
     }
 
-    /// Adds all of another list.
     pub fn append(&mut self, mut other: Diagnostics) {
         self.list.append(&mut other.list);
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// The number of findings.
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether any is an error.
     pub fn has_errors(&self) -> bool {
         self.list.iter().any(|finding| finding.level == Level::Error)
     }
@@ -342,7 +275,7 @@ impl Diagnostics {
         self.list.retain_mut(keep);
     }
 
-    /// Sorts by place, and removes duplicates.
+    /// Sorts by location, and removes duplicates.
     pub fn sort(&mut self) {
         self.list.sort_by(|a, b| {
             (&a.place, a.level, a.rule, &a.title).cmp(&(&b.place, b.level, b.rule, &b.title))

@@ -1,4 +1,4 @@
-//! Hides secrets: at their places in the texts, and as words in messages.
+//! Hides secrets: by span in source excerpts, and by value in messages.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ pub(crate) const MASK: &str = "•••";
 
 /// The shortest secret, in bytes, that is also hidden in messages. Shorter ones would match ordinary words, and rules
 /// should not quote secrets anyway.
-const SHORTEST_WORD: usize = 6;
+const MIN_SECRET_BYTES: usize = 6;
 
 /// The secrets of one report.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Redaction {
 }
 
 impl Redaction {
-    /// Reads the secrets from their places in the texts.
+    /// Reads the secrets at these spans.
     pub(crate) fn new(sources: &Sources, redact: &[Span]) -> Self {
         let mut redaction = Redaction::default();
         for span in redact {
@@ -37,8 +37,8 @@ impl Redaction {
                 redaction.places.entry(span.source).or_default().push(inner);
             }
         }
-        for places in redaction.places.values_mut() {
-            *places = merge(std::mem::take(places));
+        for ranges in redaction.places.values_mut() {
+            *ranges = merge(std::mem::take(ranges));
         }
         // The longest first: a secret may begin with another one.
         redaction.words.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
@@ -46,7 +46,7 @@ impl Redaction {
         redaction
     }
 
-    /// The places in one text, sorted, without empty or overlapping ones.
+    /// The secret ranges of one file, sorted, without empty or overlapping ones.
     pub(crate) fn places(&self, id: SourceId) -> &[Range<usize>] {
         self.places.get(&id).map_or(&[], Vec::as_slice)
     }
@@ -67,19 +67,19 @@ impl Redaction {
         text
     }
 
-    /// The text at a place, with all secrets hidden.
+    /// The text of a span, with all secrets hidden.
     pub(crate) fn slice(&self, sources: &Sources, span: Span) -> String {
         let source = sources.get(span.source);
         let range = clamp(source, span);
         let mut out = String::new();
         let mut from = range.start;
-        for place in self.places(span.source) {
-            if place.end <= from || place.start >= range.end {
+        for secret in self.places(span.source) {
+            if secret.end <= from || secret.start >= range.end {
                 continue;
             }
-            out.push_str(&source.text[from..place.start.max(from)]);
+            out.push_str(&source.text[from..secret.start.max(from)]);
             out.push_str(MASK);
-            from = place.end.min(range.end);
+            from = secret.end.min(range.end);
         }
         out.push_str(&source.text[from..range.end]);
         out
@@ -91,7 +91,7 @@ impl Redaction {
         let decoded = decoded(literal);
         for text in [Some(inner), decoded.as_deref()].into_iter().flatten() {
             let words = text.lines().map(str::trim).chain([text]);
-            self.words.extend(words.filter(|word| word.len() >= SHORTEST_WORD).map(str::to_owned));
+            self.words.extend(words.filter(|word| word.len() >= MIN_SECRET_BYTES).map(str::to_owned));
         }
     }
 }
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn overlapping_places_are_merged() {
+    fn overlapping_ranges_are_merged() {
         assert_eq!(merge(vec![5..9, 1..3, 2..6, 12..13]), [1..9, 12..13]);
     }
 

@@ -1,19 +1,17 @@
-//! The texts a spec is made of, and places in them. Nothing here knows what the texts mean.
+//! Source files, and spans in them.
 
 use std::fmt;
 
 use super::Syntax;
 
-/// One text (a layer of a spec), by its place in [`Sources`].
+/// The index of a file in [`Sources`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SourceId(u16);
 
-/// A range of bytes in one text.
+/// A range of bytes in one file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Span {
-    /// The text.
     pub source: SourceId,
-    /// First byte.
     pub start: u32,
     /// One past the last byte.
     pub end: u32,
@@ -31,7 +29,7 @@ impl Span {
         Span { end: self.start, ..self }
     }
 
-    /// The smallest span that holds both; `self` when they are in different texts.
+    /// The smallest span that holds both; `self` when they are in different files.
     #[must_use]
     pub fn to(self, other: Span) -> Span {
         if self.source == other.source {
@@ -42,27 +40,22 @@ impl Span {
     }
 }
 
-/// A value and the place it was written at.
+/// A value with the span where it was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct At<T> {
-    /// The value.
     pub value: T,
-    /// Where it stands.
     pub span: Span,
 }
 
 impl<T> At<T> {
-    /// Pairs a value with its place.
     pub const fn new(value: T, span: Span) -> Self {
         At { value, span }
     }
 
-    /// The same place with another value.
     pub fn map<U>(self, f: impl FnOnce(T) -> U) -> At<U> {
         At { value: f(self.value), span: self.span }
     }
 
-    /// Borrows the value.
     pub const fn as_ref(&self) -> At<&T> {
         At { value: &self.value, span: self.span }
     }
@@ -76,7 +69,7 @@ impl<T> std::ops::Deref for At<T> {
     }
 }
 
-/// The bounds of a value are those of the value, wherever it stands.
+/// Lets `#[validate(range(…))]` see the inner value.
 impl<T: validator::ValidateRange<T>> validator::ValidateRange<T> for At<T> {
     fn greater_than(&self, max: T) -> Option<bool> {
         self.value.greater_than(max)
@@ -96,18 +89,15 @@ impl<T: serde::Serialize> serde::Serialize for At<T> {
 /// A line and a column, both counted from 1; columns count characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LineColumn {
-    /// The line.
     pub line: usize,
-    /// The column.
     pub column: usize,
 }
 
-/// One text with the name that people know it by.
+/// An input file in memory.
 #[derive(Clone)]
 pub struct Source {
     /// The path as it was given or as it follows from `extends`; `<stdin>` for standard input.
     pub name: String,
-    /// The whole text.
     pub text: String,
     /// The syntax for suggestions about this file.
     pub syntax: Syntax,
@@ -115,7 +105,7 @@ pub struct Source {
 }
 
 impl fmt::Debug for Source {
-    /// Without the text: somebody may have written a secret into it.
+    /// Without the text: it may contain a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Source({:?}, {} bytes)", self.name, self.text.len())
     }
@@ -153,21 +143,20 @@ impl Source {
     }
 }
 
-/// All texts of one run. The largest text is 4 GiB, the largest number of texts 65,535.
+/// The files of one compilation: at most 65,535, of up to 4 GiB each.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
     sources: Vec<Source>,
 }
 
 impl Sources {
-    /// Adds a text.
     pub fn add(&mut self, name: impl Into<String>, text: impl Into<String>) -> SourceId {
         let id = SourceId(u16::try_from(self.sources.len()).unwrap_or(u16::MAX));
         self.sources.push(Source::new(name.into(), text.into()));
         id
     }
 
-    /// The text behind an id that [`Sources::add`] gave.
+    /// Panics if `id` is from another `Sources`.
     pub fn get(&self, id: SourceId) -> &Source {
         &self.sources[id.0 as usize]
     }
@@ -192,12 +181,11 @@ impl Sources {
             .map_or(Syntax::Spec, |source| source.syntax)
     }
 
-    /// The span of a byte range of one text.
     pub fn span(id: SourceId, range: std::ops::Range<usize>) -> Span {
         Span { source: id, start: offset(range.start), end: offset(range.end) }
     }
 
-    /// What is written at a place.
+    /// Empty if the span is out of range.
     pub fn slice(&self, span: Span) -> &str {
         self.get(span.source).text.get(span.range()).unwrap_or("")
     }
@@ -208,29 +196,26 @@ impl Sources {
         &source.text[source.line_range(source.line_column(span.start).line)]
     }
 
-    /// Where a span begins, as `file:line:column` prints.
+    /// Where a span begins.
     pub fn locate(&self, span: Span) -> Location<'_> {
         let source = self.get(span.source);
         Location { file: &source.name, at: source.line_column(span.start) }
     }
 
-    /// Every text in the order it was added.
+    /// Every file in the order it was added.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Source> {
         self.sources.iter()
     }
 
-    /// Every text with its id.
     pub fn with_ids(&self) -> impl Iterator<Item = (SourceId, &Source)> {
         (0..).map(SourceId).zip(&self.sources)
     }
 }
 
-/// A place as people read it.
+/// Displays as `file:line:column`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Location<'a> {
-    /// The name of the text.
     pub file: &'a str,
-    /// Line and column in it.
     pub at: LineColumn,
 }
 
@@ -249,15 +234,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_count_lines_and_characters_from_one() {
+    fn positions_count_lines_and_characters_from_one() {
         let mut sources = Sources::default();
         let id = sources.add("a.toml", "x = 1\nä = \"ö\"\n");
-        let place = |needle: &str| {
+        let position = |needle: &str| {
             let start = sources.get(id).text.find(needle).unwrap();
             sources.locate(Sources::span(id, start..start + needle.len())).to_string()
         };
-        assert_eq!(place("x"), "a.toml:1:1");
-        assert_eq!(place("\"ö"), "a.toml:2:5");
+        assert_eq!(position("x"), "a.toml:1:1");
+        assert_eq!(position("\"ö"), "a.toml:2:5");
     }
 
     #[test]
@@ -270,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_text_has_a_place() {
+    fn the_end_of_a_file_has_a_position() {
         let mut sources = Sources::default();
         let id = sources.add("a.toml", "");
         assert_eq!(sources.locate(Sources::span(id, 0..0)).to_string(), "a.toml:1:1");

@@ -1,19 +1,18 @@
-//! Checks the configuration of servers that exist already, with the rules for specs: the file becomes the tables that a
-//! spec would have for it.
+//! Checks a redis.conf, sentinel.conf, ACL file or memcached configuration. The file is converted to a spec in memory,
+//! and the rules that only need settings run on that.
 
 use super::{Compiled, compile_layers};
 use crate::check::conf::{ConfReader, LineProblem, LineVerdict, judge_conf};
 use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Place, SourceId, Span, Syntax, builtin};
 use crate::import::{self, Files, Kind, Secrets};
 use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, supported};
-use crate::servers::text::conf::write_directive;
 use crate::servers::value::FileProblem;
 use crate::spec::{Date, Layers};
 
-/// Checks the files of one server, for a version or for the newest one that starts with them. If none does, the one with
+/// Checks the files of one server, for a version or for the newest one that accepts them. If none does, the one with
 /// the fewest errors counts.
-pub fn check_existing(files: &Files, wanted: Option<Release>, today: Date) -> Compiled {
-    if let Some(release) = wanted.or(files.release) {
+pub fn check_existing(files: &Files, requested: Option<Release>, today: Date) -> Compiled {
+    if let Some(release) = requested.or(files.release) {
         return Compiled {
             existing: Some(format!("checked for {release}")),
             ..compile(files, release, today)
@@ -31,23 +30,21 @@ pub fn check_existing(files: &Files, wanted: Option<Release>, today: Date) -> Co
     let releases = engines.iter().flat_map(minors);
     let mut best: Option<(usize, Compiled)> = None;
     // Why newer versions do not start.
-    let mut newest = None;
+    let mut newest_error = None;
     for (engine, versions) in releases {
         let release = Release { engine, versions };
         let mut compiled = compile(files, release, today);
         let errors = compiled.findings.iter().filter(|finding| !finding.rule.is_lint()).count();
-        if newest.is_none() {
+        if newest_error.is_none() {
             let error = compiled.findings.iter().find(|finding| !finding.rule.is_lint());
-            newest = error.map(|error| format!("; {release} does not: {}", error.title));
+            newest_error = error.map(|error| format!("; {release} does not: {}", error.title));
         }
         if best.as_ref().is_none_or(|(fewest, _)| errors < *fewest) {
             compiled.existing = Some(if errors == 0 {
-                {
-                    let why = newest.as_deref().unwrap_or_default();
-                    format!("checked for {release}, the newest version that starts with it{why}")
-                }
+                let reason = newest_error.as_deref().unwrap_or_default();
+                format!("checked for {release}, the newest version that accepts this file{reason}")
             } else {
-                format!("checked for {release}: no version starts with it")
+                format!("checked for {release}: no supported version accepts this file")
             });
             best = Some((errors, compiled));
         }
@@ -89,51 +86,55 @@ pub(super) fn compile(files: &Files, Release { engine, versions }: Release, toda
     let mut compiled = compile_layers(layers, Diagnostics::default(), None, today, |_| ());
     compiled.passwords = secrets.places;
     let findings = std::mem::take(&mut compiled.findings);
-    compiled.findings = findings.into_iter().filter_map(|finding| for_file(finding, files)).collect();
-    let refused = problems
+    compiled.findings = findings.into_iter().filter_map(|finding| restrict_to_file(finding, files)).collect();
+    let rejected = problems
         .into_iter()
         .map(|(span, problem)| Diagnostic::new(builtin::SYNTAX, span, problem.to_string()));
-    compiled.findings.extend(refused);
-    let reader = if files.kind == Kind::Sentinel { ConfReader::Sentinel } else { ConfReader::Server };
+    compiled.findings.extend(rejected);
     if matches!(files.kind, Kind::Server | Kind::Sentinel) {
-        for (id, doc) in &files.docs {
-            let errors = compiled.findings.iter().filter(|finding| !finding.rule.is_lint());
-            let spans = errors.filter_map(Diagnostic::span);
-            let reported: Vec<Span> = spans.filter(|span| span.source == *id).collect();
-            let verdict = judge_conf(doc, &target, reader);
-            let is_new = |line: &&LineVerdict| {
-                let place = doc.lines()[line.line - 1].content;
-                !reported.iter().any(|other| place.start <= other.start && other.start < place.end)
-            };
-            let refused = verdict.lines.iter().filter(is_new);
-            let refused: Vec<Diagnostic> = refused.filter_map(|line| refusal(*id, line, files)).collect();
-            compiled.findings.extend(refused);
-            if verdict.combinations.contains(&FileProblem::UsersAndAclFile) {
-                let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
-                let place = Place::Named(files.sources.get(*id).name.clone());
-                compiled.findings.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, place, title));
-            }
-        }
+        report_rejected_lines(files, &target, &mut compiled.findings);
     }
     // A user can only be declared once (6.x takes the last line; measured on 7.0.15).
     if versions.first >= Version::new(7, 0, 0) {
-        let twice = files.users_declared_twice().map(|(span, name)| {
+        let duplicates = files.users_declared_twice().map(|(span, name)| {
             Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))
         });
-        compiled.findings.extend(twice);
+        compiled.findings.extend(duplicates);
     }
-    compiled.findings.extend(files.missing.iter().map(|(span, why)| {
-        let title = format!("cannot check the settings that this line includes: {why}");
+    compiled.findings.extend(files.missing.iter().map(|(span, reason)| {
+        let title = format!("cannot check the settings that this line includes: {reason}");
         Diagnostic::new(crate::check::rules::unseen_include::RULE, *span, title)
     }));
     compiled.findings.sort();
     compiled
 }
 
-/// The finding for a line that the server refuses.
-fn refusal(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Diagnostic> {
+/// Adds the lines that a server rejects and that have no error yet, such as those that a later line overrides.
+fn report_rejected_lines(files: &Files, target: &Target, findings: &mut Diagnostics) {
+    let reader = if files.kind == Kind::Sentinel { ConfReader::Sentinel } else { ConfReader::Server };
+    for (id, doc) in &files.docs {
+        let errors = findings.iter().filter(|finding| !finding.rule.is_lint());
+        let spans = errors.filter_map(Diagnostic::span);
+        let reported: Vec<Span> = spans.filter(|span| span.source == *id).collect();
+        let verdict = judge_conf(doc, target, reader);
+        let is_new = |line: &&LineVerdict| {
+            let content = doc.lines()[line.line - 1].content;
+            !reported.iter().any(|other| content.start <= other.start && other.start < content.end)
+        };
+        let rejected = verdict.lines.iter().filter(is_new);
+        let rejected: Vec<Diagnostic> = rejected.filter_map(|line| diagnose_line(*id, line, files)).collect();
+        findings.extend(rejected);
+        if verdict.combinations.contains(&FileProblem::UsersAndAclFile) {
+            let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
+            let place = Place::Named(files.sources.get(*id).name.clone());
+            findings.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, place, title));
+        }
+    }
+}
+
+fn diagnose_line(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Diagnostic> {
     let problem = line.problem.as_ref()?;
-    let code = match problem {
+    let rule = match problem {
         LineProblem::Syntax(_) => builtin::SYNTAX,
         LineProblem::UnknownDirective(_) => builtin::UNKNOWN_DIRECTIVE,
         LineProblem::User(_) | LineProblem::Rule(_) => builtin::INVALID_ACL,
@@ -142,21 +143,21 @@ fn refusal(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Diagno
     let span = Span { source, start: line.span.start, end: line.span.end };
     let mut words = files.sources.slice(span).split_whitespace();
     let name = match (words.next().unwrap_or_default(), words.next()) {
-        ("sentinel", Some(own)) => format!("sentinel {own}"),
+        ("sentinel", Some(subcommand)) => format!("sentinel {subcommand}"),
         (name, _) => name.trim_start_matches('-').to_owned(),
     };
     let title = match problem {
         LineProblem::Refused(reason) => format!("wrong value for `{name}`: {reason}"),
         _ => problem.to_string(),
     };
-    Some(Diagnostic::new(code, span, title))
+    Some(Diagnostic::new(rule, span, title))
 }
 
-/// Lines of the redis.conf that older versions came with. Nobody wrote them on purpose.
-const SHIPPED: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
+/// Lines of the redis.conf that older versions came with. They are not worth a warning.
+const STOCK_LINES: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
-/// A finding in the words of configuration files. `None` if one file cannot answer the rule.
-fn for_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
+/// Drops a diagnostic, or the parts of it, that are about the generated spec rather than the file.
+fn restrict_to_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
     if finding.rule.needs != Needs::Settings {
         return None;
     }
@@ -165,10 +166,10 @@ fn for_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
         return None;
     }
     let line = finding.span().map(|span| files.sources.line(span));
-    if finding.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| SHIPPED.contains(&line)) {
+    if finding.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| STOCK_LINES.contains(&line)) {
         return None;
     }
-    // What the spec around the settings says is not in the file.
+    // Generated keys have empty spans.
     let is_real = |span: Span| span.start < span.end;
     finding.related.retain(|related| is_real(related.span));
     if !finding.span().is_some_and(is_real) {
@@ -177,36 +178,4 @@ fn for_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
     }
     finding.fix = None;
     Some(finding)
-}
-
-/// The settings in a text, `hz = 10`, as lines of a configuration file: `hz 10`.
-pub fn as_directives(text: &str) -> String {
-    let parts = text.split('`').enumerate().map(|(at, part)| {
-        if at % 2 == 0 { Some(part.to_owned()) } else { as_directive(part).or_else(|| Some(part.to_owned())) }
-    });
-    parts.flatten().collect::<Vec<_>>().join("`").replace(" under `config`", "")
-}
-
-fn as_directive(text: &str) -> Option<String> {
-    let table: toml::Table = text.parse().ok()?;
-    let (name, value) = table.iter().next()?;
-    let value = match value {
-        toml::Value::Boolean(flag) => if *flag { "yes" } else { "no" }.to_owned(),
-        toml::Value::String(text) => text.clone(),
-        toml::Value::Integer(number) => number.to_string(),
-        _ => return None,
-    };
-    write_directive(name, &[value]).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::as_directives;
-
-    #[test]
-    fn help_is_in_the_syntax_of_the_file() {
-        let help = "write `tcp-keepalive = 300`, the default, or `logfile = \"\"` under `config`";
-        assert_eq!(as_directives(help), "write `tcp-keepalive 300`, the default, or `logfile \"\"`");
-        assert_eq!(as_directives("did you mean `hz`?"), "did you mean `hz`?");
-    }
 }

@@ -1,5 +1,5 @@
-//! All steps from the path of a spec to a checked model: load, decode, lower, check, apply lint levels, sort the
-//! findings. The caller reads the files.
+//! Each command's steps in order, starting with [`compile`]: load, decode, lower, check, apply lint levels. Nothing here
+//! parses arguments or prints.
 
 pub(crate) mod compare;
 pub(crate) mod drift;
@@ -25,27 +25,27 @@ use crate::spec::{self, Date, Layers, ReadText, Spec, secrets};
 /// The result of compiling a spec.
 #[derive(Debug, Default)]
 pub struct Compiled {
-    /// Its texts.
+    /// The files that the diagnostics point into.
     pub sources: Sources,
-    /// What is wrong with it, in the order of the text. Each cause appears once.
+    /// What is wrong with it, in source order. Each cause appears once.
     pub findings: Diagnostics,
     /// The model, as far as it could be resolved.
     pub model: Option<Model>,
-    /// Whether the main text could not be read.
+    /// Whether the main file could not be read.
     pub unreadable: bool,
     /// If this is the configuration of an existing server: the version that it was checked for.
     pub existing: Option<String>,
-    /// The places of passwords in the configuration of an existing server.
+    /// The spans of passwords in the configuration of an existing server.
     pub passwords: Vec<Span>,
 }
 
 impl Compiled {
-    /// The model, if there are no hard errors.
+    /// The model, if there are no errors other than lints.
     pub fn checked(&self) -> Option<Checked<Model>> {
         Checked::new(self.model.clone()?, &self.findings)
     }
 
-    /// Takes the model out, without a copy, if there are no hard errors.
+    /// Takes the model out, without a copy, if there are no errors other than lints.
     pub fn take_checked(&mut self) -> Option<Checked<Model>> {
         Checked::new(self.model.take()?, &self.findings)
     }
@@ -66,7 +66,7 @@ impl Compiled {
         is_empty || self.findings.iter().any(|finding| missing.contains(&finding.rule))
     }
 
-    /// Renders own templates in memory, without secrets, and adds their errors to the findings.
+    /// Renders custom templates in memory, without secrets, and adds their errors to the findings.
     pub fn try_templates(&mut self) {
         if self.model.as_ref().is_none_or(|model| model.own.is_empty()) {
             return;
@@ -75,23 +75,22 @@ impl Compiled {
         let Err(errors) = render::emit(&checked, &render::RenderOptions::default()) else { return };
         let mut findings = std::mem::take(&mut self.findings);
         findings.append(template_findings(&errors));
-        self.findings = one_cause_once(findings);
+        self.findings = merge_duplicates(findings);
     }
 
-    /// All places in the texts that may be secret and must not be shown. Empty for a spec without findings, which shows
-    /// no text.
+    /// The spans that reports must redact. Empty if there are no diagnostics, because then no source is shown.
     pub fn secrets(&self) -> Vec<Span> {
         self.secrets_beside(&Diagnostics::default())
     }
 
     /// The same as [`Compiled::secrets`], with those from additional findings.
-    pub fn secrets_beside(&self, more: &Diagnostics) -> Vec<Span> {
-        if self.findings.is_empty() && more.is_empty() {
+    pub fn secrets_beside(&self, extra: &Diagnostics) -> Vec<Span> {
+        if self.findings.is_empty() && extra.is_empty() {
             return Vec::new();
         }
         let secret =
             |finding: &Diagnostic| finding.span().filter(|_| finding.rule == builtin::LITERAL_SECRET);
-        let mut spans: Vec<Span> = self.findings.iter().chain(more.iter()).filter_map(secret).collect();
+        let mut spans: Vec<Span> = self.findings.iter().chain(extra.iter()).filter_map(secret).collect();
         spans.extend(&self.passwords);
         let templates = self.model.as_ref().map_or(&[][..], |model| &model.own.folder.files);
         let syntax_errors = self.findings.iter().filter(|finding| finding.rule == builtin::SYNTAX);
@@ -110,10 +109,10 @@ impl Compiled {
     }
 }
 
-/// The findings for errors in own templates and artifacts. Each cause appears once.
+/// The findings for errors in custom templates and artifacts. Each cause appears once.
 pub fn template_findings(errors: &[RenderError]) -> Diagnostics {
     let findings = errors.iter().filter_map(|error| Some(error.finding()?.clone().of(&error.deployment)));
-    one_cause_once(findings.collect())
+    merge_duplicates(findings.collect())
 }
 
 /// Compiles the spec at `path`; `today` decides which lint levels have expired.
@@ -157,7 +156,7 @@ fn compile_layers(
     }
     Compiled {
         sources: layers.sources,
-        findings: one_cause_once(findings),
+        findings: merge_duplicates(findings),
         model,
         unreadable: layers.unreadable,
         existing: None,
@@ -165,21 +164,21 @@ fn compile_layers(
     }
 }
 
-/// Sorts findings by place. An error in a profile is found in every deployment that uses it; these become one finding
+/// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one finding
 /// that names them.
-fn one_cause_once(mut findings: Diagnostics) -> Diagnostics {
+fn merge_duplicates(mut findings: Diagnostics) -> Diagnostics {
     findings.sort();
     let mut kept: Vec<Diagnostic> = Vec::new();
     let mut seen: BTreeMap<(&'static Rule, Place), usize> = BTreeMap::new();
-    let mut others: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
+    let mut other_owners: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
     for finding in findings {
         let key = (finding.rule, finding.place.clone());
-        let named = !matches!(finding.place, Place::Named(_));
-        match seen.get(&key).filter(|_| named) {
+        let has_position = !matches!(finding.place, Place::Named(_));
+        match seen.get(&key).filter(|_| has_position) {
             Some(first) if finding.owner.is_some() && kept[*first].owner != finding.owner => {
-                others.entry(*first).or_default().extend(finding.owner);
+                other_owners.entry(*first).or_default().extend(finding.owner);
             }
-            // Several keys can be missing at one place. Any other repetition has the same cause.
+            // Several keys can be missing at one span. Any other repetition has the same cause.
             Some(first) if finding.rule == builtin::MISSING_KEY && kept[*first].title != finding.title => {
                 kept.push(finding);
             }
@@ -190,12 +189,12 @@ fn one_cause_once(mut findings: Diagnostics) -> Diagnostics {
             }
         }
     }
-    for (at, mut deployments) in others {
+    for (index, mut deployments) in other_owners {
         deployments.sort();
         deployments.dedup();
         let names: Vec<&str> = deployments.iter().map(|owner| owner.name().as_str()).collect();
         let note = format!("the same holds for {}", crate::diagnostic::listed(&names));
-        kept[at].notes.push(note);
+        kept[index].notes.push(note);
     }
     kept.into_iter().collect()
 }
@@ -264,8 +263,8 @@ mod tests {
     fn findings_of_several_deployments_at_one_place_are_merged() {
         let span = compile_example("format = 1\n", &[]).findings.iter().find_map(Diagnostic::span).unwrap();
         let of = |title: &str| Diagnostic::new(builtin::INVALID_FIELD, span, title);
-        assert_eq!(one_cause_once([of("a"), of("b")].into_iter().collect()).len(), 1);
-        let both = one_cause_once([of("a"), of("b").of("s")].into_iter().collect());
+        assert_eq!(merge_duplicates([of("a"), of("b")].into_iter().collect()).len(), 1);
+        let both = merge_duplicates([of("a"), of("b").of("s")].into_iter().collect());
         assert_eq!(both.iter().map(|finding| finding.notes.len()).collect::<Vec<_>>(), [1]);
     }
 
@@ -273,12 +272,12 @@ mod tests {
     fn passwords_under_misspelled_names_and_in_unused_profiles_are_not_shown() {
         let head = "format = 1\nname = \"m\"\n[hosts]\nh1 = { address = \"127.0.0.1\" }\n\
                     [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"h1\"]\n";
-        for more in [
+        for extra in [
             "requirepass = \"hunter2\"\n",
             "config.requirpass = \"hunter2\"\n",
             "[profiles.u.config]\nrequirepass = \"hunter2\"\n",
         ] {
-            let compiled = compile_example(&format!("{head}{more}"), &[]);
+            let compiled = compile_example(&format!("{head}{extra}"), &[]);
             let secrets = compiled.secrets();
             let options = Options { color: false, redact: &secrets };
             let text = report::human::render(&compiled.findings, &compiled.sources, &options);

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::change::{Action, Change, Diff, Subject, UpgradeDiagnostics};
-use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, Syntax, listed};
 use crate::import::{Files, Kind, PLACES};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
-use crate::pipeline::existing::as_directives;
 use crate::pipeline::fix::{Outcome, diagnostic_key, is_template};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported};
 use crate::spec::parse::{is_json, root_key_occurrences};
@@ -171,8 +170,8 @@ pub fn only_in_files(diff: &mut Diff<'_>, files: &[Files]) {
         for change in &mut node.changes {
             // The span points into the generated spec, not into the user's file.
             change.span = None;
-            if let Some(Action::ByHand(text)) = &mut change.action {
-                *text = as_directives(text);
+            if let Some(Action::Edit(_, syntax)) = &mut change.action {
+                *syntax = Syntax::RedisConf;
             }
         }
     }

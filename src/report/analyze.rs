@@ -53,7 +53,7 @@ impl<'a> Report<'a> {
             .map(|help| super::help::render(help, syntax))
             .collect::<Vec<_>>()
             .join("; ");
-        let is_about_setting = diagnostic.help.iter().any(|help| !help.suggestions.is_empty())
+        let is_about_setting = diagnostic.help.iter().any(|help| help.suggestion.is_some())
             || diagnostic.span() != node.declared.map(|declared| declared.declared().span);
         match self.file_and_line(diagnostic) {
             Some((file, line)) if is_about_setting => format!("{help} ({file}:{line})"),

@@ -142,6 +142,7 @@ fn cost(change: &Change) -> String {
         (_, Some(Action::AfterCheck { .. })) => "restart, check first".to_owned(),
         (_, Some(Action::Restart)) => "restart".to_owned(),
         (_, Some(Action::ByHand(text))) => text.clone(),
+        (_, Some(Action::Edit(help, syntax))) => crate::report::help::render(help, *syntax),
     }
 }
 

@@ -1,39 +1,48 @@
 //! Prints help, with its suggestions in the syntax of the input.
 
-use crate::diagnostic::{Help, Literal, Suggestion, Syntax};
+use crate::diagnostic::{Help, Literal, Suggestion, Syntax, listed};
 use crate::servers::catalog::memcached::{self, Spelling};
 use crate::servers::text::conf::write_directive;
 
 pub(crate) fn render(help: &Help, syntax: Syntax) -> String {
-    if help.suggestions.is_empty() {
-        return help.text.clone();
-    }
-    let settings: Vec<String> =
-        help.suggestions.iter().map(|suggestion| format!("`{}`", setting(suggestion, syntax))).collect();
-    format!("{}: {}", help.text, settings.join(" and "))
+    let Some(suggestion) = &help.suggestion else { return help.text.clone() };
+    let lines = setting(suggestion, syntax);
+    format!("{}: {}", help.text, listed(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
 }
 
-fn setting(suggestion: &Suggestion, syntax: Syntax) -> String {
-    match suggestion {
-        Suggestion::Set { name, value } => assignment(name, value, syntax),
-        Suggestion::SetSentinel { name, value, .. } if syntax == Syntax::Spec => format!("{name} = {value}"),
-        Suggestion::SetSentinel { primary, name, value } => format!("sentinel {name} {primary} {value}"),
+/// The lines or flags to write.
+fn setting(suggestion: &Suggestion, syntax: Syntax) -> Vec<String> {
+    match (suggestion, syntax) {
+        (Suggestion::Set { name, value }, Syntax::Spec) => vec![format!("{name} = {}", value.to_toml())],
+        (Suggestion::Set { name, value }, Syntax::RedisConf) => arguments(value)
+            .iter()
+            .map(|args| write_directive(name, args).unwrap_or_else(|_| name.clone()))
+            .collect(),
+        (Suggestion::Set { name, value }, Syntax::MemcachedFlags) => {
+            arguments(value).concat().iter().map(|value| memcached_flag(name, value)).collect()
+        }
+        (Suggestion::SetSentinel { name, value, .. }, Syntax::Spec) => vec![format!("{name} = {value}")],
+        (Suggestion::SetSentinel { primary, name, value }, _) => {
+            vec![format!("sentinel {name} {primary} {value}")]
+        }
     }
 }
 
-fn assignment(name: &str, value: &Literal, syntax: Syntax) -> String {
+/// The arguments of each line.
+fn arguments(value: &Literal) -> Vec<Vec<String>> {
     let argument = match value {
         Literal::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
         Literal::Integer(number) => number.to_string(),
         Literal::Text(text) => text.clone(),
+        Literal::Lines(lines) => return lines.clone(),
     };
-    match syntax {
-        Syntax::Spec => format!("{name} = {}", value.to_toml()),
-        Syntax::RedisConf => write_directive(name, &[argument]).unwrap_or_else(|_| name.to_owned()),
-        Syntax::MemcachedFlags => match memcached::option(name).map(|option| option.spelling) {
-            Some(Spelling::Flag { short, .. }) => format!("-{short} {argument}"),
-            _ => format!("-o {name}={argument}"),
-        },
+    vec![vec![argument]]
+}
+
+fn memcached_flag(name: &str, value: &str) -> String {
+    match memcached::option(name).map(|option| option.spelling) {
+        Some(Spelling::Flag { short, .. }) => format!("-{short} {value}"),
+        _ => format!("-o {name}={value}"),
     }
 }
 
@@ -57,8 +66,16 @@ mod tests {
             (Suggestion::set("conn-limit", 9), "conn-limit = 9", Syntax::MemcachedFlags, "-c 9"),
             (Suggestion::set("hashpower", 20), "hashpower = 20", Syntax::MemcachedFlags, "-o hashpower=20"),
         ] {
-            assert_eq!(setting(&suggestion, Syntax::Spec), in_spec);
-            assert_eq!(setting(&suggestion, syntax), in_file);
+            assert_eq!(setting(&suggestion, Syntax::Spec), [in_spec]);
+            assert_eq!(setting(&suggestion, syntax), [in_file]);
         }
+    }
+
+    #[test]
+    fn a_list_becomes_several_directives() {
+        let lines = [["3600", "1"], ["60", "9"]].map(|line| line.map(String::from).to_vec());
+        let help = Help::new("to keep it", Suggestion::set("save", Literal::Lines(lines.to_vec())));
+        assert_eq!(render(&help, Syntax::Spec), r#"to keep it: `save = ["3600 1", "60 9"]`"#);
+        assert_eq!(render(&help, Syntax::RedisConf), "to keep it: `save 3600 1` and `save 60 9`");
     }
 }

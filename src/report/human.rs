@@ -239,7 +239,7 @@ impl<'a> DiagnosticPrinter<'a> {
 /// edit only removes something or adds brackets, any help is enough.
 fn is_in_help(edit: &Edit, diagnostic: &Diagnostic) -> bool {
     match edit {
-        _ if diagnostic.help.iter().any(|help| !help.suggestions.is_empty()) => true,
+        _ if diagnostic.help.iter().any(|help| help.suggestion.is_some()) => true,
         Edit::Replace { text, .. } => {
             let adds_bracket = matches!(text.as_str(), "[" | "]") && !diagnostic.help.is_empty();
             let word = format!("`{}`", text.trim().trim_matches('"'));

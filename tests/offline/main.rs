@@ -16,6 +16,7 @@ mod examples;
 mod fix;
 mod generated_cli;
 mod hostile;
+mod layers;
 mod messages;
 mod observed_values;
 mod one_token;

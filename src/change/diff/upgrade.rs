@@ -1,5 +1,6 @@
 //! Changes that come with another engine or version: defaults, ACL categories, and compatibility of data files.
 
+use crate::diagnostic::{Help, Literal, Suggestion, Syntax};
 use crate::live::State;
 use crate::model::{AnyNode, User, users};
 use crate::servers::catalog::{
@@ -108,29 +109,27 @@ pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &
     let line = keep_default(&name, target(old_node), target(new_node));
     // Some old values are not safe.
     let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
-    let action = line.map(|line| Action::ByHand(format!("to keep it: `{line}`")));
+    let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
     Change { subject: Subject::Default(name), class: Class::Changed, action, note: None, ..change }
 }
 
 /// The line for `config` that sets the old default. There is none for values that follow from others, and for settings that
 /// some patch releases lack.
-fn keep_default(name: &str, old: &Target, new: &Target) -> Option<String> {
+fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
     let value = |target: &Target| {
         let directive = directive(target, name)?;
         directive.at(target.versions.first)?;
         Defaults::of(*target, target.versions).get(directive)
     };
     let old = value(old).filter(|old| value(new).is_some_and(|new| *old != new))?;
-    let lines =
-        old.to_lines().into_iter().map(|words| String::from_utf8_lossy(&words.join(&b' ')).into_owned());
-    let lines: Vec<String> = lines.collect();
-    let value = match (old, lines.as_slice()) {
-        (Value::Bool(on), _) => on.to_string(),
-        (Value::Integer(number), _) => number.to_string(),
-        (_, [line]) => serde_json::Value::from(line.as_str()).to_string(),
-        _ => serde_json::Value::from(lines).to_string(),
+    let decode =
+        |args: &Vec<Vec<u8>>| args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
+    let value = match old {
+        Value::Bool(on) => Literal::Bool(*on),
+        Value::Integer(number) => Literal::Integer(*number),
+        _ => Literal::Lines(old.to_lines().iter().map(decode).collect()),
     };
-    Some(format!("{name} = {value}"))
+    Some(Suggestion::set(name, value))
 }
 
 /// The users whose rules stay the same.
@@ -240,8 +239,10 @@ mod tests {
         let [old, new] = models.each_ref().map(|model| Rendered { model, files: &[] });
         let mut lines = String::new();
         for change in diff(old, new).nodes.into_iter().flat_map(|node| node.changes) {
-            if let (Subject::Default(_), Some(Action::ByHand(text))) = (&change.subject, &change.action) {
-                writeln!(lines, "{}", text.split('`').nth(1).unwrap()).unwrap();
+            if let Some(Action::Edit(help, _)) = change.action
+                && let Some(Suggestion::Set { name, value }) = help.suggestion
+            {
+                writeln!(lines, "{name} = {}", value.to_toml()).unwrap();
             }
         }
         lines

@@ -4,7 +4,7 @@
 use super::config::{ConfigContext, ConfigKind};
 use super::resolve::{ResolvedName, unverified_name};
 use super::{memcached_option, sentinel_setting, user_line};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Level, Span, builtin};
+use crate::diagnostic::{At, Diagnostic, Diagnostics, Level, Span, Syntax, builtin};
 use crate::model::settings::Assigned;
 use crate::servers::catalog::{Directive, Facts, Kind, Repeat, Special, Unit, Version};
 use crate::servers::value::{
@@ -178,11 +178,14 @@ impl<'a> RawSetting<'a> {
     pub(super) fn report_placeholder(&self, findings: &mut Diagnostics) -> bool {
         let Some(text) = placeholder(&self.node.value) else { return false };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
+        let help = if self.context.sources.syntax(Some(self.node.span)) == Syntax::Spec {
+            "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
+        } else {
+            "fill it in before the server reads the file"
+        };
         findings.push(
             Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.node.span, title)
-                .help(
-                    "write the value; use layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets",
-                )
+                .help(help)
                 .note("the server would use the placeholder itself as the value")
                 .of(self.context.owner),
         );

@@ -83,11 +83,12 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
             Some(Action::Commands(_)) => Some("live"),
             Some(Action::AfterCheck { commands, .. }) if !commands.is_empty() => Some("live"),
             Some(Action::AfterCheck { .. } | Action::Restart) => Some("restart"),
-            Some(Action::ByHand(_)) => Some("by-hand"),
+            Some(Action::ByHand(_) | Action::Edit(..)) => Some("by-hand"),
             None => None,
         },
         risk: risk(change).map(str::to_owned),
         note: change.note.clone().or_else(|| match &change.action {
+            Some(Action::Edit(help, syntax)) => Some(crate::report::help::render(help, *syntax)),
             Some(Action::ByHand(text)) => Some(text.clone()),
             _ => None,
         }),

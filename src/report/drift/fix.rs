@@ -36,6 +36,9 @@ impl DriftFix {
         let or_restart = |reason| vec![FixStep::Text(format!("{reason}; or {}", restart(report, nodes)))];
         let (kind, steps) = match difference.action.as_ref()? {
             Action::ByHand(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
+            Action::Edit(help, syntax) => {
+                ("by-hand", vec![FixStep::Text(crate::report::help::render(help, *syntax))])
+            }
             Action::Restart => ("restart", vec![FixStep::Text(restart(report, nodes))]),
             Action::Commands(commands) => match lines(report, nodes, commands) {
                 Ok(lines) => ("command", vec![FixStep::Commands(lines)]),

@@ -107,7 +107,7 @@ fn memory_is_unused_after_a_week() {
     let today = Date { year: 2026, month: 1, day: 1 };
     let diagnostic = &analyze(&nodes, None, today)[0].nodes[0].diagnostics[0];
     assert_eq!(diagnostic.rule.name, "unused-memory");
-    assert_eq!(diagnostic.help[0].suggestions, [Suggestion::set("maxmemory", "256mb")]);
+    assert_eq!(diagnostic.help[0].suggestion, Some(Suggestion::set("maxmemory", "256mb")));
 }
 
 /// Sends a command to memcached for each number, which replaces `#`.
