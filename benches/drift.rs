@@ -1,5 +1,5 @@
-//! `cachewright drift` of 64 real servers beside a floor: one process that asks the same servers the same questions through
-//! the redis crate alone. On loopback, and with a round trip of 20 ms put between. Interleaved, median of nine.
+//! `cachewright drift` of 64 real servers against a baseline that sends the same requests with the redis crate
+//! alone, on loopback and with 20 ms of added latency. Interleaved, median of nine.
 //! docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench drift                      # redis-server of the PATH
@@ -21,7 +21,6 @@ use cachewright::live::Question;
 use cachewright::model::hidden;
 use cachewright::servers::catalog::{Build, Engine, Modules, Target};
 
-/// The number of servers.
 const SERVERS: u16 = 64;
 /// The number of runs; the median counts.
 const ROUNDS: usize = 9;
@@ -32,41 +31,41 @@ fn main() {
     match args.first().map(String::as_str) {
         // cargo test builds benches and runs them with this.
         Some("--test") => {}
-        Some("--floor") => floor(&args[1..]),
-        _ => all(),
+        Some("--floor") => baseline(&args[1..]),
+        _ => run_all(),
     }
 }
 
-fn all() {
+fn run_all() {
     let server = std::env::var("SERVER").unwrap_or_else(|_| "redis-server".to_owned());
     let version = std::env::var("VERSION").unwrap_or_else(|_| "7.0".to_owned());
-    let folder = tempfile::Builder::new().prefix("cachewright-bench-").tempdir().unwrap();
-    let first = free_row();
-    let spec = folder.path().join("fleet.toml");
-    fs::write(&spec, text(first, &version, folder.path())).unwrap();
-    let _fleet = start(&server, &spec, folder.path());
+    let dir = tempfile::Builder::new().prefix("cachewright-bench-").tempdir().unwrap();
+    let first = free_port_range();
+    let spec = dir.path().join("fleet.toml");
+    fs::write(&spec, text(first, &version, dir.path())).unwrap();
+    let _fleet = start(&server, &spec, dir.path());
     wait(first);
     println!("{:<10} {:>8} {:>8} {:>6} {:>12}", "between", "floor", "drift", "ratio", "CPU a node");
     report("loopback", &version, first, &[], &spec);
-    let (near, via) = delay(first);
-    report("20 ms", &version, near, &via, &spec);
+    let (proxy_port, via) = delay(first);
+    report("20 ms", &version, proxy_port, &via, &spec);
     println!("\nTimes in ms of {SERVERS} servers, median of {ROUNDS}; CPU of the whole process in ms.");
 }
 
-/// A row of free ports below the range that the system uses for outgoing connections.
-fn free_row() -> u16 {
+/// Consecutive free ports below the range that the system uses for outgoing connections.
+fn free_port_range() -> u16 {
     let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
     (20_000..30_000).step_by(100).find(|first| (*first..first + SERVERS).all(|port| is_free(&port))).unwrap()
 }
 
-fn text(first: u16, version: &str, folder: &Path) -> String {
+fn text(first: u16, version: &str, dir: &Path) -> String {
     let hosts = vec!["\"a\""; usize::from(SERVERS)].join(", ");
     format!(
         "format = 1\nname = \"bench\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [redis.fleet]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = {first}\n\
          build = {{ tls = false, defrag = false, systemd = false }}\ndata-dir = \"{}\"\n\
          [redis.fleet.config]\nmaxmemory = \"64mb\"\nmaxclients = 100\n",
-        folder.join("data").display()
+        dir.join("data").display()
     )
 }
 
@@ -83,17 +82,17 @@ impl Drop for Fleet {
 }
 
 /// Renders the spec and starts every server with its file.
-fn start(server: &str, spec: &Path, folder: &Path) -> Fleet {
-    let out = folder.join("out");
+fn start(server: &str, spec: &Path, dir: &Path) -> Fleet {
+    let out = dir.join("out");
     let rendered =
-        program().arg("render").arg(spec).arg("-o").arg(&out).stderr(Stdio::null()).status().unwrap();
+        cachewright().arg("render").arg(spec).arg("-o").arg(&out).stderr(Stdio::null()).status().unwrap();
     assert!(rendered.success(), "{} is not rendered", spec.display());
     let mut children = Vec::new();
     for node in fs::read_dir(out.join("fleet")).unwrap() {
         let conf = node.unwrap().path().join("redis.conf");
         let Ok(text) = fs::read_to_string(&conf) else { continue };
-        let dir = text.lines().find_map(|line| line.strip_prefix("dir ")).unwrap();
-        fs::create_dir_all(dir.trim_matches('"')).unwrap();
+        let dir_path = text.lines().find_map(|line| line.strip_prefix("dir ")).unwrap();
+        fs::create_dir_all(dir_path.trim_matches('"')).unwrap();
         children.push(Command::new(server).arg(conf).stdout(Stdio::null()).spawn().unwrap());
     }
     Fleet(children)
@@ -109,28 +108,28 @@ fn wait(first: u16) {
     }
 }
 
-fn program() -> Command {
+fn cachewright() -> Command {
     Command::new(env!("CARGO_BIN_EXE_cachewright"))
 }
 
 /// Runs both in turn and prints a line. `first` is the first port for the baseline.
 fn report(between: &str, version: &str, first: u16, via: &[String], spec: &Path) {
-    let (mut floors, mut drifts, mut cpu) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut baselines, mut drifts, mut cpu) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        floors.push(timed(command.arg("--floor").arg(first.to_string()).arg(version)).0);
-        let mut command = program();
+        baselines.push(timed(command.arg("--floor").arg(first.to_string()).arg(version)).0);
+        let mut command = cachewright();
         command.arg("drift").arg(spec).args(via.iter().flat_map(|via| ["--via", via]));
-        let (took, used) = timed(&mut command);
-        drifts.push(took);
+        let (elapsed, used) = timed(&mut command);
+        drifts.push(elapsed);
         cpu.push(used);
     }
-    let (floor, drift) = (median(floors), median(drifts));
+    let (baseline, drift) = (median(baselines), median(drifts));
     println!(
         "{between:<10} {:>8.1} {:>8.1} {:>6.2} {:>12.2}",
-        ms(floor),
+        ms(baseline),
         ms(drift),
-        ms(drift) / ms(floor),
+        ms(drift) / ms(baseline),
         ms(median(cpu)) / f64::from(SERVERS)
     );
 }
@@ -146,17 +145,17 @@ fn median(mut times: Vec<Duration>) -> Duration {
 
 /// The run time and CPU time of a command that must succeed.
 fn timed(command: &mut Command) -> (Duration, Duration) {
-    let before = children();
-    let begun = Instant::now();
+    let before = child_cpu_time();
+    let started = Instant::now();
     let status = command.stdout(Stdio::null()).stderr(Stdio::null()).status().unwrap();
-    let took = begun.elapsed();
+    let elapsed = started.elapsed();
     assert!(status.success(), "{command:?}: {status}");
-    (took, children().saturating_sub(before))
+    (elapsed, child_cpu_time().saturating_sub(before))
 }
 
 /// The CPU time of all finished children: fields 16 and 17 of /proc/self/stat, in hundredths of a second (`USER_HZ`
 /// is 100 on every Linux).
-fn children() -> Duration {
+fn child_cpu_time() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").unwrap();
     let fields: Vec<&str> = stat.rsplit_once(')').unwrap().1.split_whitespace().collect();
     let ticks: u64 = fields[13].parse::<u64>().unwrap() + fields[14].parse::<u64>().unwrap();
@@ -165,32 +164,32 @@ fn children() -> Duration {
 
 /// Puts a delaying proxy before every server. Returns the first port of the proxies, and the arguments for drift.
 fn delay(first: u16) -> (u16, Vec<String>) {
-    let near = free_row_above(first);
+    let proxy_port = free_port_range_above(first);
     let mut via = Vec::new();
-    for at in 0..SERVERS {
-        let listener = TcpListener::bind(("127.0.0.1", near + at)).unwrap();
-        let far = first + at;
+    for index in 0..SERVERS {
+        let listener = TcpListener::bind(("127.0.0.1", proxy_port + index)).unwrap();
+        let server_port = first + index;
         thread::spawn(move || {
             while let Ok((client, _)) = listener.accept() {
-                thread::spawn(move || delayed(client, far));
+                thread::spawn(move || delayed(client, server_port));
             }
         });
         let mut line = String::new();
-        let _ = write!(line, "127.0.0.1:{far}=127.0.0.1:{}", near + at);
+        let _ = write!(line, "127.0.0.1:{server_port}=127.0.0.1:{}", proxy_port + index);
         via.push(line);
     }
-    (near, via)
+    (proxy_port, via)
 }
 
-fn free_row_above(first: u16) -> u16 {
+fn free_port_range_above(first: u16) -> u16 {
     let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
     let rows = (first + SERVERS..31_000).step_by(100);
     rows.into_iter().find(|row| (*row..row + SERVERS).all(|port| is_free(&port))).unwrap()
 }
 
 /// A proxy cannot delay the round trip for connecting, so this delay is added before the first byte.
-fn delayed(client: TcpStream, far: u16) {
-    let Ok(server) = TcpStream::connect(("127.0.0.1", far)) else { return };
+fn delayed(client: TcpStream, server_port: u16) {
+    let Ok(server) = TcpStream::connect(("127.0.0.1", server_port)) else { return };
     let (back_in, back_out) = (server.try_clone().unwrap(), client.try_clone().unwrap());
     thread::spawn(move || pump(back_in, back_out));
     thread::sleep(2 * ONE_WAY);
@@ -219,21 +218,21 @@ fn pump(mut from: TcpStream, mut to: TcpStream) {
     let _ = sender.join();
 }
 
-/// The questions of drift for a server outside a cluster.
-fn questions(version: &str) -> Vec<Question> {
+/// The requests that drift sends for a server outside a cluster.
+fn requests(version: &str) -> Vec<Question> {
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let target = Target::new(Engine::Redis, version.parse().unwrap(), build);
-    let mut questions = vec![Question::Info, Question::Users, Question::Settings];
-    questions.extend(hidden(&target).into_iter().map(Question::Setting));
-    questions
+    let mut requests = vec![Question::Info, Question::Users, Question::Settings];
+    requests.extend(hidden(&target).into_iter().map(Question::Setting));
+    requests
 }
 
-/// Asks every server through the redis crate alone, all side by side, and throws the answers away.
-fn floor(args: &[String]) {
+/// Queries all servers in parallel with the redis crate, and discards the replies.
+fn baseline(args: &[String]) {
     let first: u16 = args[0].parse().unwrap();
     let mut pipeline = redis::pipe();
-    for question in questions(&args[1]) {
-        let words = question.words();
+    for request in requests(&args[1]) {
+        let words = request.words();
         pipeline.cmd(&words[0]).arg(&words[1..]);
     }
     thread::scope(|scope| {

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use support::fleet::{cluster_nodes, join};
-use support::running::Running;
+use support::running::RunningServer;
 use support::servers::{Engine, Servers};
 
 const WORKLOADS: [&str; 9] = [
@@ -71,9 +71,9 @@ fn rows(workload: &str) -> String {
     let mut rows =
         format!("| {workload} | true | {} |\n", truth.map(|rate| format!("{rate:.1}")).join(" | "));
     for (name, prediction) in predictions {
-        let errors = [0, 1, 2, 3, 4].map(|at| {
-            let rate = prediction["estimates"][at]["hitRate"].as_f64();
-            rate.map(|rate| format!("{:+.1}", rate - truth[at])).unwrap_or_default()
+        let errors = [0, 1, 2, 3, 4].map(|index| {
+            let rate = prediction["estimates"][index]["hitRate"].as_f64();
+            rate.map(|rate| format!("{:+.1}", rate - truth[index])).unwrap_or_default()
         });
         writeln!(
             rows,
@@ -86,7 +86,7 @@ fn rows(workload: &str) -> String {
     rows
 }
 
-fn predict(nodes: &[Running], seconds: u64) -> Value {
+fn predict(nodes: &[RunningServer], seconds: u64) -> Value {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
     command.args(["analyze", "--format=json", &format!("--for={seconds}s")]);
     command.args(nodes.iter().map(|node| format!("--url={}", node.socket())));
@@ -94,8 +94,8 @@ fn predict(nodes: &[Running], seconds: u64) -> Value {
 }
 
 /// Sends the same reads to all caches, and returns their hit rates after the warm-up.
-fn load(workload: &str, caches: &[Vec<Running>; 6]) -> [f64; 6] {
-    let connect = |node: &Running| BufReader::new(TcpStream::connect(node.socket()).unwrap());
+fn load(workload: &str, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
+    let connect = |node: &RunningServer| BufReader::new(TcpStream::connect(node.socket()).unwrap());
     let mut connections = caches.each_ref().map(|nodes| nodes.iter().map(connect).collect::<Vec<_>>());
     // Enough reads that keys survive about 40 seconds.
     let per_tick = match workload {
@@ -146,7 +146,7 @@ fn slot(key: u32) -> usize {
 
 /// Reads keys as a cache-aside client does, and returns the number of hits.
 fn read(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &str) -> u32 {
-    let mut ask = |commands: Vec<String>| -> Vec<String> {
+    let mut query = |commands: Vec<String>| -> Vec<String> {
         node.get_mut().write_all(commands.concat().as_bytes()).unwrap();
         node.lines()
             .take(commands.len())
@@ -154,15 +154,14 @@ fn read(node: &mut BufReader<TcpStream>, keys: &[u32], workload: &str) -> u32 {
             .inspect(|line| assert!(!line.starts_with('-'), "{line}"))
             .collect()
     };
-    let lengths = ask(keys
-        .iter()
-        .map(|key| format!("*2\r\n$6\r\nSTRLEN\r\n${}\r\n{key}\r\n", key.ilog10() + 1))
-        .collect());
+    let lengths = query(
+        keys.iter().map(|key| format!("*2\r\n$6\r\nSTRLEN\r\n${}\r\n{key}\r\n", key.ilog10() + 1)).collect(),
+    );
     let stores = keys.iter().zip(lengths).filter(|(_, length)| length == ":0").map(|(key, _)| {
         let size = if workload == "mixed sizes" { 40 << (key % 6) } else { 300 };
         let mut command = redis::cmd("SET");
         command.arg(key).arg("x".repeat(size)).arg((workload == "TTL").then_some(("EX", 50 + key % 40)));
         String::from_utf8(command.get_packed_command()).unwrap()
     });
-    (keys.len() - ask(stores.collect()).len()) as u32
+    (keys.len() - query(stores.collect()).len()) as u32
 }

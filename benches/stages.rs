@@ -16,9 +16,9 @@ use cachewright::spec::{self, ReadText};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
 
-struct One(String);
+struct SingleFile(String);
 
-impl ReadText for One {
+impl ReadText for SingleFile {
     fn read(&self, _: &Path) -> Result<String, String> {
         Ok(self.0.clone())
     }
@@ -27,13 +27,13 @@ impl ReadText for One {
 fn stages(criterion: &mut Criterion) {
     for (name, fleet) in [("plain", Fleet::Plain), ("mixed", Fleet::Mixed)] {
         for nodes in [100, 1000, 10_000] {
-            fleet_of(criterion, name, fleet, nodes);
+            bench_fleet(criterion, name, fleet, nodes);
         }
     }
 }
 
-fn fleet_of(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize) {
-    let reader = One(fleet.spec(nodes));
+fn bench_fleet(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize) {
+    let reader = SingleFile(fleet.spec(nodes));
     let path = Path::new("fleet.toml");
     let mut group = criterion.benchmark_group(name);
     group.sample_size(10).throughput(Throughput::Elements(u64::try_from(nodes).unwrap()));

@@ -20,7 +20,7 @@ use fleet::Fleet;
 
 /// The number of runs; the median counts.
 const ROUNDS: usize = 9;
-/// A folder on tmpfs.
+/// A directory on tmpfs.
 const TMPFS: &str = "/dev/shm";
 
 fn main() {
@@ -28,18 +28,18 @@ fn main() {
     match args.first().map(String::as_str) {
         // cargo test builds benches and runs them with this.
         Some("--test") => {}
-        Some("--floor") => floor(Path::new(&args[1]), Path::new(&args[2])),
-        Some("--look") => look(Path::new(&args[1]), Path::new(&args[2])),
+        Some("--floor") => baseline(Path::new(&args[1]), Path::new(&args[2])),
+        Some("--look") => read_baseline(Path::new(&args[1]), Path::new(&args[2])),
         _ => {
             let sizes: Vec<usize> = args.iter().filter_map(|arg| arg.parse().ok()).collect();
-            all(if sizes.is_empty() { &[100, 1000, 10_000] } else { &sizes });
+            run_all(if sizes.is_empty() { &[100, 1000, 10_000] } else { &sizes });
         }
     }
 }
 
-fn all(sizes: &[usize]) {
-    let folder = tempfile::Builder::new().prefix("cachewright-bench-").tempdir_in(TMPFS).unwrap();
-    small(folder.path());
+fn run_all(sizes: &[usize]) {
+    let dir = tempfile::Builder::new().prefix("cachewright-bench-").tempdir_in(TMPFS).unwrap();
+    small(dir.path());
     println!(
         "\n{:<6} {:>6} {:>6} {:>9} {:>8} {:>8} {:>8} {:>6} {:>8} {:>8} {:>6} {:>8} {:>6} {:>6}",
         "fleet",
@@ -59,7 +59,7 @@ fn all(sizes: &[usize]) {
     );
     for (name, fleet) in [("plain", Fleet::Plain), ("mixed", Fleet::Mixed)] {
         for nodes in sizes {
-            fleet_of(folder.path(), name, fleet, *nodes);
+            bench_fleet(dir.path(), name, fleet, *nodes);
         }
     }
     println!(
@@ -69,57 +69,57 @@ fn all(sizes: &[usize]) {
 }
 
 /// `check` for ten nodes, including the start of the process.
-fn small(folder: &Path) {
-    let spec = folder.join("ten.toml");
+fn small(dir: &Path) {
+    let spec = dir.join("ten.toml");
     fs::write(&spec, Fleet::Plain.spec(10)).unwrap();
-    let version = median((0..ROUNDS).map(|_| timed(program().arg("--version"))));
-    let check = median((0..ROUNDS).map(|_| timed(program().arg("check").arg(&spec))));
+    let version = median((0..ROUNDS).map(|_| timed(cachewright().arg("--version"))));
+    let check = median((0..ROUNDS).map(|_| timed(cachewright().arg("check").arg(&spec))));
     println!("check of 10 nodes: {} ms; --version: {} ms", ms(check), ms(version));
 }
 
-fn fleet_of(folder: &Path, name: &str, fleet: Fleet, nodes: usize) {
-    let spec = folder.join(format!("{name}-{nodes}.toml"));
+fn bench_fleet(dir: &Path, name: &str, fleet: Fleet, nodes: usize) {
+    let spec = dir.join(format!("{name}-{nodes}.toml"));
     fs::write(&spec, fleet.spec(nodes)).unwrap();
-    let out = folder.join("out");
+    let out = dir.join("out");
     let render = || {
-        let mut command = program();
+        let mut command = cachewright();
         command.arg("render").arg(&spec).arg("-o").arg(&out);
         command
     };
     timed(&mut render());
-    let packed = folder.join("packed");
+    let packed = dir.join("packed");
     let (files, bytes) = pack(&out, &packed);
-    let plain = folder.join("plain");
+    let plain = dir.join("plain");
     let mut times: [Vec<Duration>; 6] = Default::default();
     for _ in 0..ROUNDS {
         let _ = fs::remove_dir_all(&plain);
-        times[0].push(floored("--floor", &packed, &plain));
-        times[1].push(timed(program().arg("check").arg(&spec)));
+        times[0].push(run_baseline("--floor", &packed, &plain));
+        times[1].push(timed(cachewright().arg("check").arg(&spec)));
         fs::remove_dir_all(&out).unwrap();
         times[2].push(timed(&mut render()));
         times[3].push(timed(&mut render()));
         times[4].push(timed(render().arg("--check")));
-        times[5].push(floored("--look", &packed, &out));
+        times[5].push(run_baseline("--look", &packed, &out));
     }
     let peak_same = peak(&mut render());
     fs::remove_dir_all(&out).unwrap();
     let peak = peak(&mut render());
-    let [floor, check, write, same, compare, look] = times.map(median);
+    let [baseline, check, write, same, compare, read_baseline] = times.map(median);
     println!(
         "{name:<6} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_same:>6}",
         ms(check),
-        ms(floor),
+        ms(baseline),
         ms(write),
-        write.as_secs_f64() / floor.as_secs_f64(),
-        ms(look),
+        write.as_secs_f64() / baseline.as_secs_f64(),
+        ms(read_baseline),
         ms(same),
-        same.as_secs_f64() / look.as_secs_f64(),
+        same.as_secs_f64() / read_baseline.as_secs_f64(),
         ms(compare),
     );
     fs::remove_dir_all(&out).unwrap();
 }
 
-fn program() -> Command {
+fn cachewright() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cachewright"));
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command
@@ -127,11 +127,11 @@ fn program() -> Command {
 
 /// The run time of a command that must succeed.
 fn timed(command: &mut Command) -> Duration {
-    let begun = Instant::now();
+    let started = Instant::now();
     let status = command.status().unwrap();
-    let took = begun.elapsed();
+    let elapsed = started.elapsed();
     assert!(status.success(), "{command:?}");
-    took
+    elapsed
 }
 
 fn median(times: impl IntoIterator<Item = Duration>) -> Duration {
@@ -148,15 +148,15 @@ fn ms(time: Duration) -> String {
 fn peak(command: &mut Command) -> String {
     let mut child = command.spawn().unwrap();
     let status = PathBuf::from(format!("/proc/{}/status", child.id()));
-    let mut most = 0u64;
+    let mut peak_kb = 0u64;
     // The last value before the end, because memory grows until the manifest is written.
     while child.try_wait().unwrap().is_none() {
         let text = fs::read_to_string(&status).unwrap_or_default();
         let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));
         let kb = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok());
-        most = most.max(kb.unwrap_or(0));
+        peak_kb = peak_kb.max(kb.unwrap_or(0));
     }
-    format!("{:.1}", f64::from(u32::try_from(most).unwrap()) / 1000.0)
+    format!("{:.1}", f64::from(u32::try_from(peak_kb).unwrap()) / 1000.0)
 }
 
 /// Packs a rendering into one file: mode, path and content of each file. Returns the number of files and bytes.
@@ -164,15 +164,15 @@ fn pack(from: &Path, to: &Path) -> (usize, usize) {
     use std::os::unix::fs::MetadataExt;
 
     let (mut packed, mut files, mut bytes) = (Vec::new(), 0, 0);
-    let mut folders = vec![from.to_path_buf()];
-    while let Some(folder) = folders.pop() {
+    let mut dirs = vec![from.to_path_buf()];
+    while let Some(dir) = dirs.pop() {
         let mut entries: Vec<PathBuf> =
-            fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+            fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
         entries.sort();
         for path in entries {
             let metadata = fs::symlink_metadata(&path).unwrap();
             if metadata.is_dir() {
-                folders.push(path);
+                dirs.push(path);
                 continue;
             }
             let content = fs::read(&path).unwrap();
@@ -191,7 +191,7 @@ fn pack(from: &Path, to: &Path) -> (usize, usize) {
 }
 
 /// Runs one of the baselines in a separate process, and returns the time that it reports.
-fn floored(which: &str, packed: &Path, to: &Path) -> Duration {
+fn run_baseline(which: &str, packed: &Path, to: &Path) -> Duration {
     let mut command = Command::new(std::env::current_exe().unwrap());
     let output = command.arg(which).arg(packed).arg(to).output().unwrap();
     assert!(output.status.success());
@@ -199,49 +199,49 @@ fn floored(which: &str, packed: &Path, to: &Path) -> Duration {
     Duration::from_nanos(nanos)
 }
 
-/// Writes the packed files: folders, then files with their modes. Prints the time in nanoseconds, without reading the
+/// Writes the packed files: directories, then files with their modes. Prints the time in nanoseconds, without reading the
 /// packed file.
-fn floor(packed: &Path, to: &Path) {
+fn baseline(packed: &Path, to: &Path) {
     use std::io::Write as _;
     use std::os::unix::fs::OpenOptionsExt;
 
     let packed = fs::read(packed).unwrap();
-    let begun = Instant::now();
+    let started = Instant::now();
     fs::create_dir(to).unwrap();
     let mut last = PathBuf::new();
-    each(&packed, |path, content, mode| {
+    for_each_file(&packed, |path, content, mode| {
         let path = to.join(path);
-        let folder = path.parent().unwrap();
-        if folder != last {
-            fs::create_dir_all(folder).unwrap();
-            folder.clone_into(&mut last);
+        let dir = path.parent().unwrap();
+        if dir != last {
+            fs::create_dir_all(dir).unwrap();
+            dir.clone_into(&mut last);
         }
         let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&path).unwrap();
         file.write_all(content).unwrap();
     });
-    println!("{}", begun.elapsed().as_nanos());
+    println!("{}", started.elapsed().as_nanos());
 }
 
 /// Compares all packed files with the existing ones: opens each file, gets its mode, and reads it into one buffer.
 /// Prints the time in nanoseconds.
-fn look(packed: &Path, at: &Path) {
+fn read_baseline(packed: &Path, at: &Path) {
     use std::io::Read as _;
 
     let packed = fs::read(packed).unwrap();
     let longest = packed.len();
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut buffer = vec![0; longest];
-    each(&packed, |path, content, mode| {
+    for_each_file(&packed, |path, content, mode| {
         let mut file = fs::File::open(at.join(path)).unwrap();
         assert_eq!(file.metadata().unwrap().mode() & 0o7777, mode);
         let length = file.read(&mut buffer).unwrap();
         assert!(buffer[..length] == *content);
     });
-    println!("{}", begun.elapsed().as_nanos());
+    println!("{}", started.elapsed().as_nanos());
 }
 
 /// Every packed file: path, content, mode.
-fn each(packed: &[u8], mut take: impl FnMut(&Path, &[u8], u32)) {
+fn for_each_file(packed: &[u8], mut take: impl FnMut(&Path, &[u8], u32)) {
     let mut rest = packed;
     let number = |rest: &mut &[u8]| {
         let (number, after) = rest.split_at(4);

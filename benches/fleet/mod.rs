@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 /// Settings of every deployment.
 const SETTINGS: &str = include_str!("settings.toml");
 
-/// A fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fleet {
     /// One deployment of independent servers.
@@ -59,9 +58,9 @@ impl Spec {
     }
 
     /// A list with this number of hosts, used in turn.
-    fn deal(&self, from: usize, places: usize) -> String {
+    fn host_list(&self, from: usize, count: usize) -> String {
         let names: Vec<String> =
-            (from..from + places).map(|place| format!("\"{}\"", name(place % self.hosts))).collect();
+            (from..from + count).map(|index| format!("\"{}\"", name(index % self.hosts))).collect();
         names.join(", ")
     }
 
@@ -76,14 +75,14 @@ impl Spec {
 
     fn standalone(&mut self, deployment: &str, nodes: usize, port: usize) {
         self.head(&format!("redis.{deployment}"), "7.2", "standalone", port);
-        let hosts = self.deal(0, nodes);
+        let hosts = self.host_list(0, nodes);
         writeln!(self.text, "hosts = [{hosts}]").unwrap();
     }
 
     /// Shards of three nodes.
     fn cluster(&mut self, deployment: &str, nodes: usize, port: usize) {
         self.head(&format!("redis.{deployment}"), "7.2", "cluster", port);
-        let hosts = self.deal(0, self.hosts.min(nodes));
+        let hosts = self.host_list(0, self.hosts.min(nodes));
         let shards = (nodes / 3).clamp(3, 1000);
         writeln!(
             self.text,
@@ -95,7 +94,7 @@ impl Spec {
     }
 
     fn sentinels(&mut self) {
-        let hosts = self.deal(0, 3);
+        let hosts = self.host_list(0, 3);
         write!(
             self.text,
             "\n[sentinels.main]\nversion = \"7.2\"\nhosts = [{hosts}]\n\
@@ -108,7 +107,7 @@ impl Spec {
     fn watched(&mut self, number: usize) {
         let table = format!("redis.team-{number}");
         self.head(&table, "7.2", "sentinel", 20_000 + number);
-        let (primary, replicas) = (self.deal(3 * number, 1), self.deal(3 * number + 1, 2));
+        let (primary, replicas) = (self.host_list(3 * number, 1), self.host_list(3 * number + 1, 2));
         write!(
             self.text,
             "initial-primary = {primary}\nreplicas = [{replicas}]\n\
@@ -132,7 +131,7 @@ impl Spec {
     }
 
     fn memcached(&mut self, nodes: usize) {
-        let hosts = self.deal(0, nodes);
+        let hosts = self.host_list(0, nodes);
         write!(
             self.text,
             "\n[memcached.fragments]\nversion = \"1.6\"\nhosts = [{hosts}]\nport = 11211\n\

@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::process::Output;
 
-use crate::support::cli::{program, transcript};
+use crate::support::cli::{cachewright, transcript};
 
 fn run(args: &[&str]) -> Output {
-    program().args(args).output().unwrap()
+    cachewright().args(args).output().unwrap()
 }
 
 macro_rules! snapshots {
@@ -26,16 +26,16 @@ snapshots! {
     a_secret: ["catalog", "requirepass", "--version", "7.4"];
     derived: ["catalog", "port"];
     clamped: ["catalog", "hz", "--engine", "redis"];
-    of_sentinel: ["catalog", "down-after-milliseconds", "--engine", "redis"];
-    of_sentinel_renamed: ["catalog", "sentinel master-reboot-down-after-period"];
+    a_sentinel_directive: ["catalog", "down-after-milliseconds", "--engine", "redis"];
+    a_renamed_sentinel_directive: ["catalog", "sentinel master-reboot-down-after-period"];
     an_option_by_its_letter: ["catalog", "-m"];
     an_option_that_changed: ["catalog", "slab_chunk_max"];
     a_category: ["catalog", "@dangerous", "--engine", "redis", "--version", "6.2"];
     a_subcommand: ["catalog", "config|get"];
     a_rule: ["catalog", "%R~"];
     a_part_of_a_name: ["catalog", "maxmem"];
-    a_slip: ["catalog", "maxmemmory"];
-    nothing_like_it: ["catalog", "qqqqqqqq"];
+    a_typo: ["catalog", "maxmemmory"];
+    no_similar_name: ["catalog", "qqqqqqqq"];
     not_in_this_version: ["catalog", "io-threads-do-reads", "--engine", "valkey", "--version", "9.1"];
     no_such_version: ["catalog", "--engine", "redis", "--version", "5.0"];
     all_of_redis_6_0: ["catalog", "--engine", "redis", "--version", "6.0"];

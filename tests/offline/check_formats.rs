@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::cli::{BINARY, combined, program};
+use crate::support::cli::{BINARY, cachewright, combined};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -15,14 +15,14 @@ const LAYER: &str = "format = 1\nname = \"shop\"\n[redis.s]\nversion = \"7.2\"\n
 const SPEC: &str =
     "extends = [\"base.toml\"]\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nhosts = [\"a\"]\n";
 
-fn check(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
-    let mut command = program();
-    let output = command.arg("check").args(arguments).current_dir(folder).output().unwrap();
+fn check(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
+    let mut command = cachewright();
+    let output = command.arg("check").args(arguments).current_dir(dir).output().unwrap();
     (output.status.code(), combined(&output))
 }
 
 #[test]
-fn folders_can_contain_layers() {
+fn dirs_can_contain_layers() {
     let specs = ["examples/shop/base.toml", "examples/shop/production.toml", "examples/shop/staging.toml"];
     let (code, printed) = check(Path::new(ROOT), &specs);
     assert_eq!(code, Some(0), "{printed}");
@@ -34,13 +34,12 @@ fn folders_can_contain_layers() {
 
 #[test]
 fn a_mistake_in_a_shared_layer_is_reported_in_every_format() {
-    let folder = TempDir::new().unwrap();
+    let dir = TempDir::new().unwrap();
     for (name, text) in [("base.toml", LAYER), ("one.toml", SPEC), ("two.toml", SPEC)] {
-        std::fs::write(folder.path().join(name), text).unwrap();
+        std::fs::write(dir.path().join(name), text).unwrap();
     }
     let run = |format: &str| {
-        let (code, printed) =
-            check(folder.path(), &["base.toml", "one.toml", "two.toml", "--format", format]);
+        let (code, printed) = check(dir.path(), &["base.toml", "one.toml", "two.toml", "--format", format]);
         assert_eq!(code, Some(1), "{printed}");
         assert!(!printed.contains("c4n4ry") && !printed.contains('\u{1b}'), "{format}: {printed}");
         printed
@@ -196,7 +195,7 @@ fn sarif_shape() -> Value {
     }})
 }
 
-/// Like pre-commit, installs the program and runs `entry` with the configured `args`.
+/// Like pre-commit, installs the binary and runs `entry` with the configured `args`.
 #[test]
 fn the_hook_for_pre_commit_works() {
     let text = std::fs::read_to_string(Path::new(ROOT).join(".pre-commit-hooks.yaml")).unwrap();
@@ -205,6 +204,6 @@ fn the_hook_for_pre_commit_works() {
     assert_eq!((&hook["language"], &hook["pass_filenames"]), (&json!("rust"), &json!(false)));
     let mut words = hook["entry"].as_str().unwrap().split(' ');
     assert_eq!(words.next(), Path::new(BINARY).file_name().unwrap().to_str());
-    let status = program().args(words).arg("examples/shop/production.toml").current_dir(ROOT).status();
+    let status = cachewright().args(words).arg("examples/shop/production.toml").current_dir(ROOT).status();
     assert!(status.unwrap().success());
 }

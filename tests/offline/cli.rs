@@ -1,4 +1,4 @@
-//! The program on the command line: exit codes, streams, files, and text that must never appear.
+//! The binary on the command line: exit codes, streams, files, and text that must never appear.
 
 use std::ffi::OsStr;
 use std::io::{Read, Write};
@@ -7,39 +7,39 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::support::cli::{Run, finish, program};
+use crate::support::cli::{Run, cachewright, capture};
 use crate::support::files::{repo_path, tree};
 
-const SOUND: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
+const VALID: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
                      topology = \"standalone\"\nhosts = [\"a\"]\n";
 const CANARY: &str = "c4n4ry-b1rd";
 
 fn run<A: AsRef<OsStr>>(args: &[A]) -> Run {
-    finish(program().args(args))
+    capture(cachewright().args(args))
 }
 
-/// A folder with one spec.
-fn folder(spec: &str) -> (TempDir, PathBuf) {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("spec.toml");
+/// A directory with one spec.
+fn spec_dir(spec: &str) -> (TempDir, PathBuf) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("spec.toml");
     std::fs::write(&path, spec).unwrap();
-    (folder, path)
+    (dir, path)
 }
 
 #[test]
 fn exit_codes_say_what_happened() {
-    let (_keep, sound) = folder(SOUND);
-    let (_keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
-    let (_keep, doubtful) = folder(&format!("{SOUND}config = {{ slave-serve-stale-data = true }}\n"));
-    let check = |specs: &[&Path]| finish(program().arg("check").args(specs)).code;
-    assert_eq!(check(&[&sound]), Some(0));
+    let (_dir, valid) = spec_dir(VALID);
+    let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
+    let (_dir, with_warning) = spec_dir(&format!("{VALID}config = {{ slave-serve-stale-data = true }}\n"));
+    let check = |specs: &[&Path]| capture(cachewright().arg("check").args(specs)).code;
+    assert_eq!(check(&[&valid]), Some(0));
     assert_eq!(check(&[&wrong]), Some(1));
-    assert_eq!(check(&[&doubtful]), Some(0));
-    assert_eq!(finish(program().args(["check", "--deny", "warnings"]).arg(&doubtful)).code, Some(1));
-    assert_eq!(finish(program().args(["check", "--deny", "warnings"]).arg(&sound)).code, Some(0));
+    assert_eq!(check(&[&with_warning]), Some(0));
+    assert_eq!(capture(cachewright().args(["check", "--deny", "warnings"]).arg(&with_warning)).code, Some(1));
+    assert_eq!(capture(cachewright().args(["check", "--deny", "warnings"]).arg(&valid)).code, Some(0));
     assert_eq!(check(&[Path::new("/nowhere/at-all.toml")]), Some(2));
-    assert_eq!(check(&[&sound, &wrong, Path::new("/nowhere/at-all.toml")]), Some(2));
-    assert_eq!(check(&[&sound, &wrong]), Some(1));
+    assert_eq!(check(&[&valid, &wrong, Path::new("/nowhere/at-all.toml")]), Some(2));
+    assert_eq!(check(&[&valid, &wrong]), Some(1));
     for args in
         [&["check"][..], &["chekc"], &["check", "--format", "xml", "x"], &[], &["explain", "no-such-rule"]]
     {
@@ -50,22 +50,22 @@ fn exit_codes_say_what_happened() {
 
 #[test]
 fn files_that_are_not_specs_are_recognized() {
-    let (keep, path) = folder("");
-    let folder = run(&["check", keep.path().to_str().unwrap()]);
-    assert_eq!(folder.code, Some(2));
-    assert!(folder.out.contains("directory"), "{}", folder.out);
+    let (temp, path) = spec_dir("");
+    let dir = run(&["check", temp.path().to_str().unwrap()]);
+    assert_eq!(dir.code, Some(2));
+    assert!(dir.out.contains("directory"), "{}", dir.out);
     std::fs::write(&path, b"name = \"\xff\"\n").unwrap();
-    let bytes = finish(program().arg("check").arg(&path));
+    let bytes = capture(cachewright().arg("check").arg(&path));
     assert_eq!(bytes.code, Some(2));
     assert!(bytes.out.contains("not UTF-8") && bytes.out.contains("byte 8"), "{}", bytes.out);
     std::fs::write(&path, b"").unwrap();
-    assert_eq!(finish(program().arg("check").arg(&path)).code, Some(1), "nothing read is never clean");
+    assert_eq!(capture(cachewright().arg("check").arg(&path)).code, Some(1), "nothing read is never clean");
 }
 
 #[test]
 fn a_hyphen_is_standard_input() {
     let checked = |text: &str| {
-        let mut child = program()
+        let mut child = cachewright()
             .args(["check", "-"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -76,23 +76,23 @@ fn a_hyphen_is_standard_input() {
         let output = child.wait_with_output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
-    assert_eq!(checked(SOUND).0, Some(0));
-    let (code, out) = checked(&SOUND.replace("hosts = [\"a\"]", "hosts = [\"b\"]"));
+    assert_eq!(checked(VALID).0, Some(0));
+    let (code, out) = checked(&VALID.replace("hosts = [\"a\"]", "hosts = [\"b\"]"));
     assert_eq!(code, Some(1));
     assert!(out.contains("<stdin>:8"), "{out}");
 }
 
 #[test]
 fn json_is_one_document_for_all_specs() {
-    let (_keep, sound) = folder(SOUND);
-    let (_keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
+    let (_dir, valid) = spec_dir(VALID);
+    let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
     let document = |specs: &[&Path]| -> serde_json::Value {
-        let run = finish(program().args(["check", "--format", "json"]).args(specs));
+        let run = capture(cachewright().args(["check", "--format", "json"]).args(specs));
         assert!(run.err.is_empty(), "{}", run.err);
         serde_json::from_str(&run.out).unwrap()
     };
-    assert_eq!(document(&[&sound])["findings"].as_array().unwrap().len(), 0);
-    let both = document(&[&wrong, &sound, Path::new("/nowhere.toml")]);
+    assert_eq!(document(&[&valid])["findings"].as_array().unwrap().len(), 0);
+    let both = document(&[&wrong, &valid, Path::new("/nowhere.toml")]);
     assert_eq!(both["format"], "cachewright.findings");
     let findings = both["findings"].as_array().unwrap();
     assert_eq!(findings[0]["rule"], "unsupported-version");
@@ -103,25 +103,25 @@ fn json_is_one_document_for_all_specs() {
 
 #[test]
 fn rendering_twice_gives_the_same_bytes() {
-    let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     for (out, example) in [("shop", "examples/shop/production.toml"), ("local", "examples/local/local.toml")]
     {
-        let trees = folders.each_ref().map(|folder| {
-            let run = finish(
-                program().arg("render").arg(repo_path(example)).arg("-o").arg(folder.path().join(out)),
+        let trees = dirs.each_ref().map(|dir| {
+            let run = capture(
+                cachewright().arg("render").arg(repo_path(example)).arg("-o").arg(dir.path().join(out)),
             );
             assert_eq!(run.code, Some(0), "{}", run.err);
-            tree(&folder.path().join(out))
+            tree(&dir.path().join(out))
         });
         assert!(trees[0].len() > 3 && trees[0] == trees[1]);
         assert!(trees[0].keys().all(|path| path.extension().is_none_or(|extension| extension != "tmp")));
         for (path, bytes) in &trees[0] {
-            let one = finish(program().arg("render").arg(repo_path(example)).arg(path));
+            let one = capture(cachewright().arg("render").arg(repo_path(example)).arg(path));
             assert!(one.code == Some(0) && one.out.as_bytes() == bytes, "{}: {}", path.display(), one.err);
         }
     }
-    let near = finish(
-        program().arg("render").arg(repo_path("examples/minimal.toml")).arg("sessions/cache-1/redis.cnf"),
+    let near = capture(
+        cachewright().arg("render").arg(repo_path("examples/minimal.toml")).arg("sessions/cache-1/redis.cnf"),
     );
     assert_eq!(near.code, Some(2));
     assert!(near.err.contains("did you mean `sessions/cache-1/redis.conf`?"), "{}", near.err);
@@ -129,25 +129,25 @@ fn rendering_twice_gives_the_same_bytes() {
 
 #[test]
 fn output_is_complete_or_not_written() {
-    let (keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
-    let out = keep.path().join("out");
-    let refused = finish(program().arg("render").arg(&wrong).arg("-o").arg(&out));
+    let (temp, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
+    let out = temp.path().join("out");
+    let refused = capture(cachewright().arg("render").arg(&wrong).arg("-o").arg(&out));
     assert_eq!(refused.code, Some(1));
     assert!(!out.exists() && refused.out.is_empty());
 
-    // A folder that cannot be created because there is a file with its name; root can write anywhere else.
-    let (keep, sound) = folder(SOUND);
-    let out = keep.path().join("out");
+    // A directory that cannot be created because there is a file with its name; root can write anywhere else.
+    let (temp, valid) = spec_dir(VALID);
+    let out = temp.path().join("out");
     std::fs::write(&out, "in the way").unwrap();
-    let refused = finish(program().arg("render").arg(&sound).arg("-o").arg(&out));
+    let refused = capture(cachewright().arg("render").arg(&valid).arg("-o").arg(&out));
     assert_eq!(refused.code, Some(2));
     assert!(refused.err.contains("is not a folder"), "{}", refused.err);
-    assert_eq!(tree(keep.path()).len(), 2);
+    assert_eq!(tree(temp.path()).len(), 2);
 
-    // A folder in the place of a file: staged files are removed again.
-    let out = keep.path().join("other");
+    // A directory in the place of a file: staged files are removed again.
+    let out = temp.path().join("other");
     std::fs::create_dir_all(out.join("s/a/redis.conf/in-the-way")).unwrap();
-    let refused = finish(program().arg("render").arg(&sound).arg("-o").arg(&out));
+    let refused = capture(cachewright().arg("render").arg(&valid).arg("-o").arg(&out));
     assert_eq!(refused.code, Some(2));
     assert!(refused.err.contains("redis.conf"), "{}", refused.err);
     let left: Vec<PathBuf> = tree(&out).into_keys().collect();
@@ -158,7 +158,7 @@ fn output_is_complete_or_not_written() {
 fn why_shows_every_kind_of_origin() {
     let shop = repo_path("examples/shop/production.toml");
     let why = |node: &str, name: &str| {
-        let run = finish(program().arg("why").arg(&shop).args([node, name]));
+        let run = capture(cachewright().arg("why").arg(&shop).args([node, name]));
         assert_eq!(run.code, Some(0), "{node} {name}: {}", run.err);
         run.out
     };
@@ -187,17 +187,21 @@ fn why_shows_every_kind_of_origin() {
     assert!(secret.contains("env:REPLICA_PASSWORD"), "{secret}");
     assert!(why("fragments/cache-a1", "threads").contains("= 4"));
     for (node, name) in [("sessions/cache-a9", "hz"), ("sessions/cache-a1", "hzz"), ("cache-a1", "hz")] {
-        assert_eq!(finish(program().arg("why").arg(&shop).args([node, name])).code, Some(2), "{node} {name}");
+        assert_eq!(
+            capture(cachewright().arg("why").arg(&shop).args([node, name])).code,
+            Some(2),
+            "{node} {name}"
+        );
     }
 }
 
 #[test]
 fn pins_keep_the_placement() {
-    let keep = tempfile::tempdir().unwrap();
+    let temp = tempfile::tempdir().unwrap();
     let starter = std::fs::read_to_string(repo_path("templates/init/cluster.toml")).unwrap();
-    let spec = keep.path().join("spec.toml");
+    let spec = temp.path().join("spec.toml");
     std::fs::write(&spec, &starter).unwrap();
-    let pins = keep.path().join("pins.toml");
+    let pins = temp.path().join("pins.toml");
     let table = |run: Run| -> Vec<Vec<String>> {
         assert_eq!(run.code, Some(0), "{}", run.err);
         let without_pin = |line: &str| {
@@ -205,38 +209,43 @@ fn pins_keep_the_placement() {
         };
         run.out.lines().map(without_pin).collect()
     };
-    let before = table(finish(program().arg("place").arg(&spec)));
-    let written = finish(program().arg("place").arg(&spec).arg("--write").arg(&pins));
+    let before = table(capture(cachewright().arg("place").arg(&spec)));
+    let written = capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&pins));
     assert_eq!(written.code, Some(0), "{}", written.err);
     std::fs::write(&spec, starter.replace("format = 1\n", "format = 1\nextends = [\"pins.toml\"]\n"))
         .unwrap();
-    assert_eq!(table(finish(program().arg("place").arg(&spec))), before);
-    let checked = finish(program().args(["check", "--deny", "warnings"]).arg(&spec));
+    assert_eq!(table(capture(cachewright().arg("place").arg(&spec))), before);
+    let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&spec));
     assert_eq!(checked.code, Some(0), "{}", checked.out);
     // Again with its own file, but never over the file of others.
-    assert_eq!(finish(program().arg("place").arg(&spec).arg("--write").arg(&pins)).code, Some(0));
-    assert_eq!(finish(program().arg("place").arg(&spec).arg("--write").arg(&spec)).code, Some(2));
+    assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&pins)).code, Some(0));
+    assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&spec)).code, Some(2));
     assert!(std::fs::read_to_string(&spec).unwrap().contains("pins.toml"));
 }
 
 #[test]
 fn starter_specs_pass() {
     for topology in ["standalone", "replicated", "sentinel", "cluster", "memcached"] {
-        let keep = tempfile::tempdir().unwrap();
-        let path = keep.path().join("new.toml");
-        let made = finish(program().args(["init", topology, "-o"]).arg(&path));
+        let temp = tempfile::tempdir().unwrap();
+        let path = temp.path().join("new.toml");
+        let made = capture(cachewright().args(["init", topology, "-o"]).arg(&path));
         assert_eq!(made.code, Some(0), "{}", made.err);
-        let checked = finish(program().args(["check", "--deny", "warnings"]).arg(&path));
+        let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
         assert_eq!(checked.code, Some(0), "{topology}: {}", checked.out);
         assert_eq!(run(&["init", topology]).out, std::fs::read_to_string(&path).unwrap());
-        assert_eq!(finish(program().args(["init", topology, "-o"]).arg(&path)).code, Some(2), "written over");
+        assert_eq!(
+            capture(cachewright().args(["init", topology, "-o"]).arg(&path)).code,
+            Some(2),
+            "written over"
+        );
     }
 }
 
 #[test]
 fn a_closed_pipe_does_not_panic() {
     for args in [&["catalog"][..], &["explain"], &["init", "cluster"], &["--help"]] {
-        let mut child = program().args(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child =
+            cachewright().args(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         drop(child.stdout.take());
         let mut err = String::new();
         child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
@@ -248,14 +257,14 @@ fn a_closed_pipe_does_not_panic() {
 
 #[test]
 fn colour_can_be_chosen() {
-    let (_keep, wrong) = folder(&SOUND.replace("7.2", "5.0"));
+    let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
     let colored = |args: &[&str], no_color: Option<&str>| {
-        let mut command = program();
+        let mut command = cachewright();
         command.args(args).arg("check").arg(&wrong);
         if let Some(value) = no_color {
             command.env("NO_COLOR", value);
         }
-        finish(&mut command).out.contains('\u{1b}')
+        capture(&mut command).out.contains('\u{1b}')
     };
     assert!(!colored(&[], None), "the output is not a terminal");
     assert!(colored(&["--color", "always"], None));
@@ -266,7 +275,7 @@ fn colour_can_be_chosen() {
 
 /// No text contains commands for a terminal or GitHub's runner, except those that `--format github` writes.
 #[track_caller]
-fn contains_no_commands(run: &Run, what: &str) {
+fn assert_no_control_sequences(run: &Run, what: &str) {
     for line in run.all().lines() {
         let hidden = |c: char| c.is_control() || ('\u{202a}'..='\u{202e}').contains(&c);
         assert!(!line.contains(hidden), "{what}: {line:?}");
@@ -278,8 +287,8 @@ fn contains_no_commands(run: &Run, what: &str) {
 
 #[test]
 fn texts_of_specs_and_servers_contain_no_commands() {
-    let (keep, path) = folder(&format!(
-        "{SOUND}[redis.s.config]\nproc-title-template = \"@\"\nloglevel = \"@\"\n# ##[error]\n[\"@\"]\n"
+    let (temp, path) = spec_dir(&format!(
+        "{VALID}[redis.s.config]\nproc-title-template = \"@\"\nloglevel = \"@\"\n# ##[error]\n[\"@\"]\n"
     ));
     let odd = "\\u001b[2J\\u009b\\r\\n::error::x ##[add-mask]x\\u202e\\u001b[31m";
     std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace('@', odd)).unwrap();
@@ -291,10 +300,10 @@ fn texts_of_specs_and_servers_contain_no_commands() {
         &["why", "spec.toml", "a", "loglevel"],
         &["why", "spec.toml", "\u{1b}[2J\n::error::x"],
     ] {
-        let run = finish(program().current_dir(&keep).args(args));
+        let run = capture(cachewright().current_dir(&temp).args(args));
         assert_ne!(run.code, Some(0), "{}", run.all());
-        contains_no_commands(&run, &args.join(" "));
-        let colored = finish(program().current_dir(&keep).args(["--color", "always"]).args(args));
+        assert_no_control_sequences(&run, &args.join(" "));
+        let colored = capture(cachewright().current_dir(&temp).args(["--color", "always"]).args(args));
         assert!(!colored.all().contains("\u{1b}[2J"), "{}", colored.all());
     }
 
@@ -307,40 +316,40 @@ fn texts_of_specs_and_servers_contain_no_commands() {
             let _ = client.write_all("-ERR \u{1b}[2J\u{9b}\u{202e} ::error::x ##[error]x\r\n".as_bytes());
         }
     });
-    std::fs::write(&path, format!("{SOUND}port = {port}\n")).unwrap();
+    std::fs::write(&path, format!("{VALID}port = {port}\n")).unwrap();
     for form in ["human", "json", "junit", "github", "sarif", "prometheus"] {
-        let run = finish(program().arg("drift").arg(&path).args(["--format", form]));
+        let run = capture(cachewright().arg("drift").arg(&path).args(["--format", form]));
         assert_eq!(run.code, Some(3), "{}", run.all());
-        contains_no_commands(&run, form);
+        assert_no_control_sequences(&run, form);
     }
 }
 
-/// A spec only reads its own repository and folders from arguments, even through links and `..`.
+/// A spec only reads its own repository and directories from arguments, even through links and `..`.
 #[test]
 fn specs_only_read_allowed_files() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |path: &str| folder.path().join(path);
+    let dir = tempfile::tempdir().unwrap();
+    let at = |path: &str| dir.path().join(path);
     let write = |path: &str, text: &str| {
         std::fs::create_dir_all(at(path).parent().unwrap()).unwrap();
         std::fs::write(at(path), text).unwrap();
     };
     let extends = |layer: &str| format!("extends = [\"{layer}\"]\n");
-    write("private/base.toml", SOUND);
+    write("private/base.toml", VALID);
     write("private/a.j2", "a");
     // As in a work tree or a submodule.
     write("repo/.git", "gitdir: elsewhere\n");
-    write("repo/base.toml", SOUND);
+    write("repo/base.toml", VALID);
     write("repo/prod/inside.toml", &extends("../base.toml"));
     write("repo/prod/outside.toml", &extends("../../private/base.toml"));
     write("repo/prod/absolute.toml", &extends(at("private/base.toml").to_str().unwrap()));
     write("repo/prod/linked.toml", &extends("link.toml"));
-    write("repo/prod/templates.toml", &format!("templates = \"../../private\"\n{SOUND}"));
-    write("repo/prod/template.toml", &format!("templates = \"own\"\n{SOUND}"));
+    write("repo/prod/templates.toml", &format!("templates = \"../../private\"\n{VALID}"));
+    write("repo/prod/template.toml", &format!("templates = \"own\"\n{VALID}"));
     write("repo/prod/own/x", "");
     let link = |to: &str, from: &str| std::os::unix::fs::symlink(to, at(from)).unwrap();
     link("../../private/base.toml", "repo/prod/link.toml");
     link("../../../private/a.j2", "repo/prod/own/a.j2");
-    write("alone/base.toml", SOUND);
+    write("alone/base.toml", VALID);
     write("alone/inside.toml", &extends("base.toml"));
     write("alone/prod/outside.toml", &extends("../base.toml"));
 
@@ -355,43 +364,43 @@ fn specs_only_read_allowed_files() {
         ("repo/prod/template.toml", true),
         ("alone/inside.toml", false),
     ] {
-        let run = finish(program().arg("check").arg(at(spec)));
+        let run = capture(cachewright().arg("check").arg(at(spec)));
         assert_eq!(run.all().contains("it is outside"), refused, "{spec}: {}", run.all());
         assert_eq!(run.out.contains("`--allow-path DIR`"), refused, "{spec}: {}", run.out);
-        let allowed = finish(program().arg("check").arg(at(spec)).arg("--allow-path").arg(&allow));
+        let allowed = capture(cachewright().arg("check").arg(at(spec)).arg("--allow-path").arg(&allow));
         assert_eq!(allowed.code, Some(0), "{spec}: {}", allowed.all());
     }
-    let run = finish(program().arg("check").arg("prod/outside.toml").current_dir(at("alone")));
+    let run = capture(cachewright().arg("check").arg("prod/outside.toml").current_dir(at("alone")));
     assert!(run.out.contains("--allow-path"), "{}", run.out);
 }
 
-/// Endless or huge files are refused immediately.
+/// Endless or huge files are rejected immediately.
 #[test]
-fn endless_files_are_refused() {
-    let (keep, path) = folder("");
-    let pipe = keep.path().join("pipe.toml");
+fn endless_files_are_rejected() {
+    let (temp, path) = spec_dir("");
+    let pipe = temp.path().join("pipe.toml");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    std::fs::write(keep.path().join("large.toml"), "\"".repeat(5_000_000)).unwrap();
-    for (layer, why) in [
+    std::fs::write(temp.path().join("large.toml"), "\"".repeat(5_000_000)).unwrap();
+    for (layer, reason) in [
         ("pipe.toml", "it is not a regular file"),
         ("/dev/zero", "it is not a regular file"),
         ("large.toml", "it is larger than 4 MiB"),
     ] {
         std::fs::write(&path, format!("extends = [\"{layer}\"]\n")).unwrap();
-        let run = finish(program().arg("check").arg(&path).args(["--allow-path", "/dev"]));
+        let run = capture(cachewright().arg("check").arg(&path).args(["--allow-path", "/dev"]));
         assert_eq!(run.code, Some(1), "{}", run.all());
-        assert!(run.out.contains(why), "{}", run.out);
+        assert!(run.out.contains(reason), "{}", run.out);
     }
 }
 
 #[test]
-fn help_reads_well() {
+fn help_text() {
     let mut all = String::new();
     for command in
         ["", "check", "render", "why", "explain", "catalog", "place", "init", "schema", "completions", "man"]
     {
         let args: Vec<&str> = [command, "--help"].into_iter().filter(|arg| !arg.is_empty()).collect();
-        let help = finish(program().args(&args).env("COLUMNS", "100"));
+        let help = capture(cachewright().args(&args).env("COLUMNS", "100"));
         assert_eq!(help.code, Some(0));
         all.extend(["$ cachewright ", &args.join(" "), "\n", &help.out, "\n"]);
     }
@@ -401,7 +410,7 @@ fn help_reads_well() {
 #[test]
 fn secrets_from_the_environment_are_not_rendered() {
     let starter = std::fs::read_to_string(repo_path("templates/init/sentinel.toml")).unwrap();
-    let (keep, spec) = folder(&starter);
+    let (temp, spec) = spec_dir(&starter);
     let secrets = [
         "OBSERVER_PASSWORD",
         "SENTINEL_PASSWORD",
@@ -414,9 +423,9 @@ fn secrets_from_the_environment_are_not_rendered() {
         for name in secrets {
             command.env(name, CANARY);
         }
-        finish(command)
+        capture(command)
     };
-    let out = keep.path().join("out");
+    let out = temp.path().join("out");
     for args in [
         vec!["check".as_ref(), spec.as_os_str()],
         vec!["check".as_ref(), "--format".as_ref(), "json".as_ref(), spec.as_os_str()],
@@ -425,15 +434,16 @@ fn secrets_from_the_environment_are_not_rendered() {
         vec!["why".as_ref(), spec.as_os_str(), "sessions/cache-a1".as_ref()],
         vec!["why".as_ref(), spec.as_os_str(), "sentinels-main/cache-a1".as_ref()],
     ] {
-        let run = with_secrets(program().args(&args));
+        let run = with_secrets(cachewright().args(&args));
         assert_eq!(run.code, Some(0), "{args:?}: {}", run.err);
         assert!(!run.all().contains(CANARY), "{args:?}");
     }
     let holds = |bytes: &[u8]| bytes.windows(CANARY.len()).any(|window| window == CANARY.as_bytes());
     assert!(!tree(&out).values().any(|bytes| holds(bytes)));
 
-    let whole = keep.path().join("whole");
-    let asked = with_secrets(program().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&whole));
+    let whole = temp.path().join("whole");
+    let asked =
+        with_secrets(cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&whole));
     assert_eq!(asked.code, Some(0), "{}", asked.err);
     assert!(!asked.all().contains(CANARY));
     let mut holding = 0;
@@ -445,9 +455,10 @@ fn secrets_from_the_environment_are_not_rendered() {
     }
     assert!(holding > 0, "asked for, and not there");
     // A missing secret stops everything.
-    let (keep, spec) = folder(&starter.replace("REPLICA_PASSWORD", "CACHEWRIGHT_TEST_NOT_SET"));
-    let out = keep.path().join("out");
-    let missing = with_secrets(program().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&out));
+    let (temp, spec) = spec_dir(&starter.replace("REPLICA_PASSWORD", "CACHEWRIGHT_TEST_NOT_SET"));
+    let out = temp.path().join("out");
+    let missing =
+        with_secrets(cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&out));
     assert_eq!(missing.code, Some(1));
     assert!(
         missing.err.contains("CACHEWRIGHT_TEST_NOT_SET") && !missing.all().contains(CANARY) && !out.exists()
@@ -465,7 +476,7 @@ fn why_knows_sentinels_own_settings() {
         ("failover-timeout", "not set: this is the default"),
         ("port", "port = 26379"),
     ] {
-        let run = finish(program().arg("why").arg(&starter).args(["sentinels-main/cache-a1", setting]));
+        let run = capture(cachewright().arg("why").arg(&starter).args(["sentinels-main/cache-a1", setting]));
         assert_eq!(run.code, Some(0), "{setting}: {}", run.err);
         assert!(run.out.contains(reported), "{setting}: {}", run.out);
     }
@@ -473,14 +484,14 @@ fn why_knows_sentinels_own_settings() {
 
 #[test]
 fn a_long_list_of_files_says_how_many_more_there_are() {
-    let (_keep, path) = folder(&SOUND.replace("[\"a\"]", &format!("[{}]", ["\"a\""; 30].join(", "))));
-    let run = finish(program().arg("render").arg(&path).arg("motd"));
+    let (_dir, path) = spec_dir(&VALID.replace("[\"a\"]", &format!("[{}]", ["\"a\""; 30].join(", "))));
+    let run = capture(cachewright().arg("render").arg(&path).arg("motd"));
     assert_eq!(run.code, Some(2));
     let last = run.err.lines().last().unwrap().trim().to_owned();
-    let more: usize = last.strip_prefix("and ").unwrap().split(' ').next().unwrap().parse().unwrap();
+    let extra: usize = last.strip_prefix("and ").unwrap().split(' ').next().unwrap().parse().unwrap();
     let out = tempfile::tempdir().unwrap();
-    assert_eq!(finish(program().arg("render").arg(&path).arg("-o").arg(out.path())).code, Some(0));
-    assert_eq!(more + 20, tree(out.path()).len(), "{}", run.err);
+    assert_eq!(capture(cachewright().arg("render").arg(&path).arg("-o").arg(out.path())).code, Some(0));
+    assert_eq!(extra + 20, tree(out.path()).len(), "{}", run.err);
 }
 
 const REPLICATED: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
@@ -489,8 +500,8 @@ const REPLICATED: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"1
 
 #[test]
 fn why_does_not_call_a_wrong_value_a_default() {
-    let (_keep, path) = folder(&format!("{REPLICATED}config = {{ maxmemory-policy = \"lru\" }}\n"));
-    let why = |node: &str, name: &str| finish(program().arg("why").arg(&path).args([node, name]));
+    let (_dir, path) = spec_dir(&format!("{REPLICATED}config = {{ maxmemory-policy = \"lru\" }}\n"));
+    let why = |node: &str, name: &str| capture(cachewright().arg("why").arg(&path).args([node, name]));
     let wrong = why("u/a", "maxmemory-policy");
     assert_eq!(wrong.code, Some(1));
     assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
@@ -498,9 +509,9 @@ fn why_does_not_call_a_wrong_value_a_default() {
     let sentinels = "[sentinels.s]\nversion = \"7.2\"\nhosts = [\"a\", \"a\", \"a\"]\n\
                      config = { loglevel = \"loud\", resolve-hostnames = \"perhaps\" }\n\
                      [memcached.m]\nversion = \"1.6.18\"\nhosts = [\"a\"]\nconfig = { threads = true }\n";
-    let (_keep, other) = folder(&format!("{REPLICATED}{sentinels}"));
+    let (_dir, other) = spec_dir(&format!("{REPLICATED}{sentinels}"));
     for (node, name) in [("m/a", "threads"), ("a-26379", "loglevel"), ("a-26379", "resolve-hostnames")] {
-        let wrong = finish(program().arg("why").arg(&other).args([node, name]));
+        let wrong = capture(cachewright().arg("why").arg(&other).args([node, name]));
         assert!(!wrong.out.contains("default") && wrong.out.contains("is invalid"), "{}", wrong.out);
         assert!(wrong.out.contains("spec.toml:"), "{}", wrong.out);
     }
@@ -513,10 +524,10 @@ fn why_does_not_call_a_wrong_value_a_default() {
 
 #[test]
 fn why_suggests_nodes_of_the_deployment_that_was_named() {
-    let two = SOUND.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
+    let two = VALID.replace("[\"a\"]", "[\"a\", \"a\"]").replace("redis.s]", "redis.carts]");
     let other = "[redis.cart]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = 7000\n";
-    let (_keep, path) = folder(&format!("{two}{other}"));
-    let run = finish(program().arg("why").arg(&path).arg("carts/a"));
+    let (_dir, path) = spec_dir(&format!("{two}{other}"));
+    let run = capture(cachewright().arg("why").arg(&path).arg("carts/a"));
     assert_eq!(run.code, Some(2));
     assert!(run.err.contains("carts/a-6379") && run.err.contains("carts/a-6380"), "{}", run.err);
     assert!(!run.err.contains("cart/"), "{}", run.err);
@@ -525,12 +536,12 @@ fn why_suggests_nodes_of_the_deployment_that_was_named() {
 #[test]
 fn typical_mistakes_of_beginners_get_help() {
     let reported = |spec: &str| {
-        let (_keep, path) = folder(spec);
-        let run = finish(program().arg("check").arg(&path));
+        let (_dir, path) = spec_dir(spec);
+        let run = capture(cachewright().arg("check").arg(&path));
         assert_eq!(run.code, Some(1), "{}", run.out);
         run.out
     };
-    let config = |line: &str| reported(&format!("{SOUND}config = {{ {line} }}\n"));
+    let config = |line: &str| reported(&format!("{VALID}config = {{ {line} }}\n"));
     for (line, help) in [
         ("maxmemory = \"4 GB\"", "did you mean `4gb`?"),
         ("maxmemory = \"4GiB\"", "did you mean `4gb`?"),
@@ -543,9 +554,9 @@ fn typical_mistakes_of_beginners_get_help() {
         assert!(out.contains(help), "no {help}: {out}");
         assert!(!out.contains("literal string"), "{out}");
     }
-    let valkey = reported(&SOUND.replace("7.2", "8.1"));
+    let valkey = reported(&VALID.replace("7.2", "8.1"));
     assert!(valkey.contains("`[valkey.NAME]`") && valkey.contains("`engine = \"valkey\"`"), "{valkey}");
-    assert!(!reported(&SOUND.replace("7.2", "5.0")).contains("valkey"));
+    assert!(!reported(&VALID.replace("7.2", "5.0")).contains("valkey"));
     let memcached = "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\n[memcached.m]\nversion = \"1.6.38\"\n\
                      hosts = [\"a\"]\nconfig = { memory-limit = \"1gb\" }\n";
     assert!(reported(memcached).contains("write `1024` (megabytes)"));
@@ -560,8 +571,9 @@ fn typical_mistakes_of_beginners_get_help() {
 #[test]
 fn secret_files_need_an_absolute_path() {
     let with = |file: &str| {
-        let (_keep, path) = folder(&format!("{SOUND}config = {{ requirepass = {{ file = \"{file}\" }} }}\n"));
-        finish(program().arg("check").arg(&path))
+        let (_dir, path) =
+            spec_dir(&format!("{VALID}config = {{ requirepass = {{ file = \"{file}\" }} }}\n"));
+        capture(cachewright().arg("check").arg(&path))
     };
     for file in ["pw.txt", "~/pw.txt", "../pw"] {
         let run = with(file);
@@ -594,18 +606,18 @@ fn place_moves_as_few_slots_as_possible() {
                 hosts.c.address = \"10.0.0.3\"\nhosts.d.address = \"10.0.0.4\"\n[redis.u]\nversion = \"7.2\"\n\
                 topology = \"cluster\"\nhosts = [HOSTS]\nshards = SHARDS\nreplicas = 1\n\
                 replication = { password = { env = \"P\" } }\n";
-    let (keep, path) = folder("");
-    let pins = keep.path().join("pins.toml");
+    let (temp, path) = spec_dir("");
+    let pins = temp.path().join("pins.toml");
     let place = |hosts: &str, shards: &str| {
         let text = spec.replace("HOSTS", hosts).replace("SHARDS", shards);
         std::fs::write(&path, text.replace("name =", "extends = [\"pins.toml\"]\nname =")).unwrap();
-        let run = finish(program().arg("place").arg(&path).arg("--write").arg(&pins));
+        let run = capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins));
         assert_eq!(run.code, Some(0), "{}", run.err);
-        assert_eq!(finish(program().arg("check").arg(&path)).code, Some(0));
+        assert_eq!(capture(cachewright().arg("check").arg(&path)).code, Some(0));
         pinned(&pins)
     };
     std::fs::write(&path, spec.replace("HOSTS", "\"a\", \"b\", \"c\"").replace("SHARDS", "3")).unwrap();
-    assert_eq!(finish(program().arg("place").arg(&path).arg("--write").arg(&pins)).code, Some(0));
+    assert_eq!(capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins)).code, Some(0));
     let three = pinned(&pins);
     let four = place("\"a\", \"b\", \"c\", \"d\"", "4");
     let again = place("\"a\", \"b\", \"c\"", "3");
@@ -615,17 +627,18 @@ fn place_moves_as_few_slots_as_possible() {
     assert_eq!(again.1.len(), 6);
 
     std::fs::write(&path, "shards = 1").unwrap();
-    let run = finish(program().arg("place").arg(&path).arg("--write").arg(&pins));
+    let run = capture(cachewright().arg("place").arg(&path).arg("--write").arg(&pins));
     assert!(run.code == Some(1) && run.err.contains("no pins were written"), "{}", run.err);
 }
 
 #[test]
 fn render_says_when_servers_need_another_version() {
-    let (keep, path) = folder(SOUND);
-    let out = keep.path().join("out");
-    let render = |more: &[&str]| finish(program().arg("render").arg(&path).arg("-o").arg(&out).args(more));
+    let (temp, path) = spec_dir(VALID);
+    let out = temp.path().join("out");
+    let render =
+        |extra: &[&str]| capture(cachewright().arg("render").arg(&path).arg("-o").arg(&out).args(extra));
     assert!(!render(&[]).err.contains("becomes"));
-    std::fs::write(&path, SOUND.replace("7.2", "7.4")).unwrap();
+    std::fs::write(&path, VALID.replace("7.2", "7.4")).unwrap();
     assert!(render(&["--check"]).out.contains("redis 7.2 becomes redis 7.4"));
     assert!(render(&[]).err.contains("redis 7.2 becomes redis 7.4"));
     assert!(!render(&[]).err.contains("becomes"));
@@ -633,26 +646,24 @@ fn render_says_when_servers_need_another_version() {
 
 #[test]
 fn a_diff_reads_other_revisions_with_their_layers() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let git = |args: &[&str]| {
         let mut git = Command::new("git");
-        git.args(["-c", "user.name=a", "-c", "user.email=a@example.org"])
-            .args(args)
-            .current_dir(folder.path());
+        git.args(["-c", "user.name=a", "-c", "user.email=a@example.org"]).args(args).current_dir(dir.path());
         assert!(git.output().unwrap().status.success(), "{args:?}");
     };
-    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    let write = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).unwrap();
     let base = "[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
                 topology = \"standalone\"\nhosts = [\"a\"]\nconfig = { hz = 20 }\n";
-    std::fs::create_dir(folder.path().join("prod")).unwrap();
+    std::fs::create_dir(dir.path().join("prod")).unwrap();
     write("base.toml", base);
     write("prod/shop.toml", "format = 1\nname = \"shop\"\nextends = [\"../base.toml\"]\n");
     git(&["init", "--quiet"]);
     git(&["add", "."]);
     git(&["commit", "--quiet", "-m", "first"]);
     let diff = |args: &[&str]| {
-        let mut program = program();
-        let output = program.arg("diff").args(args).current_dir(folder.path().join("prod")).output().unwrap();
+        let mut program = cachewright();
+        let output = program.arg("diff").args(args).current_dir(dir.path().join("prod")).output().unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };

@@ -5,12 +5,12 @@ use cachewright::report::{self, Options};
 use cachewright::spec::Date;
 
 use crate::support::files::repo_path;
-use crate::support::texts::Texts;
+use crate::support::spec_files::SpecFiles;
 
 const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
 
 fn compiled(path: &str) -> Compiled {
-    compile(&repo_path(path), &Texts::default(), TODAY)
+    compile(&repo_path(path), &SpecFiles::default(), TODAY)
 }
 
 #[test]

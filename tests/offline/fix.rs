@@ -9,7 +9,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::support::NOBODY;
-use crate::support::cli::{program, unprivileged};
+use crate::support::cli::{cachewright, unprivileged};
 use crate::support::files::{set_mode, temp_dir_with};
 use crate::support::is_root;
 
@@ -26,26 +26,26 @@ fn with_fixes(text: &str) -> String {
         .replace("unused-host={level=\"allow\",reason=\"[]\"}#x\r\n", "")
 }
 
-fn fix(folder: &Path, args: &[&str]) -> Output {
-    let mut command = program();
-    command.current_dir(folder).args(["check", "--fix"]).args(args).output().unwrap()
+fn fix(dir: &Path, args: &[&str]) -> Output {
+    let mut command = cachewright();
+    command.current_dir(dir).args(["check", "--fix"]).args(args).output().unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
-fn read(folder: &TempDir, name: &str) -> String {
-    std::fs::read_to_string(folder.path().join(name)).unwrap()
+fn read(dir: &TempDir, name: &str) -> String {
+    std::fs::read_to_string(dir.path().join(name)).unwrap()
 }
 
 #[test]
 fn only_clear_mistakes_are_fixed_and_other_bytes_stay() {
-    let folder = temp_dir_with(&[("x.toml", ODD)]);
-    std::fs::set_permissions(folder.path().join("x.toml"), PermissionsExt::from_mode(0o640)).unwrap();
-    let run = fix(folder.path(), &["x.toml"]);
+    let dir = temp_dir_with(&[("x.toml", ODD)]);
+    std::fs::set_permissions(dir.path().join("x.toml"), PermissionsExt::from_mode(0o640)).unwrap();
+    let run = fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
-    assert_eq!(read(&folder, "x.toml"), with_fixes(ODD));
+    assert_eq!(read(&dir, "x.toml"), with_fixes(ODD));
     let printed = text(&run.stderr);
     let fixed: Vec<&str> = printed.lines().collect();
     assert_eq!(
@@ -58,29 +58,29 @@ fn only_clear_mistakes_are_fixed_and_other_bytes_stay() {
         ]
     );
     assert_eq!(text(&run.stdout), "x.toml: 1 deployment, 1 node: no findings\n");
-    let mode = std::fs::metadata(folder.path().join("x.toml")).unwrap().permissions().mode();
+    let mode = std::fs::metadata(dir.path().join("x.toml")).unwrap().permissions().mode();
     assert_eq!(mode & 0o7777, 0o640);
-    let again = fix(folder.path(), &["x.toml"]);
+    let again = fix(dir.path(), &["x.toml"]);
     assert_eq!((text(&again.stderr), again.status.code()), (String::new(), Some(0)));
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "no other files are left");
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "no other files are left");
 }
 
 #[test]
 fn the_exit_code_depends_on_the_remaining_findings() {
     let wrong = format!("{ODD}[nonsense]\r\n");
-    let folder = temp_dir_with(&[("x.toml", &wrong)]);
-    let run = fix(folder.path(), &["x.toml"]);
+    let dir = temp_dir_with(&[("x.toml", &wrong)]);
+    let run = fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
     assert!(text(&run.stdout).contains("error[unknown-key]"), "{run:?}");
-    assert!(read(&folder, "x.toml").contains("  replica-priority   = 90 # low\r\n"));
-    assert_eq!(fix(folder.path(), &["nowhere.toml"]).status.code(), Some(2));
+    assert!(read(&dir, "x.toml").contains("  replica-priority   = 90 # low\r\n"));
+    assert_eq!(fix(dir.path(), &["nowhere.toml"]).status.code(), Some(2));
 }
 
 #[test]
 fn json_has_fixed_and_remaining_findings() {
     let wrong = ODD.replace("  unset = [\"hz\",]", "  hz = 9999");
-    let folder = temp_dir_with(&[("x.toml", &wrong)]);
-    let run = fix(folder.path(), &["--format", "json", "x.toml"]);
+    let dir = temp_dir_with(&[("x.toml", &wrong)]);
+    let run = fix(dir.path(), &["--format", "json", "x.toml"]);
     let document: Value = serde_json::from_slice(&run.stdout).unwrap();
     let rules = |list: &str| -> Vec<String> {
         let list = document[list].as_array().unwrap().iter();
@@ -101,60 +101,60 @@ fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
                 hosts = [\"a\"]\n";
     let base = "format = 1\nname = \"x\"\nredis.s.config = { slave-priority = 1 } # c\n";
     let hosts = "{\"hosts\": {\"a\": {\"address\": \"10.0.0.1\"}},\n \"redis\": {\"s\": {\"config\": {\"slave-read-only\": true}}}}";
-    let folder = temp_dir_with(&[
+    let dir = temp_dir_with(&[
         (".git", ""),
         ("prod/x.toml", spec),
         ("base/real.toml", base),
         ("prod/hosts.json", hosts),
     ]);
-    symlink("real.toml", folder.path().join("base/base.toml")).unwrap();
-    let run = fix(folder.path(), &["prod/x.toml"]);
+    symlink("real.toml", dir.path().join("base/base.toml")).unwrap();
+    let run = fix(dir.path(), &["prod/x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
-    assert_eq!(read(&folder, "base/real.toml"), base.replace("slave", "replica"));
-    assert_eq!(read(&folder, "prod/hosts.json"), hosts);
+    assert_eq!(read(&dir, "base/real.toml"), base.replace("slave", "replica"));
+    assert_eq!(read(&dir, "prod/hosts.json"), hosts);
     assert!(text(&run.stdout).contains("warning[renamed-directive]"), "{run:?}");
-    assert_eq!(read(&folder, "prod/x.toml"), spec);
-    assert!(folder.path().join("base/base.toml").is_symlink());
+    assert_eq!(read(&dir, "prod/x.toml"), spec);
+    assert!(dir.path().join("base/base.toml").is_symlink());
     assert!(text(&run.stderr).contains("fixed base/base.toml:3: "), "{run:?}");
 }
 
 #[test]
-fn standard_input_and_lists_of_rules_are_refused() {
-    let folder = temp_dir_with(&[("x.toml", ODD)]);
-    let run = fix(folder.path(), &["-"]);
+fn standard_input_and_lists_of_rules_are_rejected() {
+    let dir = temp_dir_with(&[("x.toml", ODD)]);
+    let run = fix(dir.path(), &["-"]);
     assert_eq!(run.status.code(), Some(2));
     assert!(text(&run.stderr).contains("standard input"), "{run:?}");
-    assert_eq!(fix(folder.path(), &["--list-rules"]).status.code(), Some(2));
+    assert_eq!(fix(dir.path(), &["--list-rules"]).status.code(), Some(2));
 }
 
-/// The program, run by a user with limited permissions, and the ID of that user. Root switches to nobody.
-fn without_rights(folder: &TempDir) -> (Command, u32) {
+/// The binary, run by a user with limited permissions, and the ID of that user. Root switches to nobody.
+fn unprivileged_command(dir: &TempDir) -> (Command, u32) {
     let uid = std::fs::metadata("/proc/self").unwrap().uid();
-    let mut command = unprivileged(folder.path());
-    command.current_dir(folder.path().join("specs"));
+    let mut command = unprivileged(dir.path());
+    command.current_dir(dir.path().join("specs"));
     (command, if uid == 0 { NOBODY } else { uid })
 }
 
 #[test]
 fn files_without_permission_stay_unchanged() {
-    let folder = temp_dir_with(&[("specs/x.toml", ODD)]);
-    let (specs, file) = (folder.path().join("specs"), folder.path().join("specs/x.toml"));
-    let refused = |why: &str| {
-        let (mut program, _) = without_rights(&folder);
+    let dir = temp_dir_with(&[("specs/x.toml", ODD)]);
+    let (specs, file) = (dir.path().join("specs"), dir.path().join("specs/x.toml"));
+    let refused = |reason: &str| {
+        let (mut program, _) = unprivileged_command(&dir);
         let run = program.args(["check", "--fix", "x.toml"]).output().unwrap();
         let printed = text(&run.stderr);
         assert_eq!(run.status.code(), Some(2), "{run:?}");
-        assert!(printed.contains("cannot write x.toml") && printed.contains(why), "{printed}");
+        assert!(printed.contains("cannot write x.toml") && printed.contains(reason), "{printed}");
         assert!(printed.contains("nothing was written") && !printed.contains("fixed"), "{printed}");
-        assert_eq!(read(&folder, "specs/x.toml"), ODD);
+        assert_eq!(read(&dir, "specs/x.toml"), ODD);
         assert_eq!(std::fs::read_dir(&specs).unwrap().count(), 1, "no other files are left");
     };
-    let (_, uid) = without_rights(&folder);
+    let (_, uid) = unprivileged_command(&dir);
     std::os::unix::fs::chown(&specs, Some(uid), None).unwrap();
-    // A read-only file in a writable folder, where it could be replaced.
+    // A read-only file in a writable directory, where it could be replaced.
     set_mode(&file, 0o444);
     refused("Permission denied");
-    // A folder where no temporary file can be created.
+    // A directory where no temporary file can be created.
     set_mode(&file, 0o666);
     set_mode(&specs, 0o555);
     refused("Permission denied");
@@ -165,42 +165,42 @@ fn files_without_permission_stay_unchanged() {
     }
     let gid = (uid == NOBODY).then_some(NOBODY);
     std::os::unix::fs::chown(&file, Some(uid), gid).unwrap();
-    let (mut program, _) = without_rights(&folder);
+    let (mut program, _) = unprivileged_command(&dir);
     assert_eq!(program.args(["check", "--fix", "x.toml"]).status().unwrap().code(), Some(0));
-    assert_eq!(read(&folder, "specs/x.toml"), with_fixes(ODD));
+    assert_eq!(read(&dir, "specs/x.toml"), with_fixes(ODD));
 }
 
 #[test]
 fn a_file_keeps_its_owner_and_its_mode() {
-    let folder = temp_dir_with(&[("x.toml", ODD)]);
-    let file = folder.path().join("x.toml");
+    let dir = temp_dir_with(&[("x.toml", ODD)]);
+    let file = dir.path().join("x.toml");
     if is_root() {
         std::os::unix::fs::chown(&file, Some(NOBODY), Some(NOBODY - 1)).unwrap();
     }
     set_mode(&file, 0o2604);
-    let of = || std::fs::metadata(&file).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
-    let before = of();
-    assert_eq!(fix(folder.path(), &["x.toml"]).status.code(), Some(0));
-    assert_eq!((of(), read(&folder, "x.toml")), (before, with_fixes(ODD)));
+    let ownership = || std::fs::metadata(&file).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
+    let before = ownership();
+    assert_eq!(fix(dir.path(), &["x.toml"]).status.code(), Some(0));
+    assert_eq!((ownership(), read(&dir, "x.toml")), (before, with_fixes(ODD)));
 }
 
-/// A pipe as a layer blocks the program while somebody saves the spec.
+/// A pipe as a layer blocks the binary while somebody saves the spec.
 #[test]
 fn files_that_changed_meanwhile_are_not_overwritten() {
     let other = "format = 1\nname = \"y\"\nhosts.a.address = \"127.0.0.1\"\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"standalone\"\nhosts = [\"a\"]\nconfig.slave-priority = 90\n";
     let changing = other.replace("\"y\"", "\"x\"");
-    let folder = temp_dir_with(&[("x.toml", &changing), ("y.toml", other)]);
-    let (pipe, file) = (folder.path().join("pipe.toml"), folder.path().join("x.toml"));
+    let dir = temp_dir_with(&[("x.toml", &changing), ("y.toml", other)]);
+    let (pipe, file) = (dir.path().join("pipe.toml"), dir.path().join("x.toml"));
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let mut command = program();
+    let mut command = cachewright();
     command
-        .current_dir(folder.path())
+        .current_dir(dir.path())
         .args(["check", "--fix", "y.toml", "x.toml", "pipe.toml"])
         .stdin(Stdio::null());
     let program = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let saved = format!("{changing}# saved\n");
-    // The program opens the pipe after it has read the spec, and again after each fix. The thread ends with the test
+    // The binary opens the pipe after it has read the spec, and again after each fix. The thread ends with the test
     // process, when nothing opens the pipe any more.
     let save = saved.clone();
     std::thread::spawn(move || {
@@ -217,8 +217,8 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
     let printed = text(&run.stderr);
     assert!(printed.contains("x.toml changed in the meantime: nothing was written"), "{printed}");
     assert!(!printed.contains("fixed"), "{printed}");
-    assert_eq!(read(&folder, "x.toml"), saved);
-    assert_eq!(read(&folder, "y.toml"), other, "all or nothing");
+    assert_eq!(read(&dir, "x.toml"), saved);
+    assert_eq!(read(&dir, "y.toml"), other, "all or nothing");
 }
 
 /// A messy spec with every kind of layout that TOML has, and something to fix in each.
@@ -226,9 +226,9 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
 fn a_long_and_messy_spec_keeps_its_layout() {
     let spec = include_str!("../data/messy.toml").replace('\n', "\r\n");
     let wanted = include_str!("../data/messy_fixed.toml").replace('\n', "\r\n");
-    let folder = temp_dir_with(&[("x.toml", &spec)]);
-    let run = fix(folder.path(), &["x.toml"]);
-    assert_eq!(read(&folder, "x.toml"), wanted, "{run:?}");
+    let dir = temp_dir_with(&[("x.toml", &spec)]);
+    let run = fix(dir.path(), &["x.toml"]);
+    assert_eq!(read(&dir, "x.toml"), wanted, "{run:?}");
     assert_eq!((run.status.code(), text(&run.stdout).contains("no findings")), (Some(0), true), "{run:?}");
 }
 
@@ -237,9 +237,9 @@ fn secrets_are_neither_touched_nor_shown() {
     let spec = ODD
         .replace("  unset = [\"hz\",]", "  masterauth = \"c4n4ry-b1rd\"\r\n  requirepass = [\"c4n4ry-b1rd\"]")
         .replace("unused-host=", "port-clash=");
-    let folder = temp_dir_with(&[("x.toml", &spec)]);
-    let run = fix(folder.path(), &["x.toml"]);
+    let dir = temp_dir_with(&[("x.toml", &spec)]);
+    let run = fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
     assert!(!text(&run.stdout).contains("c4n4ry") && !text(&run.stderr).contains("c4n4ry"), "{run:?}");
-    assert!(read(&folder, "x.toml").contains("  masterauth = \"c4n4ry-b1rd\"\r\n"));
+    assert!(read(&dir, "x.toml").contains("  masterauth = \"c4n4ry-b1rd\"\r\n"));
 }

@@ -29,25 +29,25 @@ pub(crate) const COMMANDS: &[&str] = &[
 
 #[test]
 fn the_schema_can_be_printed_and_updated() {
-    let folder = tempfile::tempdir().unwrap();
-    let printed = run_in(folder.path(), &["schema"]);
+    let dir = tempfile::tempdir().unwrap();
+    let printed = run_in(dir.path(), &["schema"]);
     assert_eq!(
         (printed.code, printed.out.as_str()),
         (Some(0), cachewright::report::reference::schema(&[]).as_str())
     );
-    let file = folder.path().join("spec.schema.json");
+    let file = dir.path().join("spec.schema.json");
     std::fs::write(&file, printed.out.replace("maxmemory", "maxmemori")).unwrap();
-    let written = run_in(folder.path(), &["schema", "-o", "spec.schema.json"]);
+    let written = run_in(dir.path(), &["schema", "-o", "spec.schema.json"]);
     assert_eq!((written.code, written.out.as_str()), (Some(0), ""), "{}", written.err);
     assert!(written.err.contains("spec.schema.json"), "{}", written.err);
     assert_eq!(std::fs::read_to_string(file).unwrap(), printed.out);
-    assert_eq!(run_in(folder.path(), &["schema", "-o", "/proc/no/such.json"]).code, Some(2));
+    assert_eq!(run_in(dir.path(), &["schema", "-o", "/proc/no/such.json"]).code, Some(2));
 }
 
 #[test]
-fn the_schema_of_a_spec_knows_what_its_facts_bring() {
-    let folder = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+fn the_schema_includes_learned_facts() {
+    let dir = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).unwrap();
     write(
         "spec.toml",
         "format = 1\nname = \"x\"\nfacts = [\"redis.toml\"]\n[hosts]\na = { address = \"127.0.0.1\" }\n\
@@ -55,7 +55,7 @@ fn the_schema_of_a_spec_knows_what_its_facts_bring() {
     );
     let facts = "format = 1\nengine = \"redis\"\nversion = \"99.2.5\"\n[settings]\n";
     write("redis.toml", &format!("{facts}io-mode = {{ kind = {{ enum = [\"classic\", \"uring\"] }} }}\n"));
-    let printed = run_in(folder.path(), &["schema", "spec.toml"]);
+    let printed = run_in(dir.path(), &["schema", "spec.toml"]);
     let schema: serde_json::Value = serde_json::from_str(&printed.out).unwrap();
     for table in ["redis", "any", "sentinel"] {
         let offered =
@@ -63,70 +63,69 @@ fn the_schema_of_a_spec_knows_what_its_facts_bring() {
         assert!(offered.contains("uring") || offered.contains("redis-suggestions"), "{table}: {offered}");
     }
     write("redis.toml", &format!("{facts}io-mode = {{ knd = \"bool\" }}\n"));
-    let refused = run_in(folder.path(), &["schema", "spec.toml"]);
+    let refused = run_in(dir.path(), &["schema", "spec.toml"]);
     assert_eq!((refused.code, refused.out.as_str()), (Some(1), ""));
     assert!(refused.err.contains("knd"), "{}", refused.err);
 }
 
 #[test]
 fn files_of_others_are_not_overwritten() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let refused = |args: &[&str], path: &str| {
-        let file = folder.path().join(path);
+        let file = dir.path().join(path);
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();
         std::fs::write(&file, "name = \"mine\"\n").unwrap();
-        let run = run_in(folder.path(), args);
+        let run = run_in(dir.path(), args);
         assert_eq!(run.code, Some(2), "{args:?}");
         assert!(run.err.contains(path) && run.err.contains("was not written by"), "{}", run.err);
         assert_eq!(std::fs::read(&file).unwrap(), b"name = \"mine\"\n");
     };
     refused(&["schema", "-o", "one.toml"], "one.toml");
     refused(&["man", "-o", "man1"], "man1/cachewright-why.1");
-    assert_eq!(std::fs::read_dir(folder.path().join("man1")).unwrap().count(), 1, "all or nothing");
+    assert_eq!(std::fs::read_dir(dir.path().join("man1")).unwrap().count(), 1, "all or nothing");
     // Pages from another version of cachewright are replaced.
-    let page = folder.path().join("man1/cachewright-why.1");
+    let page = dir.path().join("man1/cachewright-why.1");
     std::fs::remove_file(&page).unwrap();
-    assert_eq!(run_in(folder.path(), &["man", "-o", "man1"]).code, Some(0));
+    assert_eq!(run_in(dir.path(), &["man", "-o", "man1"]).code, Some(0));
     let ours = std::fs::read_to_string(&page).unwrap();
     std::fs::write(&page, ours.replace(env!("CARGO_PKG_VERSION"), "0.0.1") + "older\n").unwrap();
-    assert_eq!(run_in(folder.path(), &["man", "-o", "man1"]).code, Some(0));
+    assert_eq!(run_in(dir.path(), &["man", "-o", "man1"]).code, Some(0));
     assert_eq!(std::fs::read_to_string(&page).unwrap(), ours);
 }
 
 #[test]
 fn every_shell_completes_all_visible_commands() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
-        let script = run_in(folder.path(), &["completions", shell]);
+        let script = run_in(dir.path(), &["completions", shell]);
         assert_eq!(script.code, Some(0), "{}", script.err);
         for word in COMMANDS.iter().flat_map(|command| command.split(' ')) {
             assert!(script.out.contains(word), "{shell}: {word}");
         }
         assert!(!script.out.contains("verify-catalog"), "{shell}");
     }
-    let wrong = run_in(folder.path(), &["completions", "tcsh"]);
+    let wrong = run_in(dir.path(), &["completions", "tcsh"]);
     assert_eq!(wrong.code, Some(2));
     assert!(wrong.err.contains("bash"), "{}", wrong.err);
 }
 
 #[test]
 fn bash_accepts_its_completions() {
-    let folder = tempfile::tempdir().unwrap();
-    let script = run_in(folder.path(), &["completions", "bash"]).out;
-    std::fs::write(folder.path().join("cachewright.bash"), script).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let script = run_in(dir.path(), &["completions", "bash"]).out;
+    std::fs::write(dir.path().join("cachewright.bash"), script).unwrap();
     let ask = "source ./cachewright.bash && COMP_WORDS=(cachewright ren) COMP_CWORD=1 && \
                _cachewright cachewright ren cachewright && echo \"${COMPREPLY[@]}\"";
-    let answer =
-        Command::new("bash").args(["--norc", "-c", ask]).current_dir(folder.path()).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&answer.stdout).trim(), "render", "{answer:?}");
+    let reply = Command::new("bash").args(["--norc", "-c", ask]).current_dir(dir.path()).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&reply.stdout).trim(), "render", "{reply:?}");
 }
 
 #[test]
 fn there_is_a_manual_page_for_every_command() {
-    let folder = tempfile::tempdir().unwrap();
-    let written = run_in(folder.path(), &["man", "-o", "man1"]);
+    let dir = tempfile::tempdir().unwrap();
+    let written = run_in(dir.path(), &["man", "-o", "man1"]);
     assert_eq!(written.code, Some(0), "{}", written.err);
-    let mut names: Vec<String> = std::fs::read_dir(folder.path().join("man1"))
+    let mut names: Vec<String> = std::fs::read_dir(dir.path().join("man1"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
@@ -136,8 +135,8 @@ fn there_is_a_manual_page_for_every_command() {
     expected.push("cachewright.1".to_owned());
     expected.sort();
     assert_eq!(names, expected);
-    let page = |name: &str| std::fs::read_to_string(folder.path().join("man1").join(name)).unwrap();
-    assert_eq!(run_in(folder.path(), &["man"]).out, page("cachewright.1"));
+    let page = |name: &str| std::fs::read_to_string(dir.path().join("man1").join(name)).unwrap();
+    assert_eq!(run_in(dir.path(), &["man"]).out, page("cachewright.1"));
     assert!(page("cachewright.1").contains("cachewright\\-render(1)"));
     let render = page("cachewright-render.1");
     assert!(

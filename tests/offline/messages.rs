@@ -7,7 +7,7 @@ use cachewright::diagnostic::{Rule, RuleGroup};
 use cachewright::report::rules::messages;
 
 #[test]
-fn messages_read_well() {
+fn every_rule_message() {
     let mut page = String::new();
     let mut shown = 0;
     for group in RuleGroup::iter().filter(|group| Rule::offline().any(|rule| rule.group == *group)) {

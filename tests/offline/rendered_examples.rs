@@ -4,10 +4,10 @@
 use std::fmt::Write as _;
 
 use crate::support::files::repo_path;
-use crate::support::texts::Texts;
+use crate::support::spec_files::SpecFiles;
 use cachewright::render::{Artifact, sha256_hex};
 
-/// The complete files in the snapshots of `examples/shop/production.toml`: folders of nodes, and scripts for whole
+/// The complete files in the snapshots of `examples/shop/production.toml`: directories of nodes, and scripts for whole
 /// deployments.
 const SHOWN: [&str; 7] = [
     "catalog/bootstrap.sh",
@@ -22,7 +22,7 @@ const SHOWN: [&str; 7] = [
 /// Every file of an example, without secrets.
 fn render(example: &str) -> Vec<Artifact> {
     let path = repo_path("examples").join(example);
-    Texts::default().render(&path)
+    SpecFiles::default().render(&path)
 }
 
 #[test]

@@ -75,7 +75,7 @@ impl Case {
 }
 
 #[test]
-fn one_place() {
+fn one_span() {
     let (mut case, shop) = Case::shop();
     case.findings.push(
         Diagnostic::new(
@@ -90,7 +90,7 @@ fn one_place() {
 }
 
 #[test]
-fn two_places() {
+fn two_spans() {
     let (mut case, shop) = Case::shop();
     case.findings.push(
         Diagnostic::new(

@@ -1,11 +1,11 @@
-//! Own templates, by the program: what they make, and every way in which one is refused.
+//! Custom templates on the command line: their output and their errors.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
 use tempfile::TempDir;
 
-use crate::support::cli::{Run, finish, program};
+use crate::support::cli::{Run, cachewright, capture};
 use crate::support::files::temp_dir_with;
 
 /// A fleet of every kind of server.
@@ -49,20 +49,20 @@ clients-locked-out = "allow"
 
 const CANARY: &str = "c4n4ry-b1rd";
 
-/// A folder with `shop.toml` and other files.
-fn folder(spec: &str, files: &[(&str, &str)]) -> TempDir {
+/// A directory with `shop.toml` and other files.
+fn spec_dir(spec: &str, files: &[(&str, &str)]) -> TempDir {
     temp_dir_with(&[files, &[("shop.toml", spec)]].concat())
 }
 
-fn run(folder: &Path, args: &[&str]) -> Run {
+fn run(dir: &Path, args: &[&str]) -> Run {
     let secrets = [("SESSIONS_PASSWORD", CANARY), ("SENTINEL_PASSWORD", CANARY)];
-    finish(program().args(args).current_dir(folder).envs(secrets))
+    capture(cachewright().args(args).current_dir(dir).envs(secrets))
 }
 
 /// Templates and what `check` says about them.
 fn page(spec: &str, files: &[(&str, &str)]) -> String {
-    let folder = folder(spec, files);
-    let run = run(folder.path(), &["check", "shop.toml"]);
+    let dir = spec_dir(spec, files);
+    let run = run(dir.path(), &["check", "shop.toml"]);
     let mut page = String::new();
     for (path, text) in files {
         writeln!(page, "==== {path}\n{text}").unwrap();
@@ -70,9 +70,9 @@ fn page(spec: &str, files: &[(&str, &str)]) -> String {
     format!("{page}==== check\n{}{}", run.out, run.err)
 }
 
-/// What a rendered file holds.
-fn rendered(folder: &Path, file: &str) -> String {
-    let run = run(folder, &["render", "shop.toml", file]);
+/// The content of a rendered file.
+fn rendered(dir: &Path, file: &str) -> String {
+    let run = run(dir, &["render", "shop.toml", file]);
     assert_eq!((run.code, run.err.as_str()), (Some(0), ""), "{}", run.out);
     run.out
 }
@@ -89,13 +89,13 @@ fn templates_build_on_each_other() {
         ("templates/base.j2", "{% block head %}{% endblock %}\n{{ hosts|length > 1 }}\n"),
         ("templates/parts/macros.j2", "{% macro line(text) %}# {{ text|one_line }}{% endmacro %}"),
     ];
-    let folder = folder(&with_artifact("architecture", "a"), &files);
-    assert_eq!(rendered(folder.path(), "a"), "# shoptrue\n");
+    let dir = spec_dir(&with_artifact("architecture", "a"), &files);
+    assert_eq!(rendered(dir.path(), "a"), "# shoptrue\n");
 }
 
 /// Files from built-in templates cannot be replaced: trying it is an error.
 #[test]
-fn templates_with_the_names_of_ours_are_refused() {
+fn built_in_template_names_are_rejected() {
     for name in ["redis.conf.j2", "sentinel.conf.j2", "memcached.conf.j2", "server.service.j2"] {
         let own = format!("templates/{name}");
         let files = [(own.as_str(), "{{ directives }}\n"), ("templates/a.j2", "x\n")];
@@ -104,19 +104,19 @@ fn templates_with_the_names_of_ours_are_refused() {
             format!("error[invalid-template]: `{name}` does not replace our own template of that name");
         assert!(page.contains(&title), "{page}");
         let used = with_artifact("node", "a").replace("a.j2", name);
-        assert_eq!(rendered(folder(&used, &[(&own, "x\n")]).path(), "carts/cache-b/a"), "x\n");
+        assert_eq!(rendered(spec_dir(&used, &[(&own, "x\n")]).path(), "carts/cache-b/a"), "x\n");
     }
 }
 
-/// The engine would run out of stack, and the program with it.
+/// They would overflow the stack of the template engine.
 #[test]
-fn expressions_without_end_are_refused() {
+fn deeply_nested_expressions_are_rejected() {
     for text in [
         "{{ ".to_owned() + &"not ".repeat(100_000) + "true }}",
         "{% if a %}".to_owned() + &"{% elif a %}".repeat(100_000),
     ] {
-        let folder = folder(&with_artifact("node", "a"), &[("templates/a.j2", &text)]);
-        let check = run(folder.path(), &["check", "shop.toml"]);
+        let dir = spec_dir(&with_artifact("node", "a"), &[("templates/a.j2", &text)]);
+        let check = run(dir.path(), &["check", "shop.toml"]);
         assert_eq!(check.code, Some(1), "{}", check.err);
         assert!(check.out.contains("template is too complex"), "{}", check.out);
     }
@@ -144,7 +144,7 @@ fn mistakes_in_templates_are_all_reported_with_their_lines() {
 }
 
 #[test]
-fn mistakes_that_show_when_templates_run() {
+fn runtime_errors_in_templates() {
     let spec = format!(
         "{FLEET}\n[artifacts.one]\ntemplate = \"one.j2\"\nper = \"node\"\npath = \"one\"\n\
          [artifacts.two]\ntemplate = \"two.j2\"\nper = \"architecture\"\npath = \"two\"\n\
@@ -179,7 +179,7 @@ fn mistakes_that_show_when_templates_run() {
 fn artifacts_are_where_they_are_declared() {
     let each =
         "{{ node.name }} {{ node.kind }} {{ node.role or '-' }} {{ node.host.address }}:{{ node.port }}\n";
-    let with = |per, path| folder(&with_artifact(per, path), &[("templates/a.j2", each)]);
+    let with = |per, path| spec_dir(&with_artifact(per, path), &[("templates/a.j2", each)]);
     let nodes = with("node", "etc/a.txt");
     assert_eq!(
         rendered(nodes.path(), "sessions/cache-b/etc/a.txt"),
@@ -194,14 +194,14 @@ fn artifacts_are_where_they_are_declared() {
         "cache-a memcached - 10.0.1.11:11211\n"
     );
     let all = "{% for deployment in deployments + sentinels %}{{ deployment.folder }} {% endfor %}";
-    let top = folder(&with_artifact("architecture", "monitoring/a"), &[("templates/a.j2", all)]);
+    let top = spec_dir(&with_artifact("architecture", "monitoring/a"), &[("templates/a.j2", all)]);
     assert_eq!(rendered(top.path(), "monitoring/a"), "carts fragments sessions sentinels-main ");
     let per = "{{ deployment.name }} {{ deployment.watches|length }}";
     let spec = format!(
         "{}engines = [\"sentinel\", \"valkey\"]\nmode = \"0755\"\n",
         with_artifact("deployment", "a")
     );
-    let some = folder(&spec, &[("templates/a.j2", per)]);
+    let some = spec_dir(&spec, &[("templates/a.j2", per)]);
     assert_eq!(run(some.path(), &["render", "shop.toml", "-o", "out"]).code, Some(0));
     assert_eq!(std::fs::read_to_string(some.path().join("out/sentinels-main/a")).unwrap(), "main 1");
     assert_eq!(std::fs::read_to_string(some.path().join("out/carts/a")).unwrap(), "carts 0");
@@ -213,12 +213,12 @@ fn artifacts_are_where_they_are_declared() {
 }
 
 #[test]
-fn artifacts_know_no_secret() {
+fn templates_cannot_read_secrets() {
     let all = "{{ node.settings|json }} {{ node.secrets|json }} {{ deployment|json }}";
-    let folder = folder(&with_artifact("node", "a"), &[("templates/a.j2", all)]);
-    let render = run(folder.path(), &["render", "shop.toml", "-o", "out", "--with-secrets"]);
+    let dir = spec_dir(&with_artifact("node", "a"), &[("templates/a.j2", all)]);
+    let render = run(dir.path(), &["render", "shop.toml", "-o", "out", "--with-secrets"]);
     assert_eq!(render.code, Some(0), "{}", render.err);
-    let text = std::fs::read_to_string(folder.path().join("out/sessions/cache-a/a")).unwrap();
+    let text = std::fs::read_to_string(dir.path().join("out/sessions/cache-a/a")).unwrap();
     assert!(!text.contains(CANARY), "{text}");
     assert!(
         text.contains("\"requirepass\":\"env:SESSIONS_PASSWORD\"")
@@ -228,7 +228,7 @@ fn artifacts_know_no_secret() {
 }
 
 #[test]
-fn declarations_of_artifacts_that_make_no_sense() {
+fn invalid_artifact_declarations() {
     let spec = format!(
         "{FLEET}\n[artifacts.a]\ntemplate = \"a.j2\"\nper = \"node\"\npath = \"../a\"\n\
          [artifacts.b]\ntemplate = \"a.j2\"\nper = \"nodes\"\npath = \"/etc/b\"\nmode = \"0777\"\n\
@@ -239,7 +239,7 @@ fn declarations_of_artifacts_that_make_no_sense() {
 }
 
 #[test]
-fn artifacts_in_the_way_of_other_files() {
+fn conflicting_artifact_paths() {
     let spec = format!(
         "{FLEET}\n[artifacts.a]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"manifest.json\"\n\
          [artifacts.b]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"carts\"\n\
@@ -250,23 +250,23 @@ fn artifacts_in_the_way_of_other_files() {
     insta::assert_snapshot!(page(&spec, &[("templates/a.j2", "x\n")]));
 }
 
-/// Where hosts have folders, artifacts of nodes lie in them, and all others where they lie without.
+/// With `--layout host`, only per-node artifacts move into the host directories.
 #[test]
-fn artifacts_lie_in_the_folders_of_hosts() {
+fn node_artifacts_go_into_host_dirs() {
     let spec = format!(
         "{}[artifacts.b]\ntemplate = \"a.j2\"\nper = \"deployment\"\npath = \"all/b\"\n\
          [artifacts.c]\ntemplate = \"a.j2\"\nper = \"architecture\"\npath = \"top/c\"\n",
         with_artifact("node", "etc/a")
     );
-    let folder = folder(&spec, &[("templates/a.j2", "of {{ spec }}\n")]);
+    let dir = spec_dir(&spec, &[("templates/a.j2", "of {{ spec }}\n")]);
     let render = |layout: &str| {
         let render =
-            run(folder.path(), &["render", "shop.toml", "--layout", layout, "-o", &format!("out-{layout}")]);
+            run(dir.path(), &["render", "shop.toml", "--layout", layout, "-o", &format!("out-{layout}")]);
         assert_eq!(render.code, Some(0), "{}{}", render.out, render.err);
     };
     render("host");
     render("deployment");
-    let is_there = |path: &str| folder.path().join(path).is_file();
+    let is_there = |path: &str| dir.path().join(path).is_file();
     for (host, path) in [
         ("cache-a/", "sessions/cache-a/etc/a"),
         ("cache-b/", "sessions/cache-b/etc/a"),
@@ -278,22 +278,22 @@ fn artifacts_lie_in_the_folders_of_hosts() {
     ] {
         assert!(is_there(&format!("out-host/{host}{path}")), "{host}{path}");
         assert!(is_there(&format!("out-deployment/{path}")), "{path}");
-        let one = run(folder.path(), &["render", "shop.toml", "--layout", "host", &format!("{host}{path}")]);
+        let one = run(dir.path(), &["render", "shop.toml", "--layout", "host", &format!("{host}{path}")]);
         assert_eq!((one.code, one.out.as_str()), (Some(0), "of shop\n"), "{host}{path}: {}", one.err);
     }
     assert!(!is_there("out-host/sessions/cache-a/etc/a"));
 }
 
 #[test]
-fn artifacts_in_the_way_of_files_in_the_folders_of_hosts() {
+fn conflicting_artifact_paths_in_host_layout() {
     let clash = |per: &str, path: &str, layout: &str| {
-        let folder = folder(&with_artifact(per, path), &[("templates/a.j2", "x\n")]);
-        let render = run(folder.path(), &["render", "shop.toml", "--layout", layout, "-o", "out"]);
+        let dir = spec_dir(&with_artifact(per, path), &[("templates/a.j2", "x\n")]);
+        let render = run(dir.path(), &["render", "shop.toml", "--layout", layout, "-o", "out"]);
         let printed = format!("{}{}", render.out, render.err);
-        (render.code, printed.contains("error[artifact-clash]"), folder.path().join("out").exists())
+        (render.code, printed.contains("error[artifact-clash]"), dir.path().join("out").exists())
     };
     let (refused, fine) = ((Some(1), true, false), (Some(0), false, true));
-    // A file of a node, and the folder of a host, are in the way in one layout only.
+    // A file of a node, and the directory of a host, are in the way in one layout only.
     for path in ["cache-b/carts/cache-b/valkey.conf", "cache-b", "cache-b/carts/cache-b"] {
         assert_eq!(clash("architecture", path, "host"), refused, "{path}");
         assert_eq!(clash("architecture", path, "deployment"), fine, "{path}");
@@ -307,16 +307,16 @@ fn artifacts_in_the_way_of_files_in_the_folders_of_hosts() {
 }
 
 #[test]
-fn the_folder_is_named_from_the_layer_that_says_it() {
+fn the_template_dir_is_relative_to_its_layer() {
     let spec =
         with_artifact("node", "a").replace("templates = \"templates\"\n", "extends = [\"base/base.toml\"]\n");
     let files =
         [("base/base.toml", "templates = \"t\"\n"), ("base/t/a.j2", "below\n"), ("mine/a.j2", "over\n")];
-    assert_eq!(rendered(folder(&spec, &files).path(), "carts/cache-b/a"), "below\n");
+    assert_eq!(rendered(spec_dir(&spec, &files).path(), "carts/cache-b/a"), "below\n");
     let spec = spec.replace("[hosts]", "templates = \"mine\"\n[hosts]");
-    assert_eq!(rendered(folder(&spec, &files).path(), "carts/cache-b/a"), "over\n");
-    let no_folder = folder(FLEET, &[]);
-    let run = run(no_folder.path(), &["check", "shop.toml"]);
+    assert_eq!(rendered(spec_dir(&spec, &files).path(), "carts/cache-b/a"), "over\n");
+    let no_dir = spec_dir(FLEET, &[]);
+    let run = run(no_dir.path(), &["check", "shop.toml"]);
     assert!(
         run.out.contains("cannot read the folder of templates `templates`: No such file or directory"),
         "{}",
@@ -334,12 +334,12 @@ fn nodes_of_a_cluster_know_their_shard() {
                 [artifacts.a]\ntemplate = \"a.j2\"\nper = \"deployment\"\npath = \"a\"\n";
     let text = "{% for node in deployment.nodes %}\n{{ node.shard }} {{ node.slots }} {{ node.role }} \
                 {{ node.primary or \"-\" }} {{ node.tls.port }} {{ node.data_dir }} {{ node.name }}\n{% endfor %}\n";
-    let folder = folder(spec, &[("templates/a.j2", text)]);
-    insta::assert_snapshot!(rendered(folder.path(), "catalog/a"));
+    let dir = spec_dir(spec, &[("templates/a.j2", text)]);
+    insta::assert_snapshot!(rendered(dir.path(), "catalog/a"));
 }
 
 #[test]
-fn one_artifact_is_the_same_as_among_all() {
+fn rendering_one_artifact_matches_a_full_render() {
     use cachewright::render::{RenderOptions, emit, emit_one};
 
     let spec = format!(

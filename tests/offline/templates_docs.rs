@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::support::cli::program;
+use crate::support::cli::cachewright;
 use crate::support::files::repo_path;
 
 fn page() -> PathBuf {
@@ -27,24 +27,24 @@ fn the_examples_render_as_shown() {
     assert_eq!(examples.len(), 2);
     for example in examples {
         let title = example.lines().next().unwrap();
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let (expected, given): (Vec<_>, Vec<_>) =
             files(example).into_iter().partition(|(path, _)| path.starts_with("out/"));
         assert!(!expected.is_empty() && given.len() > 1, "{title}");
         for (path, text) in given {
-            let path = folder.path().join(path);
+            let path = dir.path().join(path);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, format!("{text}\n")).unwrap();
         }
         for args in [&["check", "--deny", "warnings", "shop.toml"][..], &["render", "shop.toml", "-o", "out"]]
         {
-            let mut command = program();
-            let run = command.args(args).current_dir(folder.path()).output().unwrap();
+            let mut command = cachewright();
+            let run = command.args(args).current_dir(dir.path()).output().unwrap();
             let printed = String::from_utf8_lossy(&[run.stdout, run.stderr].concat()).into_owned();
             assert!(run.status.success(), "{title}: {printed}");
         }
         for (path, text) in expected {
-            let rendered = std::fs::read_to_string(folder.path().join(path)).unwrap();
+            let rendered = std::fs::read_to_string(dir.path().join(path)).unwrap();
             assert_eq!(rendered, format!("{text}\n"), "{title}: {path}");
         }
     }

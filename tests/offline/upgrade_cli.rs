@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Output;
 
-use crate::support::cli::program;
+use crate::support::cli::cachewright;
 use crate::support::files::temp_dir_with;
 
 const SPEC: &str = r#"format = 1
@@ -39,50 +39,50 @@ replicas = 1
 replication = { password = { env = "PASSWORD" } }
 "#;
 
-fn upgrade(folder: &Path, args: &[&str]) -> Output {
-    let mut command = program();
-    command.current_dir(folder).args(["upgrade", "shop.toml"]).args(args).output().unwrap()
+fn upgrade(dir: &Path, args: &[&str]) -> Output {
+    let mut command = cachewright();
+    command.current_dir(dir).args(["upgrade", "shop.toml"]).args(args).output().unwrap()
 }
 
-fn folder(spec: &str) -> tempfile::TempDir {
+fn spec_dir(spec: &str) -> tempfile::TempDir {
     temp_dir_with(&[("shop.toml", spec)])
 }
 
 /// The exit code, standard error and output as one text.
-fn transcript(folder: &Path, args: &[&str]) -> String {
-    crate::support::cli::transcript(folder, &[&["upgrade", "shop.toml"], args].concat())
+fn transcript(dir: &Path, args: &[&str]) -> String {
+    crate::support::cli::transcript(dir, &[&["upgrade", "shop.toml"], args].concat())
 }
 
 #[test]
 fn to_another_product_and_back() {
-    let folder = folder(SPEC);
-    insta::assert_snapshot!(transcript(folder.path(), &["--to", "valkey-8.1", "--write"]));
-    let written = std::fs::read_to_string(folder.path().join("shop.toml")).unwrap();
+    let dir = spec_dir(SPEC);
+    insta::assert_snapshot!(transcript(dir.path(), &["--to", "valkey-8.1", "--write"]));
+    let written = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap();
     let valkey =
         SPEC.replace("7.0\"", "8.1\"").replace("[redis.", "[valkey.").replace("\"redis\"", "\"valkey\"");
     assert_eq!(written, valkey);
-    upgrade(folder.path(), &["--to", "redis-7.0", "--write"]);
-    assert_eq!(std::fs::read_to_string(folder.path().join("shop.toml")).unwrap(), SPEC);
+    upgrade(dir.path(), &["--to", "redis-7.0", "--write"]);
+    assert_eq!(std::fs::read_to_string(dir.path().join("shop.toml")).unwrap(), SPEC);
 }
 
 #[test]
-fn only_what_is_named() {
-    let folder = folder(SPEC);
-    let output = upgrade(folder.path(), &["sentinels-main", "--to", "7.2.6", "--write", "--exit-zero"]);
+fn only_selected_deployments_are_upgraded() {
+    let dir = spec_dir(SPEC);
+    let output = upgrade(dir.path(), &["sentinels-main", "--to", "7.2.6", "--write", "--exit-zero"]);
     assert_eq!(output.status.code(), Some(0));
-    let written = std::fs::read_to_string(folder.path().join("shop.toml")).unwrap();
+    let written = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap();
     assert_eq!(written, SPEC.replacen("7.0", "7.2.6", 1));
-    let again = upgrade(folder.path(), &["sentinels-main", "--to", "7.2.6"]);
+    let again = upgrade(dir.path(), &["sentinels-main", "--to", "7.2.6"]);
     assert_eq!((again.status.code(), again.stdout.as_slice()), (Some(0), &b"no server changes\n"[..]));
 }
 
 #[test]
 fn wrong_names_and_versions() {
-    let folder = folder(SPEC);
+    let dir = spec_dir(SPEC);
     let errors: Vec<String> =
         [&["--to", "9.1"][..], &["--to", "8"], &["--to", "1.6"], &["x", "--to", "8.12"]]
             .iter()
-            .map(|args| transcript(folder.path(), args))
+            .map(|args| transcript(dir.path(), args))
             .collect();
     insta::assert_snapshot!(errors.join("\n"));
 }
@@ -92,21 +92,21 @@ fn wrong_names_and_versions() {
 fn settings_that_the_new_version_lacks() {
     let spec =
         SPEC.replace("hash-max-ziplist-value", "gopher-enabled = false\nconfig.hash-max-ziplist-value");
-    let folder = folder(&spec.replace("7.0", "6.2"));
-    insta::assert_snapshot!(transcript(folder.path(), &["--to", "8.0", "--write"]));
-    insta::assert_snapshot!(std::fs::read_to_string(folder.path().join("shop.toml")).unwrap());
+    let dir = spec_dir(&spec.replace("7.0", "6.2"));
+    insta::assert_snapshot!(transcript(dir.path(), &["--to", "8.0", "--write"]));
+    insta::assert_snapshot!(std::fs::read_to_string(dir.path().join("shop.toml")).unwrap());
 }
 
 /// Users without a spec get the same answer for the file of a server.
 #[test]
 fn a_configuration_file_needs_no_spec() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let conf = "requirepass first-secret\nio-threads 4\nio-threads-do-reads yes\nsave \"\"\n\
                 user app on >second-secret ~* +@all\n";
-    std::fs::write(folder.path().join("redis.conf"), conf).unwrap();
+    std::fs::write(dir.path().join("redis.conf"), conf).unwrap();
     let run = |args: &[&str]| {
-        let mut command = program();
-        let output = command.current_dir(folder.path()).args(["upgrade", "redis.conf"]).args(args);
+        let mut command = cachewright();
+        let output = command.current_dir(dir.path()).args(["upgrade", "redis.conf"]).args(args);
         let output = output.output().unwrap();
         format!("{}{}", String::from_utf8(output.stderr).unwrap(), String::from_utf8(output.stdout).unwrap())
     };
@@ -126,9 +126,9 @@ fn a_configuration_file_needs_no_spec() {
 }
 
 #[test]
-fn a_downgrade_suggests_no_rights_that_a_user_did_not_have() {
+fn a_downgrade_suggests_no_permissions_that_a_user_did_not_have() {
     let users = "users.default = { passwords = { env = \"PASSWORD\" }, rules = \"~* +@all -@dangerous\" }\n";
-    let text = transcript(folder(&format!("{SPEC}{users}")).path(), &["catalog", "--to", "6.2"]);
+    let text = transcript(spec_dir(&format!("{SPEC}{users}")).path(), &["catalog", "--to", "6.2"]);
     assert!(text.contains("+acl|whoami") && !text.contains("+acl ") && !text.contains("+config"), "{text}");
     assert!(text.contains("the data of 6 nodes must be migrated"), "{text}");
 }

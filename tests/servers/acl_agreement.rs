@@ -1,12 +1,12 @@
-//! Our verdicts on lines of an ACL file match those of real servers: every command and category of the catalogue,
+//! Our verdicts on lines of an ACL file match those of real servers: every command and category of the catalog,
 //! lines for every rule, and thousands of random ones.
 //!
-//! A running server judges a whole file at once (`ACL LOAD` uses the same code as the start, `ACLLoadFromFile` in
-//! acl.c) and reports every refused line. A server must then also start with the accepted ones.
+//! A running server validates a whole file at once (`ACL LOAD` uses the same code as the start, `ACLLoadFromFile` in
+//! acl.c) and reports every rejected line. A server must then also start with the accepted ones.
 
 use std::collections::BTreeSet;
 
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers};
 use cachewright::model::users::judge;
 use cachewright::servers::catalog::{self, acl};
@@ -14,7 +14,7 @@ use cachewright::servers::text::Problem;
 use cachewright::servers::text::acl::{AclFile, write_acl_line};
 
 /// Up to this length of a file, servers send the complete error text.
-const CHUNK: usize = 400;
+const LINES_PER_FILE: usize = 400;
 
 /// Interesting lines, without the user name.
 const LINES: &[&str] = &[
@@ -258,29 +258,29 @@ struct Case {
 
 fn case(rules: String, target: (catalog::Engine, catalog::Version), open: bool) -> Case {
     let file = AclFile::parse(format!("user u {rules}"));
-    let mut why: Vec<String> = file.errors().map(|error| format!("{:?}", error.problem)).collect();
+    let mut reason: Vec<String> = file.errors().map(|error| format!("{:?}", error.problem)).collect();
     let strict = file.errors().count() > 0
         && file
             .errors()
             .all(|error| matches!(error.problem, Problem::AclKeyPermission | Problem::AclSelectorQuotes));
     for (_, user) in file.users() {
-        why.extend(
+        reason.extend(
             judge(&user.rules.rules, target.0, target.1, open).iter().map(|one| format!("{:?}", one.problem)),
         );
     }
     // 6.x does not know `%RW~a`, but it is written as `~a`.
     let mut rules = rules;
-    if target.1 < catalog::Version::new(7, 0, 0) && rules.contains('%') && why.is_empty() {
+    if target.1 < catalog::Version::new(7, 0, 0) && rules.contains('%') && reason.is_empty() {
         for (_, user) in file.users() {
             let line = String::from_utf8(write_acl_line("u", &user.rules.plain()).unwrap()).unwrap();
             line.trim_start_matches("user u").trim_start().clone_into(&mut rules);
         }
     }
-    Case { rules, ours: if why.is_empty() { Ok(()) } else { Err(why) }, strict }
+    Case { rules, ours: if reason.is_empty() { Ok(()) } else { Err(reason) }, strict }
 }
 
-/// Every name in the catalogue for both engines, with and without a subcommand.
-fn catalogue_lines() -> Vec<String> {
+/// Every name in the catalog for both engines, with and without a subcommand.
+fn catalog_lines() -> Vec<String> {
     let mut lines = BTreeSet::new();
     for engine in [catalog::Engine::Redis, catalog::Engine::Valkey] {
         for command in acl::commands(engine) {
@@ -318,10 +318,10 @@ fn random_lines(count: usize) -> Vec<String> {
                 let mut word = WORDS[next(WORDS.len())].to_owned();
                 // Sometimes a typo that ignores the grammar.
                 if next(8) == 0 {
-                    let at = next(word.len());
+                    let index = next(word.len());
                     match next(3) {
-                        0 => drop(word.remove(at)),
-                        1 => word.insert(at, char::from(b"|@~&%+-=x0 \t"[next(12)])),
+                        0 => drop(word.remove(index)),
+                        1 => word.insert(index, char::from(b"|@~&%+-=x0 \t"[next(12)])),
                         _ => word = word.to_uppercase(),
                     }
                 }
@@ -334,9 +334,9 @@ fn random_lines(count: usize) -> Vec<String> {
 }
 
 /// Whether a server accepts each of the lines, tested in large files.
-fn ask(running: &Running, path: &std::path::Path, cases: &[Case]) -> Vec<bool> {
+fn load_on_server(running: &RunningServer, path: &std::path::Path, cases: &[Case]) -> Vec<bool> {
     let mut verdicts = Vec::new();
-    for chunk in cases.chunks(CHUNK) {
+    for chunk in cases.chunks(LINES_PER_FILE) {
         let text: String =
             chunk.iter().enumerate().map(|(index, case)| format!("user u{index} {}\n", case.rules)).collect();
         std::fs::write(path, text).unwrap();
@@ -389,12 +389,11 @@ fn compare(
     setting: Option<bool>,
 ) -> (usize, usize, Vec<String>) {
     let open = setting.unwrap_or_else(|| acl::behaviour(target.0, target.1).unwrap().channels_open);
-    let lines =
-        LINES.iter().map(|line| (*line).to_owned()).chain(catalogue_lines()).chain(random_lines(3000));
+    let lines = LINES.iter().map(|line| (*line).to_owned()).chain(catalog_lines()).chain(random_lines(3000));
     let cases: Vec<Case> = lines.map(|line| case(line, target, open)).collect();
     // 7.0.15 follows a null pointer after an unclosed selector, so these lines are tested one by one at startup.
     let unclosed =
-        |case: &Case| matches!(&case.ours, Err(why) if why.iter().any(|w| w == "AclUnclosedSelector"));
+        |case: &Case| matches!(&case.ours, Err(reason) if reason.iter().any(|w| w == "AclUnclosedSelector"));
     let (open_ended, cases): (Vec<_>, Vec<_>) = cases.into_iter().partition(unclosed);
 
     let launch = server.launch();
@@ -405,14 +404,14 @@ fn compare(
             launch.line(format!("acl-pubsub-default {}", if open { "allchannels" } else { "resetchannels" }));
     }
     let running = launch.start();
-    let verdicts = ask(&running, &path, &cases);
+    let verdicts = load_on_server(&running, &path, &cases);
     let (mut strict, mut wrong) = (0, Vec::new());
     for (case, accepted) in cases.iter().zip(&verdicts) {
         match (&case.ours, accepted) {
             (Ok(()), false) => wrong.push(format!("refused by the server: `{}`", case.rules)),
             (Err(_), true) if case.strict => strict += 1,
-            (Err(why), true) => {
-                wrong.push(format!("accepted by the server: `{}` ({})", case.rules, why.join(", ")));
+            (Err(reason), true) => {
+                wrong.push(format!("accepted by the server: `{}` ({})", case.rules, reason.join(", ")));
             }
             _ => {}
         }
@@ -426,12 +425,12 @@ fn compare(
             wrong.push(format!("starts with an unclosed selector: `{}`", case.rules));
         }
     }
-    wrong.extend(starts(server, setting, &cases));
+    wrong.extend(start_error(server, setting, &cases));
     (cases.len() + open_ended.len().min(3), strict, wrong)
 }
 
 /// The server starts with a file with all lines that we accept.
-fn starts(server: &Server, setting: Option<bool>, cases: &[Case]) -> Option<String> {
+fn start_error(server: &Server, setting: Option<bool>, cases: &[Case]) -> Option<String> {
     let accepted = cases.iter().filter(|case| case.ours.is_ok());
     let text: String =
         accepted.enumerate().map(|(index, case)| format!("user u{index} {}\n", case.rules)).collect();

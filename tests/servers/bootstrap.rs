@@ -10,9 +10,9 @@ use crate::support::interrupt;
 use crate::support::launch::Launch;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers, Version};
-use crate::support::texts::Texts;
+use crate::support::spec_files::SpecFiles;
 use cachewright::check::Checked;
 use cachewright::diagnostic::{Diagnostics, Span};
 use cachewright::model::{
@@ -30,7 +30,7 @@ const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
 /// Every server that a deployment can be declared for.
-fn declarable() -> impl Iterator<Item = (&'static Server, Engine)> {
+fn supported() -> impl Iterator<Item = (&'static Server, Engine)> {
     Servers::redis_and_valkey().map(|server| (server, server.catalog_engine()))
 }
 
@@ -46,15 +46,15 @@ fn set(settings: &mut Settings, engine: Engine, name: &str, value: Assigned) {
 }
 
 /// The servers to start: a deployment `fleet` with nodes on 127.0.0.1.
-struct Plan<'s> {
+struct FleetBuilder<'s> {
     server: &'s Server,
     engine: Engine,
     password: Option<&'static str>,
-    starts: Vec<Launch<'s>>,
+    launches: Vec<Launch<'s>>,
     model: Model,
 }
 
-impl<'s> Plan<'s> {
+impl<'s> FleetBuilder<'s> {
     fn new(
         server: &'s Server,
         engine: Engine,
@@ -62,7 +62,7 @@ impl<'s> Plan<'s> {
         nodes: usize,
         config: &str,
     ) -> Self {
-        let starts: Vec<Launch<'s>> =
+        let launches: Vec<Launch<'s>> =
             (0..nodes).map(|_| server.launch().port(Port::reserve_for_cluster())).collect();
         let hosts = vec!["\"a\""; nodes].join(", ");
         let text = format!(
@@ -74,29 +74,29 @@ impl<'s> Plan<'s> {
         let mut findings = Diagnostics::default();
         let layers = spec::load(
             Path::new("test.toml"),
-            &Texts::default().with(Path::new("test.toml"), text),
+            &SpecFiles::default().with(Path::new("test.toml"), text),
             &mut findings,
         );
         let spec = spec::decode(&layers, &mut findings).expect("a spec");
         let mut model = model::lower(&spec, &layers, &mut findings);
         assert_eq!(findings.len(), 0, "{findings:?}");
         let fleet = &mut model.deployments[0];
-        for (node, start) in fleet.nodes.iter_mut().zip(&starts) {
-            node.port = start.number();
-            let dir = start.folder().display().to_string();
-            set(&mut node.own, engine, "port", Assigned::Value(Value::Integer(start.number().into())));
+        for (node, start) in fleet.nodes.iter_mut().zip(&launches) {
+            node.port = start.port_number();
+            let dir = start.dir().display().to_string();
+            set(&mut node.own, engine, "port", Assigned::Value(Value::Integer(start.port_number().into())));
             set(&mut node.own, engine, "dir", Assigned::Value(Value::Text(dir.into())));
         }
-        let mut plan = Plan { server, engine, password, starts, model };
+        let mut plan = FleetBuilder { server, engine, password, launches, model };
         if password.is_some() {
             let secret = || Assigned::Secret(SecretRef::Env("PASSWORD".into()));
-            plan.share("requirepass", secret());
-            plan.share(if engine == Engine::Valkey { "primaryauth" } else { "masterauth" }, secret());
+            plan.set_shared("requirepass", secret());
+            plan.set_shared(if engine == Engine::Valkey { "primaryauth" } else { "masterauth" }, secret());
         }
         plan
     }
 
-    fn share(&mut self, name: &str, value: Assigned) {
+    fn set_shared(&mut self, name: &str, value: Assigned) {
         let fleet = &mut self.model.deployments[0];
         let mut shared = Settings::clone(&fleet.shared);
         set(&mut shared, self.engine, name, value);
@@ -105,7 +105,7 @@ impl<'s> Plan<'s> {
 
     /// Renders everything and starts every node with its own file.
     fn start(self) -> Fleet {
-        let Plan { server, password, starts, model, .. } = self;
+        let FleetBuilder { server, password, launches, model, .. } = self;
         let names: Vec<String> = model.deployments[0].nodes.iter().map(|node| node.id.0.clone()).collect();
         let checked = Checked::new(model, &Diagnostics::default()).expect("nothing was found");
         let artifacts = emit(
@@ -123,7 +123,7 @@ impl<'s> Plan<'s> {
                 .find(|file| file.path.starts_with(&start) && file.install == Install::Merge)
                 .expect("the node's file")
         };
-        let nodes = starts
+        let nodes = launches
             .into_iter()
             .zip(&names)
             .map(|(start, name)| {
@@ -145,14 +145,14 @@ impl<'s> Plan<'s> {
 struct Fleet {
     server: Server,
     password: Option<&'static str>,
-    nodes: Vec<Running>,
+    nodes: Vec<RunningServer>,
     script: String,
 }
 
 impl Fleet {
     /// The script as a file.
     fn script(&self) -> PathBuf {
-        let path = self.nodes[0].folder().join("bootstrap.sh");
+        let path = self.nodes[0].dir().join("bootstrap.sh");
         std::fs::write(&path, &self.script).expect("the script");
         path
     }
@@ -173,17 +173,17 @@ impl Fleet {
     }
 
     #[track_caller]
-    fn expect(&self, output: &Output, code: i32, said: &str) {
+    fn assert_exit(&self, output: &Output, code: i32, expected: &str) {
         let text =
             format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert_eq!(output.status.code(), Some(code), "{}: {text}", self.server);
-        assert!(text.contains(said), "{}: {said:?} is not in {text}", self.server);
+        assert!(text.contains(expected), "{}: {expected:?} is not in {text}", self.server);
         assert!(self.password.is_none_or(|password| !text.contains(password)), "{}: {text}", self.server);
     }
 
     /// The slots, primary and epoch of each node, as reported by itself.
-    fn own_lines(&self) -> Vec<String> {
-        let line = |node: &Running| {
+    fn myself_lines(&self) -> Vec<String> {
+        let line = |node: &RunningServer| {
             let view = node.text(&["CLUSTER", "NODES"]);
             let own = view.lines().find(|line| line.contains("myself")).expect("a line about itself");
             let mut fields: Vec<&str> = own.split(' ').collect();
@@ -199,17 +199,17 @@ impl Fleet {
 /// Three shards with two nodes each; the index of a replica is that of its primary plus three. The slots have a gap,
 /// to test ranges and single slots.
 fn cluster(server: &'static Server, engine: Engine, password: Option<&'static str>) -> Fleet {
-    let mut plan = Plan::new(server, engine, password, NODES, "cluster-node-timeout = 5000");
-    plan.share("cluster-enabled", Assigned::Value(Value::Bool(true)));
+    let mut plan = FleetBuilder::new(server, engine, password, NODES, "cluster-node-timeout = 5000");
+    plan.set_shared("cluster-enabled", Assigned::Value(Value::Bool(true)));
     let slots = |list: &[(u16, u16)]| {
         Slots(list.iter().map(|(first, last)| SlotRange { first: *first, last: *last }).collect())
     };
     let lists =
         [slots(&[(0, 5460), (5470, 5470)]), slots(&[(5461, 5469), (5471, 10922)]), slots(&[(10923, 16383)])];
-    let shards = lists.into_iter().enumerate().map(|(at, slots)| Shard {
-        id: ShardId(u16::try_from(at + 1).expect("few shards")),
-        primary: at,
-        replicas: vec![at + 3],
+    let shards = lists.into_iter().enumerate().map(|(index, slots)| Shard {
+        id: ShardId(u16::try_from(index + 1).expect("few shards")),
+        primary: index,
+        replicas: vec![index + 3],
         slots,
     });
     plan.model.deployments[0].topology = Topology::Cluster { shards: shards.collect() };
@@ -218,8 +218,8 @@ fn cluster(server: &'static Server, engine: Engine, password: Option<&'static st
 
 /// The oldest Redis and the newest Valkey; all servers with `scripts/test --long`.
 fn oldest_and_newest() -> Vec<(&'static Server, Engine)> {
-    let mut servers: Vec<_> = declarable().collect();
-    if !crate::support::long::is_long() && servers.len() > 2 {
+    let mut servers: Vec<_> = supported().collect();
+    if !crate::support::sampling::is_exhaustive() && servers.len() > 2 {
         servers.drain(1..servers.len() - 1);
     }
     servers
@@ -242,8 +242,8 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         let runs: Vec<Output> = (0..30).map(|_| run()).take_while(killed).collect();
         // Five nodes are added, three get slots, and three become replicas.
         assert!((11..30).contains(&runs.len()), "{server}: {runs:?}");
-        fleet.expect(&fleet.run(), 0, "nothing was changed");
-        let formed = fleet.own_lines();
+        fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
+        let formed = fleet.myself_lines();
         let slots: Vec<&str> = formed.iter().map(|line| line.splitn(6, ' ').nth(5).unwrap_or("")).collect();
         assert_eq!(slots, ["0-5460 5470", "5461-5469 5471-10922", "10923-16383", "", "", ""], "{server}");
         for (replica, primary) in formed[3..].iter().zip(&formed[..3]) {
@@ -252,33 +252,33 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         }
 
         fleet.nodes[3].command(&["CLUSTER", "FAILOVER", "FORCE"]);
-        crate::support::wait::until("the replica leads", || fleet.own_lines()[3].contains("master"));
-        crate::support::wait::until("the primary follows", || fleet.own_lines()[0].contains("slave"));
-        fleet.expect(&fleet.run(), 0, "nothing was changed");
+        crate::support::wait::until("the replica is primary", || fleet.myself_lines()[3].contains("master"));
+        crate::support::wait::until("the primary is a replica", || fleet.myself_lines()[0].contains("slave"));
+        fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
         slots_without_a_node_may_have_had_keys(&fleet);
         eprintln!("{server}: formed after {} killed runs", runs.len());
     }
 }
 
-/// A person must assign them with a command, after checking.
+/// An operator must check orphaned slots and assign them manually.
 fn slots_without_a_node_may_have_had_keys(fleet: &Fleet) {
     fleet.nodes[1].command(&["SET", "c", "value"]);
     // The others are not informed about this. The slot of the key is 7365.
     fleet.nodes[1].command(&["CLUSTER", "DELSLOTS", "7365", "7366"]);
-    fleet.expect(&fleet.run(), 0, "returning slots to nodes that gave them up");
+    fleet.assert_exit(&fleet.run(), 0, "returning slots to nodes that gave them up");
     assert_eq!(fleet.nodes[1].text(&["GET", "c"]), "value", "{}", fleet.server);
     // Their owner first, because it would keep informing the others.
     for node in fleet.nodes[2..].iter().chain(&fleet.nodes[..2]) {
         node.command(&["CLUSTER", "DELSLOTS", "16000", "16001"]);
     }
     let output = fleet.run();
-    fleet.expect(&output, 1, "some slots have no node");
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    let command = said.lines().find(|line| line.contains("CLUSTER ADDSLOTS")).expect("a command");
+    fleet.assert_exit(&output, 1, "some slots have no node");
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    let command = stderr.lines().find(|line| line.contains("CLUSTER ADDSLOTS")).expect("a command");
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).env("REDISCLI_AUTH", fleet.password.unwrap_or_default());
     assert_eq!(shell.output().expect("a shell").stdout, b"OK\n", "{command}");
-    fleet.expect(&fleet.run(), 0, "nothing was changed");
+    fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
 }
 
 #[test]
@@ -291,11 +291,11 @@ fn servers_of_another_cluster_are_not_touched() {
         crate::support::wait::until("two nodes know each other", || {
             other.text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:2")
         });
-        fleet.expect(&fleet.run(), 1, "which is not in the spec");
+        fleet.assert_exit(&fleet.run(), 1, "which is not in the spec");
         for node in &fleet.nodes[..2] {
             node.command(&["CLUSTER", "ADDSLOTS", "7"]);
         }
-        fleet.expect(&fleet.run(), 1, "both have slot 7");
+        fleet.assert_exit(&fleet.run(), 1, "both have slot 7");
         for node in &fleet.nodes[..5] {
             assert!(node.text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:1"), "{server}");
         }
@@ -305,15 +305,15 @@ fn servers_of_another_cluster_are_not_touched() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn nothing_changes_without_permission() {
-    for (server, engine) in declarable() {
+    for (server, engine) in supported() {
         let fleet = cluster(server, engine, Some(PLAIN_PASSWORD));
-        let before = fleet.own_lines();
+        let before = fleet.myself_lines();
         let none = "it needs a password: set REDISCLI_AUTH to that of the user 'default'";
-        fleet.expect(&fleet.run_as("sh", None, &["--wait", "5"]), 3, none);
+        fleet.assert_exit(&fleet.run_as("sh", None, &["--wait", "5"]), 3, none);
         let wrong = "REDISCLI_AUTH is not the password of the user 'default', or that user is off";
-        fleet.expect(&fleet.run_as("sh", Some("wrong"), &["--wait", "5"]), 3, wrong);
+        fleet.assert_exit(&fleet.run_as("sh", Some("wrong"), &["--wait", "5"]), 3, wrong);
         let unknown = fleet.run_as("sh", Some(PLAIN_PASSWORD), &["--user", "missing", "--wait", "5"]);
-        fleet.expect(
+        fleet.assert_exit(
             &unknown,
             3,
             "is not the password of the user 'missing', or that user is off or does not exist",
@@ -321,54 +321,54 @@ fn nothing_changes_without_permission() {
         let user = ["ACL", "SETUSER", "reader", "on", ">reads", "~*", "+get"];
         fleet.nodes.iter().for_each(|node| drop(node.command(&user)));
         let reader = fleet.run_as("sh", Some("reads"), &["--user", "reader", "--wait", "5"]);
-        fleet.expect(&reader, 3, "the user 'reader' lacks rights for this script (NOPERM");
-        fleet.expect(&fleet.run_as("sh", None, &["--wait"]), 2, "needs a value");
-        assert_eq!(fleet.own_lines(), before, "{server}");
+        fleet.assert_exit(&reader, 3, "the user 'reader' lacks rights for this script (NOPERM");
+        fleet.assert_exit(&fleet.run_as("sh", None, &["--wait"]), 2, "needs a value");
+        assert_eq!(fleet.myself_lines(), before, "{server}");
     }
 }
 
 /// A primary and two replicas of 127.0.0.1, in this order.
 fn replicated(server: &'static Server, engine: Engine, password: Option<&'static str>) -> Fleet {
-    let mut plan = Plan::new(server, engine, password, 3, "");
+    let mut plan = FleetBuilder::new(server, engine, password, 3, "");
     plan.model.deployments[0].topology = Topology::Replicated { primary: 0 };
     plan.start()
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn replicas_follow_and_stay() {
-    for (server, engine) in declarable() {
-        let spoils = match engine {
+fn replication_is_set_up_and_failovers_are_kept() {
+    for (server, engine) in supported() {
+        let mangles_quotes = match engine {
             Engine::Valkey => server.version == Version(8, 1, 1),
             _ => server.version < Version(6, 2, 0),
         };
-        for password in [None, Some(if spoils { PLAIN_PASSWORD } else { PASSWORD })] {
+        for password in [None, Some(if mangles_quotes { PLAIN_PASSWORD } else { PASSWORD })] {
             let mut fleet = replicated(server, engine, password);
-            fleet.expect(&fleet.run(), 0, "follow one primary");
+            fleet.assert_exit(&fleet.run(), 0, "follow one primary");
             fleet.nodes[0].command(&["SET", "key", "value"]);
-            fleet.expect(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
             // The role survives a restart.
             fleet.nodes[2].restart();
-            fleet.expect(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
             // A server that lost its primary follows it again.
             fleet.nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
             fleet.nodes[1].command(&["FLUSHALL"]);
-            fleet.expect(&fleet.run(), 0, "follow one primary");
+            fleet.assert_exit(&fleet.run(), 0, "follow one primary");
             assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("slave"));
             // A manual failover is kept, but the script does not decide about an unfinished one.
             fleet.nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
-            fleet.expect(&fleet.run(), 1, "would lose their keys");
-            let lead = fleet.nodes[1].port().to_string();
-            for follower in [0, 2] {
-                fleet.nodes[follower].command(&["REPLICAOF", "127.0.0.1", &lead]);
+            fleet.assert_exit(&fleet.run(), 1, "would lose their keys");
+            let primary_port = fleet.nodes[1].port().to_string();
+            for replica in [0, 2] {
+                fleet.nodes[replica].command(&["REPLICAOF", "127.0.0.1", &primary_port]);
             }
-            fleet.expect(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
             assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("master"));
             // It does not decide about a replica of an unknown server, and says how to continue.
             fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", "1"]);
-            fleet.expect(&fleet.run(), 1, "do not all follow one primary");
-            fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", &lead]);
-            fleet.expect(&fleet.run(), 0, "nothing was changed");
+            fleet.assert_exit(&fleet.run(), 1, "do not all follow one primary");
+            fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", &primary_port]);
+            fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
             eprintln!("{server}, password: {}: in place, and left alone afterwards", password.is_some());
         }
     }
@@ -377,10 +377,10 @@ fn replicas_follow_and_stay() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn no_server_with_keys_becomes_a_replica() {
-    for (server, engine) in declarable() {
+    for (server, engine) in supported() {
         let fleet = replicated(server, engine, None);
         fleet.nodes[2].command(&["SET", "key", "value"]);
-        fleet.expect(&fleet.run(), 1, "would lose their keys");
+        fleet.assert_exit(&fleet.run(), 1, "would lose their keys");
         assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("master"));
         assert_eq!(fleet.nodes[2].info("role").as_deref(), Some("master"));
     }
@@ -390,7 +390,7 @@ fn no_server_with_keys_becomes_a_replica() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_missing_response_does_not_mean_no_keys() {
-    let (server, engine) = declarable().next().expect("a server");
+    let (server, engine) = supported().next().expect("a server");
     for (sections, fleet) in [
         (["keyspace", "memory"], replicated(server, engine, None)),
         (["keyspace", "memory"], cluster(server, engine, None)),
@@ -398,17 +398,17 @@ fn a_missing_response_does_not_mean_no_keys() {
         let roles = || fleet.nodes.iter().map(|node| node.info("role")).collect::<Vec<_>>();
         let before = roles();
         for section in sections {
-            let mute = fleet.nodes[0].folder().join(format!("mute-{section}"));
+            let failing_client = fleet.nodes[0].dir().join(format!("mute-{section}"));
             let client = fleet.server.client.as_ref().expect("a client").display();
             let text = format!(
                 "#!/bin/sh\ncase \"$*\" in *'INFO {section}') exit 1 ;; esac\nexec {client} \"$@\"\n"
             );
-            write(&mute, text.as_bytes(), 0o755);
-            let script = fleet.nodes[0].folder().join("bootstrap.sh");
+            write(&failing_client, text.as_bytes(), 0o755);
+            let script = fleet.nodes[0].dir().join("bootstrap.sh");
             std::fs::write(&script, &fleet.script).expect("the script");
             let mut command = Command::new("sh");
-            command.arg(script).args(["--wait", "5"]).env("CACHE_CLI", mute);
-            fleet.expect(&command.output().expect("a shell"), 3, "does not report whether it has keys");
+            command.arg(script).args(["--wait", "5"]).env("CACHE_CLI", failing_client);
+            fleet.assert_exit(&command.output().expect("a shell"), 3, "does not report whether it has keys");
             assert_eq!(roles(), before, "{server}, {section}");
         }
     }

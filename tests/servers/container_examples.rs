@@ -11,27 +11,27 @@ use std::process::Command;
 use crate::support::files::{repo_path, set_mode, write};
 use crate::support::is_root;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, Version};
-use crate::support::texts::Texts;
+use crate::support::spec_files::SpecFiles;
 use crate::support::wait;
 use serde::Deserialize;
 use serde_yaml_ng::Value;
 use tempfile::TempDir;
 
-fn folder(example: &str) -> PathBuf {
+fn example_dir(example: &str) -> PathBuf {
     repo_path("examples").join(example)
 }
 
-/// Every rendered file and its folders, including start.sh.
+/// Every rendered file and its directories, including start.sh.
 fn paths(example: &str) -> BTreeSet<String> {
-    let artifacts = Texts::default().render(&folder(example).join("cache.toml"));
+    let artifacts = SpecFiles::default().render(&example_dir(example).join("cache.toml"));
     let mut paths = BTreeSet::new();
 
     for artifact in &artifacts {
         paths.insert(artifact.path.clone());
-        let Some((folder, _)) = artifact.path.rsplit_once('/') else { continue };
-        paths.insert(folder.to_owned());
+        let Some((dir, _)) = artifact.path.rsplit_once('/') else { continue };
+        paths.insert(dir.to_owned());
     }
     paths
 }
@@ -48,7 +48,7 @@ fn texts(list: &Value) -> Vec<&str> {
 
 #[test]
 fn compose_mounts_what_is_rendered() {
-    let (example, rendered) = (folder("container"), paths("container"));
+    let (example, rendered) = (example_dir("container"), paths("container"));
     let compose = &documents(&example.join("compose.yaml"))[0];
     let services = compose["services"].as_mapping().unwrap();
     for (name, service) in services {
@@ -77,7 +77,7 @@ fn compose_mounts_what_is_rendered() {
 
 #[test]
 fn pods_mount_what_is_rendered() {
-    let (example, rendered) = (folder("kubernetes"), paths("kubernetes"));
+    let (example, rendered) = (example_dir("kubernetes"), paths("kubernetes"));
     let kustomization = &documents(&example.join("kustomization.yaml"))[0];
     let mut maps = BTreeSet::new();
     for map in kustomization["configMapGenerator"].as_sequence().unwrap() {
@@ -124,13 +124,13 @@ fn pods_mount_what_is_rendered() {
 const NOBODY: &str = "nobody";
 
 /// The example on this machine, declared for a server.
-struct Site {
+struct ContainerHost {
     root: TempDir,
     conf: &'static str,
     port: Port,
 }
 
-impl Site {
+impl ContainerHost {
     fn new(server: &Server) -> Self {
         let root = TempDir::with_prefix("cachewright-container-").unwrap();
         set_mode(root.path(), 0o755);
@@ -146,11 +146,12 @@ impl Site {
         for node in ["sessions-1", "sessions-2"] {
             let data = root.path().join("data").join(node);
             std::fs::create_dir_all(&data).unwrap();
-            give_away(&data);
+            chown_to_server_user(&data);
             writeln!(layer, "nodes.{node}.data-dir = \"{}\"", data.display()).unwrap();
         }
-        let top = folder("container").join("here.toml");
-        let texts = Texts { declared: Some((engine, format!("{major}.{minor}"))), ..Texts::default() };
+        let top = example_dir("container").join("here.toml");
+        let texts =
+            SpecFiles { retarget: Some((engine, format!("{major}.{minor}"))), ..SpecFiles::default() };
         let artifacts = texts.with(&top, layer).render(&top);
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
@@ -160,7 +161,7 @@ impl Site {
         std::fs::write(root.path().join("secrets.env"), secrets).unwrap();
         set_mode(&root.path().join("secrets.env"), 0o600);
         let conf = if server.engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" };
-        Site { root, conf, port }
+        ContainerHost { root, conf, port }
     }
 
     fn data(&self, node: &str) -> PathBuf {
@@ -168,24 +169,24 @@ impl Site {
     }
 
     /// Starts a node through the entry point, like its container.
-    fn start(&self, server: &Server, node: &str, address: u8) -> Running {
+    fn start(&self, server: &Server, node: &str, address: u8) -> RunningServer {
         let root = self.root.path().display();
         let program = self.root.path().join(format!("{node}.sh"));
         let text = format!(
             "#!/bin/sh\nexport NODE='{root}/out/sessions/{node}' OWN='{root}/own-{node}' RUN_AS={NOBODY}\n\
              export CACHEWRIGHT_SECRETS='{root}/secrets.env'\nexec '{}' '{}' \"$@\"\n",
-            folder("container").join("entrypoint.sh").display(),
-            server.program.canonicalize().unwrap().display(),
+            example_dir("container").join("entrypoint.sh").display(),
+            server.binary.canonicalize().unwrap().display(),
         );
         write(&program, text.as_bytes(), 0o755);
-        let server = Server { program, ..server.clone() };
+        let server = Server { binary: program, ..server.clone() };
         let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, address), self.port.number());
         server.launch().only_args([]).at(socket).login(Some("admin"), "the admin").start()
     }
 }
 
 /// Gives a volume to the user of the server, like volumes of the image.
-fn give_away(data: &Path) {
+fn chown_to_server_user(data: &Path) {
     set_mode(data, 0o700);
     if is_root() {
         assert!(Command::new("chown").arg(NOBODY).arg(data).status().unwrap().success());
@@ -196,7 +197,7 @@ fn give_away(data: &Path) {
 #[ignore = "needs servers: run scripts/test"]
 fn the_entry_point_starts_every_server() {
     for server in Servers::redis_and_valkey() {
-        let site = Site::new(server);
+        let site = ContainerHost::new(server);
         let primary = site.start(server, "sessions-1", 2);
         let replica = site.start(server, "sessions-2", 3);
         for (running, node) in [(&primary, "sessions-1"), (&replica, "sessions-2")] {

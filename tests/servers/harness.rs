@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support::files::write;
-use crate::support::probe::{self, Verdict};
+use crate::support::probe::{self, ParseResult};
 use crate::support::servers::{Engine, Servers, Version, in_parallel};
 use crate::support::{fleet, port, wait};
 
@@ -17,7 +17,7 @@ fn is_alive(pid: u32) -> bool {
 #[ignore = "needs servers: run scripts/test"]
 fn versions_are_read_from_the_output_of_programs() {
     for server in Servers::all() {
-        let output = Command::new(&server.program).arg("--version").output().unwrap();
+        let output = Command::new(&server.binary).arg("--version").output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
         assert!(printed.contains(&server.version.to_string()), "{server}: {printed}");
     }
@@ -46,7 +46,7 @@ fn a_server_starts_answers_saves_rewrites_and_stops() {
         wait::until("the background save is done", || {
             running.info("rdb_bgsave_in_progress").as_deref() == Some("0")
                 && running.info("rdb_last_bgsave_status").as_deref() == Some("ok")
-                && running.folder().join("dump.rdb").exists()
+                && running.dir().join("dump.rdb").exists()
         });
 
         running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
@@ -87,10 +87,10 @@ fn a_server_behind_a_password_counts_as_started() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn a_refused_configuration_says_where_and_why() {
+fn a_rejected_configuration_says_where_and_why() {
     for server in Servers::redis_like() {
         let launch = server.launch();
-        let file = launch.write("own.conf", &format!("port {}\n\nmaxmemory 1x\n", launch.number()));
+        let file = launch.write("own.conf", &format!("port {}\n\nmaxmemory 1x\n", launch.port_number()));
         let refusal = launch.file(file).try_start().unwrap_err();
         let fatal = refusal.fatal.as_ref().unwrap();
         assert_eq!((fatal.line, fatal.text.as_str()), (3, "maxmemory 1x"), "{server}");
@@ -135,7 +135,7 @@ fn sentinel_mode_starts_and_rewrites_its_file() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_answers() {
-    for server in Servers::of(Engine::Memcached) {
+    for server in Servers::by_engine(Engine::Memcached) {
         let running = server.launch().arg("-m").arg("100").start();
         assert_eq!(running.memcached("version"), [format!("VERSION {}", server.version)]);
         assert!(running.memcached("stats").contains(&format!("STAT pid {}", running.pid())), "{server}");
@@ -175,13 +175,14 @@ fn a_cluster_forms() {
 #[ignore = "needs servers: run scripts/test"]
 fn the_probe_distinguishes_good_and_bad_lines() {
     for server in Servers::redis_like() {
-        assert_eq!(probe::file(server, &[]), Verdict::Accepted, "{server}");
+        assert_eq!(probe::file(server, &[]), ParseResult::Accepted, "{server}");
         assert_eq!(
             probe::file(server, &["maxmemory 1gb", "# a comment", "", "hz 10"]),
-            Verdict::Accepted,
+            ParseResult::Accepted,
             "{server}"
         );
-        let Verdict::Refused { line, message } = probe::file(server, &["hz 10", "maxmemory 1tbx", "hz x"])
+        let ParseResult::Rejected { line, message } =
+            probe::file(server, &["hz 10", "maxmemory 1tbx", "hz x"])
         else {
             panic!("{server} takes 1tbx");
         };
@@ -192,7 +193,7 @@ fn the_probe_distinguishes_good_and_bad_lines() {
         assert_eq!(unknown.is_accepted(), is_kept, "{server}: {unknown:?}");
         // The same text as the guard, but as a tested line.
         let own = probe::file(server, &["rdbcompression ?", "hz 10"]);
-        assert!(matches!(own, Verdict::Refused { line: 1, .. }), "{server}: {own:?}");
+        assert!(matches!(own, ParseResult::Rejected { line: 1, .. }), "{server}: {own:?}");
     }
 }
 
@@ -203,14 +204,14 @@ fn batches_give_the_same_result_as_single_lines() {
     let bad = ["hz x", "maxmemory 1tbx", "appendonly on", "nonsense"];
     let lines: Vec<&str> = (0..200).map(|i| if i % 7 == 3 { bad[i % 4] } else { good[i % 5] }).collect();
     for server in Servers::redis_like() {
-        let batch = probe::each(server, &lines);
+        let batch = probe::each_line(server, &lines);
         assert_eq!(batch.len(), lines.len());
         for (index, verdict) in batch.iter().enumerate() {
             assert_eq!(verdict.is_accepted(), index % 7 != 3, "{server}: {} {verdict:?}", lines[index]);
         }
         for line in good.iter().chain(&bad) {
-            let at = lines.iter().position(|l| l == line).unwrap();
-            assert_eq!(batch[at], probe::file(server, &[line]), "{server}: {line}");
+            let position = lines.iter().position(|l| l == line).unwrap();
+            assert_eq!(batch[position], probe::file(server, &[line]), "{server}: {line}");
         }
     }
 }
@@ -243,12 +244,12 @@ fn a_server_is_gone_after_its_test_process_was_killed() {
     // The test runs itself in a child process, which starts a server and waits to be killed.
     if let Some(report) = std::env::var_os("HARNESS_REPORT") {
         let running = Servers::get(Engine::Redis, "7.0").launch().start();
-        let text = format!("{}\n{}", running.pid(), running.folder().display());
+        let text = format!("{}\n{}", running.pid(), running.dir().display());
         write(Path::new(&report), text.as_bytes(), 0o600);
         wait::until("the parent kills this process", || false);
     }
-    let folder = tempfile::tempdir().unwrap();
-    let report = folder.path().join("pid");
+    let dir = tempfile::tempdir().unwrap();
+    let report = dir.path().join("pid");
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "--ignored", "harness::a_server_is_gone_after_its_test_process_was_killed"])
         .env("HARNESS_REPORT", &report)

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
-use crate::support::cli::{combined, program};
+use crate::support::cli::{cachewright, combined};
 use crate::support::corpus::Corpus;
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use crate::support::texts::Texts;
+use crate::support::spec_files::SpecFiles;
 use cachewright::import::{Files, Kind};
 use cachewright::pipeline::example::compile_example;
 use cachewright::pipeline::import::import;
@@ -22,7 +22,7 @@ use cachewright::spec::{Date, ReadText, SecretRef};
 const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
 
 /// Settings that belong to the machine, or that need files and servers that are not here.
-const MACHINE: [&str; 24] = [
+const HOST_SETTINGS: [&str; 24] = [
     "port",
     "bind",
     "dir",
@@ -50,10 +50,11 @@ const MACHINE: [&str; 24] = [
 ];
 
 /// Settings of a sentinel that follow from the machine.
-const OF_SENTINEL: [&str; 4] = ["announce-ip", "announce-port", "resolve-hostnames", "announce-hostnames"];
+const SENTINEL_HOST_SETTINGS: [&str; 4] =
+    ["announce-ip", "announce-port", "resolve-hostnames", "announce-hostnames"];
 
 /// Options of memcached that depend on the machine.
-const OF_MEMCACHED: [&str; 16] = [
+const MEMCACHED_HOST_OPTIONS: [&str; 16] = [
     "-p",
     "-l",
     "-u",
@@ -73,17 +74,17 @@ const OF_MEMCACHED: [&str; 16] = [
 ];
 
 /// A server with the lines of a file that do not depend on the machine.
-fn start(server: &Server, text: &[u8]) -> Running {
+fn start(server: &Server, text: &[u8]) -> RunningServer {
     let launch = server.launch();
     let mut lines = format!(
         "port {}\nbind 127.0.0.1\ndir {}\npidfile {}/pid\n",
-        launch.number(),
-        launch.folder().display(),
-        launch.folder().display()
+        launch.port_number(),
+        launch.dir().display(),
+        launch.dir().display()
     );
     for (_, line) in ConfDoc::parse(text).directives() {
         let name = line.key();
-        if MACHINE.contains(&&*name) || name.starts_with("tls-") {
+        if HOST_SETTINGS.contains(&&*name) || name.starts_with("tls-") {
             continue;
         }
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
@@ -94,9 +95,9 @@ fn start(server: &Server, text: &[u8]) -> Running {
     launch.file(file).start()
 }
 
-/// What differs in `CONFIG GET *`, except places.
-fn differences(before: &Running, after: &Running) -> Vec<String> {
-    let read = |running: &Running| -> BTreeMap<String, String> {
+/// What differs in `CONFIG GET *`, except for the port and paths.
+fn differences(before: &RunningServer, after: &RunningServer) -> Vec<String> {
+    let read = |running: &RunningServer| -> BTreeMap<String, String> {
         let mut all = running.config_get_all();
         all.retain(|name, _| !["port", "dir", "pidfile"].contains(&name.as_str()));
         all
@@ -110,9 +111,9 @@ fn differences(before: &Running, after: &Running) -> Vec<String> {
 }
 
 /// The passwords that an import found.
-struct Found(BTreeMap<String, Vec<u8>>);
+struct ImportedSecrets(BTreeMap<String, Vec<u8>>);
 
-impl SecretSource for Found {
+impl SecretSource for ImportedSecrets {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
         let SecretRef::Env(name) = reference else { return None };
         self.0.get(name).cloned().map(Secret)
@@ -129,7 +130,7 @@ fn accepted(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
 fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
     let text = std::fs::read_to_string(path).unwrap();
     let kind = Kind::of(path, &text).ok_or("not the configuration of a server")?;
-    let files = [Files::read(kind, path, text, &Texts::default())];
+    let files = [Files::read(kind, path, text, &SpecFiles::default())];
     let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked() else {
@@ -137,7 +138,7 @@ fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String),
         return Err(format!("the spec has errors: {titles:?}\n{}", imported.text));
     };
     let secrets = imported.secrets.variables().map(|(name, value)| (name.to_owned(), value.to_vec()));
-    let secrets = Found(secrets.collect());
+    let secrets = ImportedSecrets(secrets.collect());
     let options = RenderOptions { secrets: Some(&secrets), ..RenderOptions::default() };
     let rendered = emit(&checked, &options).map_err(|errors| format!("{errors:?}"))?;
     let file = rendered.iter().rfind(|file| file.path.ends_with(name));
@@ -146,23 +147,27 @@ fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String),
 }
 
 /// Compares what every file gives before and after, and prints a summary.
-fn all_same(files: &[PathBuf], least: usize, compare: impl Fn(&Path) -> Result<Vec<String>, String>) {
+fn assert_lossless(
+    files: &[PathBuf],
+    min_files: usize,
+    compare: impl Fn(&Path) -> Result<Vec<String>, String>,
+) {
     let (mut same, mut wrong) = (0, Vec::new());
     for path in files {
         match compare(path) {
             Ok(found) if found.is_empty() => same += 1,
             Ok(found) => wrong.push(format!("{}: {}", path.display(), found.join("\n  "))),
-            Err(why) => wrong.push(format!("{}: {why}", path.display())),
+            Err(reason) => wrong.push(format!("{}: {reason}", path.display())),
         }
     }
     eprintln!("{same} files give the same server, {} do not", wrong.len());
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
-    assert!(same >= least, "only {same} files");
+    assert!(same >= min_files, "only {same} files");
 }
 
 fn redis_conf_gives_the_same_server(corpus: &Corpus) {
     let server = Servers::get(Engine::Redis, "7.0");
-    all_same(&accepted(corpus, "redis"), corpus.minimum(7, 100), |path| {
+    assert_lossless(&accepted(corpus, "redis"), corpus.minimum(7, 100), |path| {
         let (conf, spec) = imported(path, "7.0", "redis.conf")?;
         let before = start(server, &std::fs::read(path).unwrap());
         let mut found = differences(&before, &start(server, &conf));
@@ -192,7 +197,7 @@ fn acl_files_give_the_same_users(corpus: &Corpus) {
         }
         panic!("no user may read the others: {}", String::from_utf8_lossy(text))
     };
-    all_same(&accepted(corpus, "acl"), corpus.minimum(3, 10), |path| {
+    assert_lossless(&accepted(corpus, "acl"), corpus.minimum(3, 10), |path| {
         let (file, spec) = imported(path, "7.0", "users.acl")?;
         let (before, after) = (users(&std::fs::read(path).unwrap()), users(&file));
         Ok(if before == after { Vec::new() } else { vec![before, after, spec] })
@@ -203,13 +208,13 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
     let server = Servers::get(Engine::Redis, "7.0");
     let watched = |text: &[u8]| -> BTreeMap<String, String> {
         let launch = server.launch_sentinel();
-        let folder = launch.folder().display().to_string();
-        let mut lines = format!("port {}\nbind 127.0.0.1\ndir {folder}\n", launch.number());
+        let dir = launch.dir().display().to_string();
+        let mut lines = format!("port {}\nbind 127.0.0.1\ndir {dir}\n", launch.port_number());
         for (_, line) in ConfDoc::parse(text).directives().filter(|(_, line)| line.is("sentinel")) {
             let mut args: Vec<Vec<u8>> = line.args.iter().map(|arg| arg.value.clone()).collect();
             let name = String::from_utf8_lossy(&args[0]).to_ascii_lowercase();
             // Sentinel would connect to the addresses in `known-` lines.
-            if OF_SENTINEL.contains(&name.as_str()) || name.starts_with("known-") {
+            if SENTINEL_HOST_SETTINGS.contains(&name.as_str()) || name.starts_with("known-") {
                 continue;
             }
             if name == "monitor" {
@@ -224,8 +229,9 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
         let mut all = BTreeMap::new();
         for master in masters.as_sequence().unwrap_or_default() {
             let fields: Vec<String> = redis::from_redis_value(master.clone()).unwrap();
-            let field =
-                |name: &str| fields.iter().position(|field| field == name).map(|at| fields[at + 1].clone());
+            let field = |name: &str| {
+                fields.iter().position(|field| field == name).map(|index| fields[index + 1].clone())
+            };
             for name in ["port", "quorum", "down-after-milliseconds", "failover-timeout", "parallel-syncs"] {
                 let key = format!("{} {name}", field("name").unwrap());
                 all.insert(key, field(name).unwrap_or_default());
@@ -239,7 +245,7 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
         }
         all
     };
-    all_same(&accepted(corpus, "sentinel"), corpus.minimum(3, 20), |path| {
+    assert_lossless(&accepted(corpus, "sentinel"), corpus.minimum(3, 20), |path| {
         let (conf, spec) = imported(path, "7.0", "sentinel.conf")?;
         let (before, after) = (watched(&std::fs::read(path).unwrap()), watched(&conf));
         Ok(if before == after { Vec::new() } else { vec![format!("{before:?}\n{after:?}\n{spec}")] })
@@ -254,7 +260,7 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
         while let Some(arg) = args.next() {
             let name = arg.split('=').next().unwrap();
             let value = args.next_if(|next| !next.starts_with('-'));
-            if !OF_MEMCACHED.contains(&name) {
+            if !MEMCACHED_HOST_OPTIONS.contains(&name) {
                 launch = launch.arg(arg);
                 launch = value.into_iter().fold(launch, crate::support::launch::Launch::arg);
             }
@@ -271,7 +277,7 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
             Kind::of(path, &text) == Some(Kind::Memcached) && !text.contains("${")
         })
         .collect();
-    all_same(&files, corpus.minimum(3, 10), |path| {
+    assert_lossless(&files, corpus.minimum(3, 10), |path| {
         let text = std::fs::read_to_string(path).unwrap();
         let variable = |name: &str| {
             let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
@@ -302,15 +308,15 @@ fn running_servers_are_taken_over() {
     let server = Servers::get(Engine::Redis, "7.0");
     let root = tempfile::TempDir::new().unwrap();
     let root = root.path();
-    let ports = Port::reserve_row(2, false);
+    let ports = Port::reserve_range(2, false);
     let (first, second) = (ports[0].number(), ports[1].number());
-    let conf = |port: u16, more: &str| {
-        let folder = root.join(format!("data-{port}"));
-        std::fs::create_dir_all(&folder).unwrap();
+    let conf = |port: u16, extra: &str| {
+        let dir = root.join(format!("data-{port}"));
+        std::fs::create_dir_all(&dir).unwrap();
         let text = format!(
             "port {port}\nbind 127.0.0.1\ndir {}\nappendonly yes\nmaxmemory 100mb\nrequirepass old-secret\n\
-             masterauth old-secret\nuser app on >app-secret ~cart:* +@all -@dangerous\nuser old on #{} ~* +get\n{more}",
-            folder.display(),
+             masterauth old-secret\nuser app on >app-secret ~cart:* +@all -@dangerous\nuser old on #{} ~* +get\n{extra}",
+            dir.display(),
             sha256_hex(b"known-by-hash")
         );
         let path = root.join(format!("redis-{port}.conf"));
@@ -329,7 +335,7 @@ fn running_servers_are_taken_over() {
     }
 
     let run = |arguments: &[&str]| {
-        let mut command = program();
+        let mut command = cachewright();
         let secrets = std::fs::read_to_string(root.join("secrets.env")).unwrap_or_default();
         let secrets = secrets.lines().filter_map(|line| line.split_once('='));
         let output = command.args(arguments).current_dir(root).envs(secrets).output().unwrap();
@@ -345,12 +351,12 @@ fn running_servers_are_taken_over() {
     let spec = std::fs::read_to_string(root.join("shop.toml")).unwrap();
     let deployment = std::fs::read_dir(root.join("out")).unwrap().map(|entry| entry.unwrap().path());
     let deployment = deployment.filter(|path| path.is_dir()).last().unwrap();
-    let take_over = |old: Running, port: u16| {
+    let take_over = |old: RunningServer, port: u16| {
         old.stop();
         let script = deployment.join(format!("local-{port}/start.sh"));
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
         let secrets = root.join("secrets.env").display().to_string();
-        let launch = server.launch().through(script).at(socket).env("CACHEWRIGHT_SECRETS", &secrets);
+        let launch = server.launch().via_script(script).at(socket).env("CACHEWRIGHT_SECRETS", &secrets);
         let launch =
             launch.env("CACHEWRIGHT_ADOPT", &root.join(format!("redis-{port}.conf")).display().to_string());
         launch

@@ -3,34 +3,34 @@
 use std::path::Path;
 use std::process::Output;
 
-use crate::support::cli::program;
+use crate::support::cli::cachewright;
 use crate::support::fleet::{cluster_nodes, join, replicated, sentinels};
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tls::Certificates;
 
-fn cachewright(folder: &Path, args: &[&str]) -> Output {
-    let mut command = program();
-    command.args(args).current_dir(folder);
+fn run_cli(dir: &Path, args: &[&str]) -> Output {
+    let mut command = cachewright();
+    command.args(args).current_dir(dir);
     command.output().unwrap()
 }
 
 /// Imports what this server reports. The spec must pass `check` and have no drift.
 #[track_caller]
-fn import(scheme: &str, first: &Running) -> String {
-    let folder = tempfile::tempdir().unwrap();
+fn import(scheme: &str, first: &RunningServer) -> String {
+    let dir = tempfile::tempdir().unwrap();
     let address = format!("{scheme}://127.0.0.1:{}", first.port());
     let run = |args: &[&str]| {
-        let output = cachewright(folder.path(), args);
+        let output = run_cli(dir.path(), args);
         let text = [output.stdout, output.stderr].concat();
         (output.status.success(), String::from_utf8(text).unwrap())
     };
-    let (done, said) = run(&["import", "--live", &address, "--follow", "-o", "shop.toml"]);
-    let spec = std::fs::read_to_string(folder.path().join("shop.toml")).unwrap_or_default();
-    assert!(done, "{said}\n{spec}");
+    let (done, printed) = run(&["import", "--live", &address, "--follow", "-o", "shop.toml"]);
+    let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap_or_default();
+    assert!(done, "{printed}\n{spec}");
     for command in ["check", "drift"] {
-        let (clean, said) = run(&[command, "shop.toml"]);
-        assert!(clean, "{command}: {said}\n{spec}");
+        let (clean, printed) = run(&[command, "shop.toml"]);
+        assert!(clean, "{command}: {printed}\n{spec}");
     }
     spec
 }
@@ -40,8 +40,8 @@ fn import(scheme: &str, first: &Running) -> String {
 fn a_replicated_set_with_sentinels_is_imported() {
     let server = Servers::get(Engine::Redis, "7.0");
     let set = replicated(server, 2, &[]);
-    for one in set.replicas.iter().chain([&set.primary]) {
-        one.command(&[
+    for node in set.replicas.iter().chain([&set.primary]) {
+        node.command(&[
             "CONFIG",
             "SET",
             "maxmemory",
@@ -84,24 +84,24 @@ fn a_memcached_is_imported() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_server_with_tls_is_imported() {
     let server = Servers::with_tls().last().unwrap();
-    let certificates = Certificates::make();
+    let certificates = Certificates::generate();
     let launch = server.launch();
-    let port = launch.number();
+    let port = launch.port_number();
     let lines = ["port 0".to_owned(), format!("tls-port {port}"), "tls-auth-clients no".to_owned()];
     let files =
-        [("cert", certificates.cert()), ("key", certificates.key()), ("ca-cert", certificates.authority())];
+        [("cert", certificates.cert()), ("key", certificates.key()), ("ca-cert", certificates.ca_cert())];
     let files = files.map(|(name, file)| format!("tls-{name}-file {file}"));
     let _running = launch.lines(lines).lines(files).tls(certificates.anonymous()).start();
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let address = format!("127.0.0.1:{port}");
-    let plain = cachewright(folder.path(), &["import", "--live", &address]);
+    let plain = run_cli(dir.path(), &["import", "--live", &address]);
     assert!(!plain.status.success());
-    let authority = certificates.authority();
-    let import = ["import", "--live", &address, "--tls", "--cacert", &authority, "-o", "shop.toml"];
-    let imported = cachewright(folder.path(), &import);
+    let ca_cert = certificates.ca_cert();
+    let import = ["import", "--live", &address, "--tls", "--cacert", &ca_cert, "-o", "shop.toml"];
+    let imported = run_cli(dir.path(), &import);
     assert!(imported.status.success(), "{}", String::from_utf8_lossy(&imported.stderr));
-    let spec = std::fs::read_to_string(folder.path().join("shop.toml")).unwrap();
+    let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap();
     assert!(spec.contains("cert.pem"), "{spec}");
-    let drift = cachewright(folder.path(), &["drift", "shop.toml", "--cacert", &authority]);
+    let drift = run_cli(dir.path(), &["drift", "shop.toml", "--cacert", &ca_cert]);
     assert!(drift.status.success(), "{}\n{spec}", String::from_utf8_lossy(&drift.stdout));
 }

@@ -14,7 +14,7 @@ use cachewright::servers::catalog::{Build, Engine, Modules, Target, VersionRange
 use cachewright::servers::value::{judge_option, option_rules};
 
 /// Options that depend on the machine, that the harness needs itself, or that are not settings.
-const LEFT_OUT: [&str; 14] = [
+const EXCLUDED: [&str; 14] = [
     "proxy_config",
     "daemon",
     "drop_privileges",
@@ -32,7 +32,7 @@ const LEFT_OUT: [&str; 14] = [
 ];
 
 /// Limits for tests: memory, threads, open files.
-const MODEST: [(&str, i64); 9] = [
+const RESOURCE_LIMITS: [(&str, i64); 9] = [
     ("slab_automove_window", 1800),
     ("threads", 32),
     ("conn-limit", 4096),
@@ -45,7 +45,7 @@ const MODEST: [(&str, i64); 9] = [
 ];
 
 /// One start: options with values as on the command line.
-type Given = Vec<(&'static str, Option<String>)>;
+type CommandLine = Vec<(&'static str, Option<String>)>;
 
 fn target(server: &Server) -> Target {
     let build = Build {
@@ -59,7 +59,7 @@ fn target(server: &Server) -> Target {
 
 /// Whether the server accepts a switch that only some builds have.
 fn built_with(server: &Server, switch: &str) -> bool {
-    Command::new(&server.program).args([switch, "-V"]).output().unwrap().status.success()
+    Command::new(&server.binary).args([switch, "-V"]).output().unwrap().status.success()
 }
 
 /// Values to test: valid ones, invalid ones, and ones that are easily misread.
@@ -121,26 +121,26 @@ fn values(facts: &OptionFacts) -> Vec<String> {
             "64--128",
         ]),
         OptionValue::PathAndSize => texts(&[
-            "FOLDER/e:64m",
-            "FOLDER/e:1M",
-            "FOLDER/e:65m:compact",
-            "FOLDER/e:64m:other",
-            "FOLDER/e",
-            "FOLDER/e:64",
-            "FOLDER/e:m",
+            "DIR/e:64m",
+            "DIR/e:1M",
+            "DIR/e:65m:compact",
+            "DIR/e:64m:other",
+            "DIR/e",
+            "DIR/e:64",
+            "DIR/e:m",
             "",
-            "FOLDER/e:0m",
-            "FOLDER/e:64mb",
+            "DIR/e:0m",
+            "DIR/e:64mb",
         ]),
-        OptionValue::Path => texts(&["FOLDER/auth"]),
+        OptionValue::Path => texts(&["DIR/auth"]),
         OptionValue::Counter => texts(&["0", "1", "2"]),
         OptionValue::Ignored { takes_value: true } | OptionValue::Text => texts(&["x", "5"]),
         _ => Vec::new(),
     }
 }
 
-fn cases(target: &Target, sasl: bool) -> Vec<Given> {
-    let mut cases: Vec<Given> = vec![Vec::new(), vec![("listen", Some("notls:127.0.0.1".to_owned()))]];
+fn cases(target: &Target, sasl: bool) -> Vec<CommandLine> {
+    let mut cases: Vec<CommandLine> = vec![Vec::new(), vec![("listen", Some("notls:127.0.0.1".to_owned()))]];
     for known in options() {
         let Some(facts) = known.at(target.versions.first) else {
             // A name from other versions.
@@ -148,7 +148,7 @@ fn cases(target: &Target, sasl: bool) -> Vec<Given> {
             continue;
         };
         let special = facts.build == Some(MemcachedFeature::Sasl) && !sasl;
-        if LEFT_OUT.contains(&known.name) || matches!(facts.value, OptionValue::Action { .. }) || special {
+        if EXCLUDED.contains(&known.name) || matches!(facts.value, OptionValue::Action { .. }) || special {
             continue;
         }
         cases.push(vec![(known.name, None)]);
@@ -156,9 +156,9 @@ fn cases(target: &Target, sasl: bool) -> Vec<Given> {
             cases.push(vec![(known.name, Some(value))]);
         }
     }
-    let pair = |a: &'static str, x: &str, b: &'static str, y: &str| -> Given {
-        let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        vec![(a, given(x)), (b, given(y))]
+    let pair = |a: &'static str, x: &str, b: &'static str, y: &str| -> CommandLine {
+        let command_line = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        vec![(a, command_line(x)), (b, command_line(y))]
     };
     for (item, chunk) in [
         ("2m", "16"),
@@ -199,15 +199,15 @@ fn cases(target: &Target, sasl: bool) -> Vec<Given> {
         ("no_chunked_items", "", "max-item-size", "2m"),
         ("no_chunked_items", "", "max-item-size", "512k"),
         ("no_chunked_items", "", "slab_chunk_max", "512"),
-        ("auth-file", "FOLDER/auth", "protocol", "ascii"),
-        ("auth-file", "FOLDER/auth", "protocol", "binary"),
-        ("auth-file", "FOLDER/auth", "protocol", "auto"),
+        ("auth-file", "DIR/auth", "protocol", "ascii"),
+        ("auth-file", "DIR/auth", "protocol", "binary"),
+        ("auth-file", "DIR/auth", "protocol", "auto"),
         ("slab-min-size", "100", "slab_sizes", "64-128"),
         ("slab-min-size", "60", "slab_sizes", "64-128"),
-        ("ext_path", "FOLDER/e:64m", "max-item-size", "4m"),
-        ("ext_path", "FOLDER/e:64m", "max-item-size", "8m"),
-        ("ext_page_size", "8", "ext_path", "FOLDER/e:8m"),
-        ("ext_page_size", "8", "ext_path", "FOLDER/e:7m"),
+        ("ext_path", "DIR/e:64m", "max-item-size", "4m"),
+        ("ext_path", "DIR/e:64m", "max-item-size", "8m"),
+        ("ext_page_size", "8", "ext_path", "DIR/e:8m"),
+        ("ext_page_size", "8", "ext_path", "DIR/e:7m"),
     ] {
         cases.push(pair(a, x, b, y));
     }
@@ -220,8 +220,8 @@ fn cases(target: &Target, sasl: bool) -> Vec<Given> {
 }
 
 /// Whether a start would need too many resources.
-fn needs_too_much(given: &Given) -> bool {
-    given.iter().any(|(name, value)| {
+fn needs_too_much(command_line: &CommandLine) -> bool {
+    command_line.iter().any(|(name, value)| {
         let digits = |text: &str| {
             text.trim().trim_start_matches('+').chars().take_while(char::is_ascii_digit).collect::<String>()
         };
@@ -233,14 +233,16 @@ fn needs_too_much(given: &Given) -> bool {
             *name == "slab_automove_window" && value.as_deref().is_some_and(|text| text.starts_with('-'));
         starved
             || huge
-            || MODEST.iter().any(|(other, most)| other == name && number.is_some_and(|number| number > *most))
+            || RESOURCE_LIMITS
+                .iter()
+                .any(|(other, max)| other == name && number.is_some_and(|number| number > *max))
     })
 }
 
 /// Our verdict: the canonical values, or why it does not start.
-fn ours(given: &Given, target: &Target) -> Result<Vec<(&'static str, String)>, String> {
+fn our_verdict(command_line: &CommandLine, target: &Target) -> Result<Vec<(&'static str, String)>, String> {
     let mut canonical = Vec::new();
-    for (name, value) in given {
+    for (name, value) in command_line {
         let judgement = judge_option(option(name).unwrap(), value.as_deref(), target);
         match (judgement.refusal(), judgement.value()) {
             (Some((_, reason)), _) => return Err(reason.to_string()),
@@ -290,20 +292,20 @@ fn printed(facts: &OptionFacts, value: &str) -> Option<(&'static str, String)> {
 }
 
 /// Starts the server once. Returns a difference to our verdict, if any, and the number of compared values.
-fn attempt(server: &Server, target: &Target, given: &Given) -> (Vec<String>, usize) {
-    let mut launch = server.launch().limit(Duration::from_secs(4));
+fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec<String>, usize) {
+    let mut launch = server.launch().timeout(Duration::from_secs(4));
     launch.write("auth", "user:password\n");
-    let folder = launch.folder().display().to_string();
-    let given: Given = given
+    let dir = launch.dir().display().to_string();
+    let command_line: CommandLine = command_line
         .iter()
-        .map(|(name, value)| (*name, value.as_ref().map(|v| v.replace("FOLDER", &folder))))
+        .map(|(name, value)| (*name, value.as_ref().map(|v| v.replace("DIR", &dir))))
         .collect();
-    for (name, value) in &given {
+    for (name, value) in &command_line {
         for argument in arguments(option(name).unwrap(), value.as_deref()) {
             launch = launch.arg(argument);
         }
     }
-    let ours = ours(&given, target);
+    let ours = our_verdict(&command_line, target);
     let (running, canonical) = match (launch.try_start(), ours) {
         (Ok(running), Ok(canonical)) => (running, canonical),
         (Err(_), Err(_)) => return (Vec::new(), 0),
@@ -314,10 +316,13 @@ fn attempt(server: &Server, target: &Target, given: &Given) -> (Vec<String>, usi
             return (Vec::new(), 0);
         }
         (Ok(_), Err(reason)) => {
-            return (vec![format!("{server}: {given:?}: it starts, we say: {reason}")], 0);
+            return (vec![format!("{server}: {command_line:?}: it starts, we say: {reason}")], 0);
         }
         (Err(refusal), Ok(_)) => {
-            return (vec![format!("{server}: {given:?}: we accept, it says: {}", refusal.reason())], 0);
+            return (
+                vec![format!("{server}: {command_line:?}: we accept, it says: {}", refusal.reason())],
+                0,
+            );
         }
     };
     let unsafe_row = |name: &str| {
@@ -341,8 +346,8 @@ fn attempt(server: &Server, target: &Target, given: &Given) -> (Vec<String>, usi
         compared += 1;
         // An option can change the row of another one (`no_modern`); single options must match.
         let wrapped = text.parse::<i32>().is_ok_and(|number| number.cast_unsigned().to_string() == line);
-        if !line.eq_ignore_ascii_case(&text) && !wrapped && given.len() == 1 {
-            wrong.push(format!("{server}: {given:?}: {row} is {line:?}, we say {text:?}"));
+        if !line.eq_ignore_ascii_case(&text) && !wrapped && command_line.len() == 1 {
+            wrong.push(format!("{server}: {command_line:?}: {row} is {line:?}, we say {text:?}"));
         }
     }
     (wrong, compared)
@@ -352,18 +357,19 @@ fn attempt(server: &Server, target: &Target, given: &Given) -> (Vec<String>, usi
 #[ignore = "needs servers: run scripts/test"]
 fn starts_and_settings_agree() {
     let mut disagreements = Vec::new();
-    for server in Servers::of(Product::Memcached) {
+    for server in Servers::by_engine(Product::Memcached) {
         let started = Instant::now();
         let target = target(server);
-        let all: Vec<Given> = cases(&target, built_with(server, "-S"));
-        let tried: Vec<&Given> = all.iter().filter(|given| !needs_too_much(given)).collect();
+        let all: Vec<CommandLine> = cases(&target, built_with(server, "-S"));
+        let tried: Vec<&CommandLine> =
+            all.iter().filter(|command_line| !needs_too_much(command_line)).collect();
         let (next, compared) = (AtomicUsize::new(0), AtomicUsize::new(0));
         let wrong = Mutex::new(Vec::new());
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
-                    while let Some(given) = tried.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        let (found, values) = attempt(server, &target, given);
+                    while let Some(command_line) = tried.get(next.fetch_add(1, Ordering::Relaxed)) {
+                        let (found, values) = attempt(server, &target, command_line);
                         wrong.lock().unwrap().extend(found);
                         compared.fetch_add(values, Ordering::Relaxed);
                     }

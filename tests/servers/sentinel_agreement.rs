@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::support::long::is_sampled;
 use crate::support::probe;
+use crate::support::sampling::is_sampled;
 use crate::support::servers::{Engine as Product, Server, Servers};
 use crate::support::target::target;
 use cachewright::servers::catalog::sentinel::{
@@ -28,26 +28,28 @@ fn sentinels() -> impl Iterator<Item = (&'static Server, Target)> {
 
 /// Our verdict on a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Ours {
+enum Prediction {
     Accepted,
     Refused,
     /// It depends on more than Sentinel: whether a name can be resolved or a script exists; or, on Valkey 9.1,
     /// whether a closing quote ends an argument (which is not required there).
-    LeftOut,
+    Skipped,
 }
 
 /// Our verdict on the whole line, after `monitor` lines for these primaries.
-fn ours(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &Target) -> Ours {
+fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &Target) -> Prediction {
     let words = match split_args(line.as_bytes(), 0) {
         Ok(words) => words,
-        Err(_) if target.engine == Engine::Valkey && target.versions.first.major > 8 => return Ours::LeftOut,
-        Err(_) => return Ours::Refused,
+        Err(_) if target.engine == Engine::Valkey && target.versions.first.major > 8 => {
+            return Prediction::Skipped;
+        }
+        Err(_) => return Prediction::Refused,
     };
     let words: Vec<String> = words.iter().map(|word| String::from_utf8_lossy(&word.value).into()).collect();
-    let Some((name, args)) = words[1..].split_first() else { return Ours::Accepted };
+    let Some((name, args)) = words[1..].split_first() else { return Prediction::Accepted };
     let version = target.versions.first;
-    let Some(directive) = directive(target.engine, name) else { return Ours::Refused };
-    let Some(facts) = directive.at(version) else { return Ours::Refused };
+    let Some(directive) = directive(target.engine, name) else { return Prediction::Refused };
+    let Some(facts) = directive.at(version) else { return Prediction::Refused };
     let known = facts.name.eq_ignore_ascii_case(name)
         || facts.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(name));
     let args = match (directive.scope, args.split_first()) {
@@ -55,29 +57,29 @@ fn ours(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &Tar
         (Scope::Primary, Some((primary, rest))) => {
             // Without an ID, the line is skipped before the name is resolved.
             let skipped = directive.name == "known-sentinel" && rest.len() == 2;
-            let there = primaries.contains(primary);
-            if !skipped && there == (directive.name == "monitor") {
-                return Ours::Refused;
+            let is_monitored = primaries.contains(primary);
+            if !skipped && is_monitored == (directive.name == "monitor") {
+                return Prediction::Refused;
             }
             rest
         }
-        (Scope::Primary, None) => return Ours::Refused,
+        (Scope::Primary, None) => return Prediction::Refused,
     };
     if !known {
-        return Ours::Refused;
+        return Prediction::Refused;
     }
     let (fewest, most) = facts.arity();
-    if (fewest..=most).contains(&args.len()) && depends(facts, args, names, target) {
-        return Ours::LeftOut;
+    if (fewest..=most).contains(&args.len()) && depends_on_host(facts, args, names, target) {
+        return Prediction::Skipped;
     }
     match judge_sentinel(directive, args, names, target).verdict {
-        Verdict::Accepted | Verdict::Reinterpreted => Ours::Accepted,
-        Verdict::Refused | Verdict::DependsOnBuild => Ours::Refused,
+        Verdict::Accepted | Verdict::Reinterpreted => Prediction::Accepted,
+        Verdict::Refused | Verdict::DependsOnBuild => Prediction::Refused,
     }
 }
 
 /// Whether the result depends on the machine.
-fn depends(facts: &SentinelFacts, args: &[String], names: HostNames, target: &Target) -> bool {
+fn depends_on_host(facts: &SentinelFacts, args: &[String], names: HostNames, target: &Target) -> bool {
     let once = !behaviour(target.engine, target.versions.first).unwrap().host_names;
     facts.args.iter().zip(args).any(|(kind, arg)| match kind.kind {
         SentinelArgKind::Executable => arg != SCRIPT && !arg.is_empty(),
@@ -228,7 +230,6 @@ fn values(arg: &SentinelArg) -> Vec<String> {
     }
 }
 
-/// A line to test.
 struct Case {
     line: String,
     names: HostNames,
@@ -263,10 +264,10 @@ fn cases(target: &Target) -> Vec<Case> {
             let padded = args.iter().cloned().chain(["1".to_owned(), "2".to_owned()]);
             with(facts.name, &padded.take(number).collect::<Vec<_>>());
         }
-        for (at, arg) in facts.args.iter().enumerate() {
+        for (index, arg) in facts.args.iter().enumerate() {
             for value in values(arg) {
                 let mut args = args.clone();
-                args[at] = value;
+                args[index] = value;
                 with(facts.name, &args);
             }
         }
@@ -295,11 +296,12 @@ fn cases(target: &Target) -> Vec<Case> {
 fn mutations(line: &str, seed: usize) -> Vec<String> {
     const BYTES: [char; 12] = [' ', '"', '\'', '-', 'x', '\t', '#', '\\', '%', '.', ':', '$'];
     let start = "sentinel ".len();
-    let places: Vec<usize> = line.char_indices().map(|(at, _)| at).filter(|at| *at >= start).collect();
+    let offsets: Vec<usize> =
+        line.char_indices().map(|(index, _)| index).filter(|index| *index >= start).collect();
     let mut mutated = Vec::new();
-    for (number, at) in places.iter().copied().enumerate().filter(|(n, _)| (n + seed).is_multiple_of(4)) {
+    for (number, index) in offsets.iter().copied().enumerate().filter(|(n, _)| (n + seed).is_multiple_of(4)) {
         let byte = BYTES[(number / 4 + seed) % BYTES.len()];
-        let (before, after) = line.split_at(at);
+        let (before, after) = line.split_at(index);
         let next = after.chars().next().unwrap();
         let rest = &after[next.len_utf8()..];
         mutated.push(match (number / 4 + seed) % 4 {
@@ -335,47 +337,53 @@ fn queue(line: &str) -> u8 {
     }
 }
 
-/// Refused lines are sampled: each server tries others. Each of them needs a run of the server's program, while
+/// Rejected lines are sampled: each server tries others. Each of them needs a run of the server binary, while
 /// accepted ones share a few runs.
-const SHARE: usize = 8;
+const SAMPLE_ONE_IN: usize = 8;
 
 /// Tests lines of one queue and host names together, on the server with this index.
-fn try_chunk(server: &Server, turn: usize, target: &Target, cases: &[&Case]) -> (usize, usize, Vec<String>) {
+fn try_chunk(
+    server: &Server,
+    offset: usize,
+    target: &Target,
+    cases: &[&Case],
+) -> (usize, usize, Vec<String>) {
     let mut primaries = BTreeSet::new();
-    let mut above = Vec::new();
+    let mut preamble = Vec::new();
     if cases[0].names == HostNames::Resolved {
-        above.push("sentinel resolve-hostnames yes".to_owned());
+        preamble.push("sentinel resolve-hostnames yes".to_owned());
     }
     let mut lines = Vec::new();
     for (number, case) in cases.iter().enumerate() {
         let name = primary(number);
         let line = case.line.replace("PRIMARY", &name);
         if queue(&line) != 1 {
-            above.push(format!("sentinel monitor {name} 127.0.0.1 6379 2"));
+            preamble.push(format!("sentinel monitor {name} 127.0.0.1 6379 2"));
             primaries.insert(name);
         }
         lines.push(line);
     }
-    let judged: Vec<Ours> = lines.iter().map(|line| ours(line, &primaries, cases[0].names, target)).collect();
+    let predictions: Vec<Prediction> =
+        lines.iter().map(|line| predict(line, &primaries, cases[0].names, target)).collect();
     // After random changes, several lines may declare primaries with the same name.
     let mut names = BTreeSet::new();
-    let is_tried = |at: &usize| match judged[*at] {
-        Ours::Accepted => queue(&lines[*at]) != 1 || names.insert(lines[*at].split(' ').nth(2)),
-        Ours::Refused => is_sampled(*at, SHARE, turn),
-        Ours::LeftOut => false,
+    let is_tried = |index: &usize| match predictions[*index] {
+        Prediction::Accepted => queue(&lines[*index]) != 1 || names.insert(lines[*index].split(' ').nth(2)),
+        Prediction::Refused => is_sampled(*index, SAMPLE_ONE_IN, offset),
+        Prediction::Skipped => false,
     };
     let tried: Vec<usize> = (0..lines.len()).filter(is_tried).collect();
-    let texts: Vec<&str> = tried.iter().map(|&at| lines[at].as_str()).collect();
-    let above: Vec<&str> = above.iter().map(String::as_str).collect();
-    let theirs = probe::sentinel_each(server, &above, &texts);
+    let texts: Vec<&str> = tried.iter().map(|&index| lines[index].as_str()).collect();
+    let preamble: Vec<&str> = preamble.iter().map(String::as_str).collect();
+    let theirs = probe::sentinel_each_line(server, &preamble, &texts);
     let wrong = tried
         .iter()
         .zip(theirs)
-        .filter(|(at, theirs)| (judged[**at] == Ours::Accepted) != theirs.is_accepted());
-    let wrong = wrong.map(|(at, theirs)| {
+        .filter(|(index, theirs)| (predictions[**index] == Prediction::Accepted) != theirs.is_accepted());
+    let wrong = wrong.map(|(index, theirs)| {
         format!(
             "{server}: {} ({:?}): we say {:?}, it says {theirs:?}",
-            lines[*at], cases[*at].names, judged[*at]
+            lines[*index], cases[*index].names, predictions[*index]
         )
     });
     (tried.len(), lines.len() - tried.len(), wrong.collect())
@@ -385,13 +393,13 @@ fn try_chunk(server: &Server, turn: usize, target: &Target, cases: &[&Case]) -> 
 #[ignore = "needs servers: run scripts/test"]
 fn verdicts_agree() {
     let disagreements = Mutex::new(Vec::new());
-    for (turn, (server, target)) in sentinels().enumerate() {
+    for (offset, (server, target)) in sentinels().enumerate() {
         let started = std::time::Instant::now();
         let all = cases(&target);
         let mut groups: std::collections::BTreeMap<(u8, bool), Vec<&Case>> =
             std::collections::BTreeMap::new();
         for case in &all {
-            // With an open quote, the file is refused before anything is queued.
+            // With an open quote, the file is rejected before anything is queued.
             let whole = split_args(case.line.as_bytes(), 0).is_ok();
             let queue = if whole { queue(&case.line) } else { 9 };
             groups.entry((queue, case.names == HostNames::Resolved)).or_default().push(case);
@@ -403,7 +411,7 @@ fn verdicts_agree() {
             for _ in 0..std::thread::available_parallelism().map_or(2, usize::from) {
                 scope.spawn(|| {
                     while let Some(chunk) = chunks.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        let (count, left, wrong) = try_chunk(server, turn, &target, chunk);
+                        let (count, left, wrong) = try_chunk(server, offset, &target, chunk);
                         tried.fetch_add(count, Ordering::Relaxed);
                         skipped.fetch_add(left, Ordering::Relaxed);
                         disagreements.lock().unwrap().extend(wrong);
@@ -424,7 +432,9 @@ fn verdicts_agree() {
 }
 
 /// The primaries of a sentinel, as name and fields.
-fn primaries(running: &crate::support::running::Running) -> Vec<std::collections::BTreeMap<String, String>> {
+fn primaries(
+    running: &crate::support::running::RunningServer,
+) -> Vec<std::collections::BTreeMap<String, String>> {
     redis::from_redis_value(running.command(&["SENTINEL", "MASTERS"])).unwrap()
 }
 

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 /// The start and end of every canary. Neither occurs in normal output, so that parts of a canary are found too.
 const HEAD: &str = "c4n4ry";
 const TAIL: &str = "b1rd";
-/// Characters after the letters of a canary that change with quoting. There are no blanks and quotes, because old
+/// Characters after the letters of a canary that change with quoting. There are no spaces and quotes, because old
 /// servers lose them.
 const ODD: &str = "$HOME#%&;|x";
 
@@ -46,7 +46,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 /// The part of a canary in a text, and its encoding; `None` if there is none. Also searches for the checksums of
 /// `canaries`.
-pub(crate) fn shown(text: &[u8], canaries: &[Canary]) -> Option<String> {
+pub(crate) fn find_leak(text: &[u8], canaries: &[Canary]) -> Option<String> {
     static BASE64: OnceLock<Vec<String>> = OnceLock::new();
     static FORMS: OnceLock<Vec<(&str, String)>> = OnceLock::new();
     let text = String::from_utf8_lossy(text);

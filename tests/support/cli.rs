@@ -25,7 +25,7 @@ impl Run {
 }
 
 /// The binary under test, unaffected by the developer's environment.
-pub(crate) fn program() -> Command {
+pub(crate) fn cachewright() -> Command {
     let mut command = Command::new(BINARY);
     command.env_remove("NO_COLOR").env_remove("REDISCLI_AUTH").stdin(Stdio::null());
     command
@@ -34,7 +34,7 @@ pub(crate) fn program() -> Command {
 /// The binary under test, subject to file permissions: root runs a copy in `dir` as `nobody`.
 pub(crate) fn unprivileged(dir: &Path) -> Command {
     if !is_root() {
-        return program();
+        return cachewright();
     }
     let copy = dir.join("cachewright");
     if !copy.exists() {
@@ -46,7 +46,7 @@ pub(crate) fn unprivileged(dir: &Path) -> Command {
     command
 }
 
-pub(crate) fn finish(command: &mut Command) -> Run {
+pub(crate) fn capture(command: &mut Command) -> Run {
     let output = command.output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Run { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
@@ -54,7 +54,7 @@ pub(crate) fn finish(command: &mut Command) -> Run {
 
 /// Runs `cachewright` in a directory.
 pub(crate) fn run_in(dir: &Path, args: &[&str]) -> Run {
-    finish(program().args(args).current_dir(dir))
+    capture(cachewright().args(args).current_dir(dir))
 }
 
 /// The arguments, exit code and output of `cachewright`, for a snapshot.

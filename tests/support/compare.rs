@@ -8,46 +8,44 @@ use cachewright::servers::catalog::Version;
 use cachewright::servers::value::Value;
 
 use super::passwords::Passwords;
-use super::running::Running;
+use super::running::RunningServer;
 
-/// The result of a comparison.
 #[derive(Debug, Default)]
-pub(crate) struct Compared {
+pub(crate) struct ConfigComparison {
     /// The number of rows of CONFIG GET * that were compared with the model.
     pub(crate) rows: usize,
     /// The number of these that the spec sets.
     pub(crate) set: usize,
-    /// The differences.
-    pub(crate) wrong: Vec<String>,
+    pub(crate) mismatches: Vec<String>,
 }
 
 /// Compares CONFIG GET * with the expected values of the node, row by row, in both directions.
 pub(crate) fn config(
-    running: &Running,
+    running: &RunningServer,
     deployment: &Deployment,
     node: &Node,
     passwords: Option<&Passwords>,
-) -> Compared {
+) -> ConfigComparison {
     let mut connection = running.connect().unwrap();
     let printed: BTreeMap<String, Vec<u8>> =
         redis::cmd("CONFIG").arg("GET").arg("*").query(&mut connection).expect("CONFIG GET *");
     let version = running.server().catalog_version();
     let rows = effective(deployment, node, version);
-    let mut compared = Compared::default();
+    let mut compared = ConfigComparison::default();
     for (name, row) in &rows {
         compared.rows += 1;
         compared.set += usize::from(row.setting.is_some());
         let Some(printed) = printed.get(*name) else {
-            compared.wrong.push(format!("{name} is not printed"));
+            compared.mismatches.push(format!("{name} is not printed"));
             continue;
         };
         if let Some(expected) = difference(row, version, printed, passwords) {
             let printed = String::from_utf8_lossy(printed);
-            compared.wrong.push(format!("{name} prints {printed:?}, expected {expected}"));
+            compared.mismatches.push(format!("{name} prints {printed:?}, expected {expected}"));
         }
     }
     for name in printed.keys().filter(|name| !rows.contains_key(name.as_str())) {
-        compared.wrong.push(format!("{name} is printed and not expected"));
+        compared.mismatches.push(format!("{name} is printed and not expected"));
     }
     compared
 }
@@ -60,29 +58,29 @@ fn difference(
     passwords: Option<&Passwords>,
 ) -> Option<String> {
     let text = |value: &Value| value.printed(row.directive, version);
-    let wrong = |expected: Vec<u8>| format!("{:?}", String::from_utf8_lossy(&expected));
+    let quoted = |expected: Vec<u8>| format!("{:?}", String::from_utf8_lossy(&expected));
     match &row.expected {
         Expected::Value(value) => {
             let expected = text(value);
-            (expected != printed).then(|| wrong(expected))
+            (expected != printed).then(|| quoted(expected))
         }
         Expected::Secret(reference) => {
             let expected = passwords.map(|known| known.value(reference).into_bytes()).unwrap_or_default();
-            (expected != printed).then(|| wrong(expected))
+            (expected != printed).then(|| quoted(expected))
         }
         Expected::Local(Surroundings::Folder, Some(value)) => {
             let declared = String::from_utf8(text(value)).unwrap();
             let real = Path::new(&declared).canonicalize().unwrap().into_os_string().into_encoded_bytes();
-            (real != printed).then(|| wrong(real))
+            (real != printed).then(|| quoted(real))
         }
-        Expected::Local(Surroundings::OpenFiles, Some(Value::Integer(most))) => {
+        Expected::Local(Surroundings::OpenFiles, Some(Value::Integer(max))) => {
             let number: Option<i128> = std::str::from_utf8(printed).ok()?.parse().ok();
-            number.is_none_or(|number| number > *most).then(|| format!("at most {most}"))
+            number.is_none_or(|number| number > *max).then(|| format!("at most {max}"))
         }
         Expected::Local(Surroundings::PidFile, _) => printed.is_empty().then(|| "a file".to_owned()),
         Expected::Local(Surroundings::Role, Some(value)) => {
             let expected = text(value);
-            (expected != printed).then(|| wrong(expected))
+            (expected != printed).then(|| quoted(expected))
         }
         Expected::Local(..) => None,
     }

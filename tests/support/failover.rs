@@ -4,12 +4,12 @@ use cachewright::spec::SecretRef;
 
 use super::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
 use super::passwords::Passwords;
-use super::running::Running;
+use super::running::RunningServer;
 use super::servers::Server;
 use super::site::{ADMIN, Site, start_all};
 use super::wait;
 
-/// Bootstraps the set, triggers a failover, and checks that no user lacked a right.
+/// Bootstraps the set, triggers a failover, and checks that no user lacked a permission.
 #[track_caller]
 pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
     let deployment = site.model.deployments.iter().find(|d| d.name.value == name).unwrap();
@@ -18,12 +18,12 @@ pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
     let (code, output) = site.bootstrap(server, name, Some((ADMIN, &password)));
     assert_eq!(code, Some(0), "{server}: {output}");
     // Sentinel closes all connections to a server when it changes its role.
-    let role = |running: &Running| {
+    let role = |running: &RunningServer| {
         let info: String =
             redis::from_redis_value(running.try_command(&["INFO", "replication"]).ok()?).ok()?;
         info.lines().find_map(|line| line.strip_prefix("role:").map(str::to_owned))
     };
-    let linked = |running: &Running| {
+    let linked = |running: &RunningServer| {
         let output = running.try_command(&["INFO", "replication"]);
         output.is_ok_and(|output| format!("{output:?}").contains("master_link_status:up"))
     };
@@ -34,21 +34,21 @@ pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
     }
 
     let set = &site.model.sentinels[0];
-    let sentinels: Vec<Running> =
+    let sentinels: Vec<RunningServer> =
         set.nodes.iter().map(|node| site.launch_sentinel(server, set, node).start()).collect();
     for sentinel in &sentinels {
         wait_for_sentinel(sentinel, name, 2, 2);
         wait::until("the quorum is there", || {
-            let answer = sentinel.try_command(&["SENTINEL", "CKQUORUM", name]);
-            answer.is_ok_and(|output| format!("{output:?}").contains("OK 3 usable Sentinels"))
+            let reply = sentinel.try_command(&["SENTINEL", "CKQUORUM", name]);
+            reply.is_ok_and(|output| format!("{output:?}").contains("OK 3 usable Sentinels"))
         });
     }
     wait::until("the sentinel begins a failover", || {
         sentinels[0].try_command(&["SENTINEL", "FAILOVER", name]).is_ok()
     });
-    wait::until("another leads", || servers[1..].iter().any(|s| role(s).as_deref() == Some("master")));
-    wait::until("the old primary follows", || role(&servers[0]).as_deref() == Some("slave"));
-    wait::until("it is in step", || linked(&servers[0]));
+    wait::until("another is primary", || servers[1..].iter().any(|s| role(s).as_deref() == Some("master")));
+    wait::until("the old primary is a replica", || role(&servers[0]).as_deref() == Some("slave"));
+    wait::until("it is in sync", || linked(&servers[0]));
     for sentinel in &sentinels {
         let old = [servers[0].socket().ip().to_string(), servers[0].port().to_string()].map(Some);
         wait::until("every sentinel knows the new primary", || {

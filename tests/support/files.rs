@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use cachewright::render::Artifact;
 
-use super::texts::Texts;
+use super::spec_files::SpecFiles;
 
 /// The files of a spec.
 #[track_caller]
 pub(crate) fn render(spec: &str) -> Vec<Artifact> {
     let path = Path::new("test.toml");
-    Texts::default().with(path, spec.to_owned()).render(path)
+    SpecFiles::default().with(path, spec.to_owned()).render(path)
 }
 
 /// Writes a file with its mode.
@@ -20,30 +20,31 @@ pub(crate) fn write(path: &Path, bytes: &[u8], mode: u32) {
     use std::io::Write as _;
 
     std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-    let aside = path.with_extension("new");
-    let _ = std::fs::remove_file(&aside);
-    let mut file = std::fs::File::options().create_new(true).write(true).mode(0o600).open(&aside).unwrap();
+    let temp_path = path.with_extension("new");
+    let _ = std::fs::remove_file(&temp_path);
+    let mut file =
+        std::fs::File::options().create_new(true).write(true).mode(0o600).open(&temp_path).unwrap();
     file.write_all(bytes).unwrap();
     file.set_permissions(std::fs::Permissions::from_mode(mode)).unwrap();
     // A process that another thread forks now inherits the open file, and until it closes it, running the file fails
     // with ETXTBSY. It inherits the lock too, so locking again waits for that.
     file.lock().unwrap();
     drop(file);
-    std::fs::File::open(&aside).unwrap().lock_shared().unwrap();
-    std::fs::rename(aside, path).unwrap();
+    std::fs::File::open(&temp_path).unwrap().lock_shared().unwrap();
+    std::fs::rename(temp_path, path).unwrap();
 }
 
-/// Every file below a folder with its bytes, including the work folder.
-pub(crate) fn tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+/// Every file below a directory with its bytes, including the work directory.
+pub(crate) fn tree(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(next) = folders.pop() {
+    let mut dirs = vec![dir.to_path_buf()];
+    while let Some(next) = dirs.pop() {
         for entry in std::fs::read_dir(next).into_iter().flatten() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else {
-                files.insert(path.strip_prefix(folder).unwrap().to_owned(), std::fs::read(&path).unwrap());
+                files.insert(path.strip_prefix(dir).unwrap().to_owned(), std::fs::read(&path).unwrap());
             }
         }
     }

@@ -3,15 +3,15 @@
 use redis::Value;
 
 use super::port::Port;
-use super::running::Running;
+use super::running::RunningServer;
 use super::servers::Server;
 use super::wait;
 
 /// A primary and its replicas, all in sync.
 #[derive(Debug)]
 pub(crate) struct Replicated {
-    pub(crate) primary: Running,
-    pub(crate) replicas: Vec<Running>,
+    pub(crate) primary: RunningServer,
+    pub(crate) replicas: Vec<RunningServer>,
 }
 
 /// Starts a primary with `replicas` replicas, each with these additional lines, and waits until all are in sync.
@@ -34,7 +34,7 @@ pub(crate) fn replicated(server: &Server, replicas: usize, lines: &[&str]) -> Re
 
 /// Waits until a replica is in sync with its primary.
 #[track_caller]
-pub(crate) fn wait_for_replica(replica: &Running) {
+pub(crate) fn wait_for_replica(replica: &RunningServer) {
     wait::until("the replica is in sync", || replica.info("master_link_status").as_deref() == Some("up"));
 }
 
@@ -46,8 +46,8 @@ pub(crate) fn sentinels(
     name: &str,
     count: usize,
     quorum: usize,
-) -> Vec<Running> {
-    let sentinels: Vec<Running> = (0..count)
+) -> Vec<RunningServer> {
+    let sentinels: Vec<RunningServer> = (0..count)
         .map(|_| {
             server
                 .launch_sentinel()
@@ -64,7 +64,7 @@ pub(crate) fn sentinels(
 
 /// Waits until a sentinel knows this number of replicas and of other sentinels.
 #[track_caller]
-pub(crate) fn wait_for_sentinel(sentinel: &Running, name: &str, replicas: usize, others: usize) {
+pub(crate) fn wait_for_sentinel(sentinel: &RunningServer, name: &str, replicas: usize, others: usize) {
     wait::until("the sentinel sees its set", || {
         sentinel_field(sentinel, name, "num-slaves") == Some(replicas.to_string())
             && sentinel_field(sentinel, name, "num-other-sentinels") == Some(others.to_string())
@@ -72,15 +72,15 @@ pub(crate) fn wait_for_sentinel(sentinel: &Running, name: &str, replicas: usize,
 }
 
 /// A field of a primary in a sentinel.
-pub(crate) fn sentinel_field(sentinel: &Running, name: &str, field: &str) -> Option<String> {
-    let answer = sentinel.try_command(&["SENTINEL", "MASTER", name]).ok()?;
-    let fields: Vec<(String, String)> = redis::from_redis_value(answer).ok()?;
+pub(crate) fn sentinel_field(sentinel: &RunningServer, name: &str, field: &str) -> Option<String> {
+    let reply = sentinel.try_command(&["SENTINEL", "MASTER", name]).ok()?;
+    let fields: Vec<(String, String)> = redis::from_redis_value(reply).ok()?;
     fields.into_iter().find_map(|(key, value)| (key == field).then_some(value))
 }
 
 /// Starts `count` empty cluster nodes with these additional lines. They do not know each other yet.
 #[track_caller]
-pub(crate) fn cluster_nodes(server: &Server, count: usize, lines: &[&str]) -> Vec<Running> {
+pub(crate) fn cluster_nodes(server: &Server, count: usize, lines: &[&str]) -> Vec<RunningServer> {
     (0..count)
         .map(|_| {
             server
@@ -95,7 +95,7 @@ pub(crate) fn cluster_nodes(server: &Server, count: usize, lines: &[&str]) -> Ve
 
 /// Joins nodes to a cluster where each is the primary of an equal share of the slots, and waits until it is complete.
 #[track_caller]
-pub(crate) fn join(nodes: &[Running]) {
+pub(crate) fn join(nodes: &[RunningServer]) {
     const SLOTS: usize = 16_384;
     for (index, node) in nodes.iter().enumerate() {
         let (first, end) = (index * SLOTS / nodes.len(), (index + 1) * SLOTS / nodes.len());
@@ -107,15 +107,15 @@ pub(crate) fn join(nodes: &[Running]) {
         node.command(&["CLUSTER", "SET-CONFIG-EPOCH", &(index + 1).to_string()]);
     }
     for node in &nodes[1..] {
-        let answer = node.command(&["CLUSTER", "MEET", "127.0.0.1", &nodes[0].port().to_string()]);
-        assert_eq!(answer, Value::Okay);
+        let reply = node.command(&["CLUSTER", "MEET", "127.0.0.1", &nodes[0].port().to_string()]);
+        assert_eq!(reply, Value::Okay);
     }
     wait_for_cluster(nodes);
 }
 
 /// Waits until every node knows all the others and reports a complete cluster.
 #[track_caller]
-pub(crate) fn wait_for_cluster(nodes: &[Running]) {
+pub(crate) fn wait_for_cluster(nodes: &[RunningServer]) {
     let known = format!("cluster_known_nodes:{}", nodes.len());
     for node in nodes {
         wait::until("the cluster is complete", || {

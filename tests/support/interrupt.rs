@@ -19,8 +19,8 @@ exit "$code"
 
 /// Runs a script, and kills it with all its children after this number of changes by its client.
 pub(crate) fn killed_after(changes: usize, script: &Path, client: &Path) -> Command {
-    let folder = script.parent().expect("a folder");
-    let (wrapper, left) = (folder.join("killing-client"), folder.join("changes-left"));
+    let dir = script.parent().expect("a directory");
+    let (wrapper, left) = (dir.join("killing-client"), dir.join("changes-left"));
     std::fs::write(&left, changes.to_string()).expect("the number of changes");
     super::files::write(&wrapper, CLIENT.as_bytes(), 0o755);
     let mut command = Command::new("sh");

@@ -10,9 +10,9 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use super::port::Port;
-use super::refusal::Refusal;
-use super::running::{self, Login, Running};
+use super::running::{self, Login, RunningServer};
 use super::servers::Server;
+use super::start_failure::StartFailure;
 use super::tls::TlsClient;
 use super::{wait, watchdog};
 
@@ -27,9 +27,9 @@ enum Role {
 /// Where the configuration comes from.
 #[derive(Debug)]
 enum Config {
-    /// These lines, after those of the harness for port, address and folder.
+    /// These lines, after those of the harness for port, address and directory.
     Lines(Vec<String>),
-    /// An existing file, which the server may rewrite. It sets its own port and folder.
+    /// An existing file, which the server may rewrite. It sets its own port and directory.
     File(PathBuf),
     /// Only arguments, which set the port.
     Arguments,
@@ -37,46 +37,46 @@ enum Config {
 
 /// When a server counts as started.
 #[derive(Clone, Debug)]
-pub(super) enum Ready {
+pub(super) enum ReadyCheck {
     /// It responds to PING there with PONG, or requires a login.
-    Pings(SocketAddr),
+    Ping(SocketAddr),
     /// It responds to PING there, over TLS.
-    PingsOverTls(SocketAddr, TlsClient),
+    TlsPing(SocketAddr, TlsClient),
     /// It responds to memcached's `version` there.
-    SaysVersion(SocketAddr),
+    MemcachedVersion(SocketAddr),
     /// Its output contains this text: for servers without a plain TCP port.
-    Prints(String),
+    LogLine(String),
 }
 
-impl Ready {
+impl ReadyCheck {
     fn is_met(&self, log: &Path) -> bool {
         match self {
-            Self::Pings(address) => ask(*address, "PING\r\n").is_some_and(|a| answers_ping(&a)),
-            Self::PingsOverTls(address, client) => pings_over_tls(*address, client),
-            Self::SaysVersion(address) => {
-                ask(*address, "version\r\n").is_some_and(|a| a.starts_with("VERSION "))
+            Self::Ping(address) => request(*address, "PING\r\n").is_some_and(|a| answers_ping(&a)),
+            Self::TlsPing(address, client) => pings_over_tls(*address, client),
+            Self::MemcachedVersion(address) => {
+                request(*address, "version\r\n").is_some_and(|a| a.starts_with("VERSION "))
             }
-            Self::Prints(text) => read(log).contains(text),
+            Self::LogLine(text) => read(log).contains(text),
         }
     }
 }
 
-/// A start that is being prepared. Its private folder is removed with the server.
+/// A builder for a server process. Its private directory is removed with the server.
 #[derive(Debug)]
 pub(crate) struct Launch<'a> {
     server: &'a Server,
     role: Role,
     config: Config,
     arguments: Vec<String>,
-    elsewhere: Option<SocketAddrV4>,
+    address: Option<SocketAddrV4>,
     port: Port,
     login: Option<Login>,
     tls: Option<TlsClient>,
-    printed: Option<String>,
-    limit: Duration,
+    ready_text: Option<String>,
+    timeout: Duration,
     script: Option<PathBuf>,
     environment: Vec<(String, String)>,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Server {
@@ -99,19 +99,19 @@ impl<'a> Launch<'a> {
             role,
             config: Config::Lines(Vec::new()),
             arguments: Vec::new(),
-            elsewhere: None,
+            address: None,
             port: Port::reserve(),
             login: None,
             tls: None,
-            printed: None,
-            limit: wait::LIMIT,
+            ready_text: None,
+            timeout: wait::TIMEOUT,
             script: None,
             environment: Vec::new(),
-            folder: TempDir::with_prefix("cachewright-").expect("a temporary folder"),
+            dir: TempDir::with_prefix("cachewright-").expect("a temporary directory"),
         }
     }
 
-    /// Adds a configuration line. It comes after the port, `bind 127.0.0.1`, `dir` and `save ""`, so it can replace
+    /// Adds a configuration line. It comes after the port, `bind 127.0.0.1`, `dir_path` and `save ""`, so it can replace
     /// them.
     pub(crate) fn line(mut self, line: impl Into<String>) -> Self {
         match &mut self.config {
@@ -124,12 +124,11 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// Adds several lines.
     pub(crate) fn lines<L: Into<String>>(self, lines: impl IntoIterator<Item = L>) -> Self {
         lines.into_iter().fold(self, Self::line)
     }
 
-    /// Uses this file without changes. It must listen on [`Launch::number`] (or the port set with [`Launch::port`])
+    /// Uses this file without changes. It must listen on [`Launch::port_number`] (or the port set with [`Launch::port`])
     /// at 127.0.0.1.
     pub(crate) fn file(mut self, path: impl Into<PathBuf>) -> Self {
         self.config = Config::File(path.into());
@@ -143,14 +142,13 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// Listens there instead of on 127.0.0.1 and its own port, according to its file. The test reserves the port.
+    /// Expects the server at this address, which its file configures. The test reserves the port.
     pub(crate) fn at(mut self, socket: SocketAddrV4) -> Self {
         assert!(socket.ip().is_loopback(), "{socket} is not this machine");
-        self.elsewhere = Some(socket);
+        self.address = Some(socket);
         self
     }
 
-    /// Adds an argument to the command line.
     pub(crate) fn arg(mut self, argument: impl Into<String>) -> Self {
         self.arguments.push(argument.into());
         self
@@ -162,14 +160,13 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// Starts it through a script that gets the program and its arguments. The script knows the file and the mode.
-    pub(crate) fn through(mut self, script: impl Into<PathBuf>) -> Self {
+    /// Starts it through a script that gets the binary and its arguments. The script knows the file and the mode.
+    pub(crate) fn via_script(mut self, script: impl Into<PathBuf>) -> Self {
         self.config = Config::Arguments;
         self.script = Some(script.into());
         self
     }
 
-    /// Sets a variable of its environment.
     pub(crate) fn env(mut self, name: &str, value: &str) -> Self {
         self.environment.push((name.to_owned(), value.to_owned()));
         self
@@ -188,76 +185,76 @@ impl<'a> Launch<'a> {
     }
 
     /// It counts as started when this text is in the output, instead of when the port responds.
-    pub(crate) fn ready_when_it_prints(mut self, text: impl Into<String>) -> Self {
-        self.printed = Some(text.into());
+    pub(crate) fn ready_on_log(mut self, text: impl Into<String>) -> Self {
+        self.ready_text = Some(text.into());
         self
     }
 
-    /// Gives up after this time instead of [`wait::LIMIT`].
-    pub(crate) fn limit(mut self, limit: Duration) -> Self {
-        self.limit = limit;
+    /// Gives up after this time instead of [`wait::TIMEOUT`].
+    pub(crate) fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
     /// The port that it will listen on.
-    pub(crate) fn number(&self) -> u16 {
+    pub(crate) fn port_number(&self) -> u16 {
         self.socket().port()
     }
 
     fn socket(&self) -> SocketAddr {
-        match self.elsewhere {
+        match self.address {
             Some(socket) => socket.into(),
             None => SocketAddr::from((Ipv4Addr::LOCALHOST, self.port.number())),
         }
     }
 
-    /// The server's private folder, for certificates, ACL files and the like.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    /// The server's private directory, for certificates, ACL files and the like.
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
-    /// Writes a file, mode 0600, into the server's folder and returns its path.
+    /// Writes a file, mode 0600, into the server's directory and returns its path.
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
-        let path = self.folder.path().join(name);
+        let path = self.dir.path().join(name);
         super::files::write(&path, text.as_bytes(), 0o600);
         path
     }
 
     /// Starts it; panics with its output if it does not come up.
     #[track_caller]
-    pub(crate) fn start(self) -> Running {
+    pub(crate) fn start(self) -> RunningServer {
         let server = self.server;
-        self.try_start().unwrap_or_else(|refusal| {
-            panic!("{server} did not start: {}\n{}", refusal.reason(), refusal.output)
+        self.try_start().unwrap_or_else(|failure| {
+            panic!("{server} did not start: {}\n{}", failure.reason(), failure.output)
         })
     }
 
     /// Starts it, or returns why it failed.
-    pub(crate) fn try_start(self) -> Result<Running, Box<Refusal>> {
+    pub(crate) fn try_start(self) -> Result<RunningServer, Box<StartFailure>> {
         let config = self.config_file();
         let mut command = match &self.script {
             // Run through a shell: the system refuses to run the file directly while a newly forked process still has
             // it open for writing.
             Some(script) => {
                 let mut command = Command::new("sh");
-                command.arg(script).arg(&self.server.program).args(&self.arguments);
+                command.arg(script).arg(&self.server.binary).args(&self.arguments);
                 command
             }
             None => {
-                let mut command = Command::new(&self.server.program);
+                let mut command = Command::new(&self.server.binary);
                 command.args(self.command_line(config.as_deref()));
                 command
             }
         };
-        command.current_dir(self.folder.path());
+        command.current_dir(self.dir.path());
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
-        let log = self.folder.path().join("output.log");
+        let log = self.dir.path().join("output.log");
         let (ready, socket) = (self.ready(), self.socket());
-        let (child, status) = spawn_and_wait(&mut command, &log, self.limit, &ready)?;
+        let (child, status) = spawn_and_wait(&mut command, &log, self.timeout, &ready)?;
         if let Some(status) = status {
-            return Err(Box::new(Refusal::new(Some(status), read(&log))));
+            return Err(Box::new(StartFailure::new(Some(status), read(&log))));
         }
-        Ok(Running {
+        Ok(RunningServer {
             server: self.server.clone(),
             child,
             command,
@@ -268,7 +265,7 @@ impl<'a> Launch<'a> {
             port: self.port,
             login: self.login,
             tls: self.tls,
-            folder: self.folder,
+            dir: self.dir,
         })
     }
 
@@ -279,8 +276,8 @@ impl<'a> Launch<'a> {
             Config::Arguments => None,
             Config::Lines(_) if self.role == Role::Memcached => None,
             Config::Lines(lines) => {
-                let dir = self.folder.path().display();
-                let mut text = format!("port {}\nbind 127.0.0.1\ndir {dir}\n", self.port.number());
+                let dir_path = self.dir.path().display();
+                let mut text = format!("port {}\nbind 127.0.0.1\ndir {dir_path}\n", self.port.number());
                 if self.role == Role::Server {
                     text.push_str("save \"\"\n");
                 }
@@ -313,27 +310,27 @@ impl<'a> Launch<'a> {
         line
     }
 
-    fn ready(&self) -> Ready {
-        match (&self.printed, self.role, &self.tls) {
-            (Some(text), ..) => Ready::Prints(text.clone()),
-            (None, Role::Memcached, _) => Ready::SaysVersion(self.socket()),
-            (None, _, Some(client)) => Ready::PingsOverTls(self.socket(), client.clone()),
-            (None, _, None) => Ready::Pings(self.socket()),
+    fn ready(&self) -> ReadyCheck {
+        match (&self.ready_text, self.role, &self.tls) {
+            (Some(text), ..) => ReadyCheck::LogLine(text.clone()),
+            (None, Role::Memcached, _) => ReadyCheck::MemcachedVersion(self.socket()),
+            (None, _, Some(client)) => ReadyCheck::TlsPing(self.socket(), client.clone()),
+            (None, _, None) => ReadyCheck::Ping(self.socket()),
         }
     }
 }
 
 /// Whether this response to PING means that a server is up. Errors count too (it needs a login, or has lost its
 /// master), except while it loads its data.
-fn answers_ping(answer: &str) -> bool {
-    answer.starts_with("+PONG") || (answer.starts_with('-') && !answer.starts_with("-LOADING"))
+fn answers_ping(reply: &str) -> bool {
+    reply.starts_with("+PONG") || (reply.starts_with('-') && !reply.starts_with("-LOADING"))
 }
 
-/// The same over TLS.
+/// Whether the server answers PING over TLS.
 fn pings_over_tls(address: SocketAddr, client: &TlsClient) -> bool {
-    let answer = running::connect(address, None, Some(client))
+    let reply = running::connect(address, None, Some(client))
         .and_then(|mut connection| running::command(&mut connection, &["PING"]));
-    match answer {
+    match reply {
         Ok(_) => true,
         // An error from the server itself; a refused connection has no code.
         Err(error) => error.code().is_some_and(|code| code != "LOADING"),
@@ -341,13 +338,13 @@ fn pings_over_tls(address: SocketAddr, client: &TlsClient) -> bool {
 }
 
 /// Starts a process with its output in `log` and waits until it is ready, has ended (returning its status), or the
-/// time limit is reached (killing it).
+/// timeout is reached (killing it).
 pub(super) fn spawn_and_wait(
     command: &mut Command,
     log: &Path,
-    limit: Duration,
-    ready: &Ready,
-) -> Result<(Child, Option<std::process::ExitStatus>), Box<Refusal>> {
+    timeout: Duration,
+    ready: &ReadyCheck,
+) -> Result<(Child, Option<std::process::ExitStatus>), Box<StartFailure>> {
     let output = File::create(log).expect("the log file");
     let mut child = command
         .stdin(Stdio::null())
@@ -356,7 +353,7 @@ pub(super) fn spawn_and_wait(
         .spawn()
         .unwrap_or_else(|e| panic!("{command:?}: {e}"));
     watchdog::watch(child.id());
-    let outcome = wait::try_until(limit, || {
+    let outcome = wait::try_until(timeout, || {
         let status = child.try_wait().expect("the state of a child");
         (status.is_some() || ready.is_met(log)).then_some(status)
     });
@@ -370,19 +367,19 @@ pub(super) fn spawn_and_wait(
     watchdog::forget(pid);
     match outcome {
         Some(status) => Ok((child, status)),
-        None => Err(Box::new(Refusal::new(None, read(log)))),
+        None => Err(Box::new(StartFailure::new(None, read(log)))),
     }
 }
 
 /// Sends one line to a loopback address, and returns the first response.
-fn ask(address: SocketAddr, line: &str) -> Option<String> {
+fn request(address: SocketAddr, line: &str) -> Option<String> {
     let timeout = Duration::from_millis(500);
     let mut stream = TcpStream::connect_timeout(&address, timeout).ok()?;
     stream.set_read_timeout(Some(timeout)).ok()?;
     stream.write_all(line.as_bytes()).ok()?;
-    let mut answer = [0; 256];
-    let length = stream.read(&mut answer).ok()?;
-    Some(String::from_utf8_lossy(&answer[..length]).into_owned())
+    let mut reply = [0; 256];
+    let length = stream.read(&mut reply).ok()?;
+    Some(String::from_utf8_lossy(&reply[..length]).into_owned())
 }
 
 pub(super) fn read(path: &Path) -> String {

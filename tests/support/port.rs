@@ -34,16 +34,16 @@ impl Port {
     }
 
     /// Reserves this number of consecutive ports, with their bus ports if `for_cluster`.
-    pub(crate) fn reserve_row(count: usize, for_cluster: bool) -> Vec<Self> {
-        let mut row: Vec<Self> = Vec::new();
-        while row.len() < count {
+    pub(crate) fn reserve_range(count: usize, for_cluster: bool) -> Vec<Self> {
+        let mut range: Vec<Self> = Vec::new();
+        while range.len() < count {
             let next = if for_cluster { Self::reserve_for_cluster() } else { Self::reserve() };
-            if row.last().is_some_and(|last| last.number + 1 != next.number) {
-                row.clear();
+            if range.last().is_some_and(|last| last.number + 1 != next.number) {
+                range.clear();
             }
-            row.push(next);
+            range.push(next);
         }
-        row
+        range
     }
 
     pub(crate) fn number(&self) -> u16 {
@@ -58,7 +58,7 @@ impl Port {
             .find_map(|_| {
                 let step = NEXT.fetch_add(1, Ordering::Relaxed);
                 let number = FIRST + start.wrapping_add(step) % COUNT;
-                let locks = offsets.iter().map(|offset| hold(number + offset)).collect::<Option<_>>()?;
+                let locks = offsets.iter().map(|offset| try_lock(number + offset)).collect::<Option<_>>()?;
                 Some(Self { number, _locks: locks })
             })
             .expect("a free port")
@@ -66,21 +66,21 @@ impl Port {
 }
 
 /// Locks a port if it is free.
-fn hold(number: u16) -> Option<File> {
-    let folder = lock_folder();
-    std::fs::create_dir_all(&folder).expect("the folder of port locks");
+fn try_lock(number: u16) -> Option<File> {
+    let dir = lock_dir();
+    std::fs::create_dir_all(&dir).expect("the directory of port locks");
     let lock = OpenOptions::new()
         .create(true)
         .truncate(false)
         .write(true)
-        .open(folder.join(number.to_string()))
+        .open(dir.join(number.to_string()))
         .ok()?;
     lock.try_lock().ok()?;
     TcpListener::bind(("127.0.0.1", number)).ok()?;
     Some(lock)
 }
 
-/// A common folder for all test processes of this user. Its name contains the user, because /tmp is shared.
-fn lock_folder() -> PathBuf {
+/// A common directory for all test processes of this user. Its name contains the user, because /tmp is shared.
+fn lock_dir() -> PathBuf {
     std::env::temp_dir().join(format!("cachewright-ports-{}", super::user_id()))
 }

@@ -9,7 +9,7 @@ use std::process::{Child, Command, ExitStatus};
 use redis::{ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo, RedisResult, Value};
 use tempfile::TempDir;
 
-use super::launch::{Ready, read, spawn_and_wait};
+use super::launch::{ReadyCheck, read, spawn_and_wait};
 use super::port::Port;
 use super::servers::Server;
 use super::tls::TlsClient;
@@ -25,21 +25,21 @@ pub(crate) struct Login {
 
 /// A server that was started and is ready. It is killed when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Running {
+pub(crate) struct RunningServer {
     pub(super) server: Server,
     pub(super) child: Child,
     pub(super) command: Command,
     pub(super) config: Option<PathBuf>,
-    pub(super) ready: Ready,
+    pub(super) ready: ReadyCheck,
     pub(super) log: PathBuf,
     pub(super) socket: SocketAddr,
     pub(super) port: Port,
     pub(super) login: Option<Login>,
     pub(super) tls: Option<TlsClient>,
-    pub(super) folder: TempDir,
+    pub(super) dir: TempDir,
 }
 
-impl Running {
+impl RunningServer {
     pub(crate) fn server(&self) -> &Server {
         &self.server
     }
@@ -56,9 +56,9 @@ impl Running {
         self.socket
     }
 
-    /// The folder where it was started.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    /// The directory where it was started.
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     /// The current content of its configuration file, which servers rewrite.
@@ -120,21 +120,21 @@ impl Running {
     #[track_caller]
     pub(crate) fn memcached(&self, line: &str) -> Vec<String> {
         let stream = TcpStream::connect(self.socket).expect("a connection");
-        stream.set_read_timeout(Some(wait::LIMIT)).expect("a time limit");
+        stream.set_read_timeout(Some(wait::TIMEOUT)).expect("a time limit");
         (&stream).write_all(format!("{line}\r\n").as_bytes()).expect("a request");
-        let mut answer = Vec::new();
+        let mut reply = Vec::new();
         for received in BufReader::new(&stream).lines() {
             let received = received.expect("an answer");
             if received == "END" {
                 break;
             }
             let is_one_of_many = received.starts_with("STAT ") || received.starts_with("VALUE ");
-            answer.push(received);
-            if !is_one_of_many && !answer[0].starts_with("VALUE ") {
+            reply.push(received);
+            if !is_one_of_many && !reply[0].starts_with("VALUE ") {
                 break;
             }
         }
-        answer
+        reply
     }
 
     /// Sends a signal by name: TERM, STOP, CONT …
@@ -153,11 +153,11 @@ impl Running {
         (status, self.log())
     }
 
-    /// Stops it and starts it again with the same file, port and folder.
+    /// Stops it and starts it again with the same file, port and directory.
     #[track_caller]
     pub(crate) fn restart(&mut self) {
         self.terminate();
-        let (child, ended) = spawn_and_wait(&mut self.command, &self.log, wait::LIMIT, &self.ready)
+        let (child, ended) = spawn_and_wait(&mut self.command, &self.log, wait::TIMEOUT, &self.ready)
             .unwrap_or_else(|r| panic!("{} did not come back: {}", self.server, r.output));
         self.child = child;
         assert!(ended.is_none(), "{} did not come back: {}", self.server, self.log());
@@ -174,14 +174,14 @@ impl Running {
     }
 
     /// Starts it again after it has ended.
-    pub(crate) fn start_again(&mut self) -> Result<(), String> {
-        match spawn_and_wait(&mut self.command, &self.log, wait::LIMIT, &self.ready) {
+    pub(crate) fn try_start_again(&mut self) -> Result<(), String> {
+        match spawn_and_wait(&mut self.command, &self.log, wait::TIMEOUT, &self.ready) {
             Ok((child, None)) => {
                 self.child = child;
                 Ok(())
             }
             Ok((_, Some(status))) => Err(format!("{status}: {}", self.log())),
-            Err(refusal) => Err(refusal.output),
+            Err(failure) => Err(failure.output),
         }
     }
 
@@ -190,14 +190,14 @@ impl Running {
     fn terminate(&mut self) -> ExitStatus {
         self.signal("TERM");
         let child = &mut self.child;
-        let status = wait::try_until(wait::LIMIT, || child.try_wait().expect("the state of a child"))
+        let status = wait::try_until(wait::TIMEOUT, || child.try_wait().expect("the state of a child"))
             .unwrap_or_else(|| panic!("{} ignores TERM", self.server));
         watchdog::forget(self.child.id());
         status
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningServer {
     fn drop(&mut self) {
         let pid = self.child.id();
         // The pid cannot be reused before the process is reaped. After that, `kill` does nothing.
@@ -237,13 +237,12 @@ pub(super) fn connect(
             redis::Client::build_with_tls(info, tls.certificates.clone())?
         }
     };
-    let connection = client.get_connection_with_timeout(wait::LIMIT)?;
-    connection.set_read_timeout(Some(wait::LIMIT))?;
-    connection.set_write_timeout(Some(wait::LIMIT))?;
+    let connection = client.get_connection_with_timeout(wait::TIMEOUT)?;
+    connection.set_read_timeout(Some(wait::TIMEOUT))?;
+    connection.set_write_timeout(Some(wait::TIMEOUT))?;
     Ok(connection)
 }
 
-/// Runs a command.
 pub(crate) fn command(connection: &mut redis::Connection, arguments: &[&str]) -> RedisResult<Value> {
     let mut command = redis::Cmd::new();
     for argument in arguments {

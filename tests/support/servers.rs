@@ -8,9 +8,8 @@ use std::sync::OnceLock;
 
 use cachewright::servers::catalog;
 
-use super::long::is_long;
+use super::sampling::is_exhaustive;
 
-/// The engine of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Engine {
     Redis,
@@ -22,7 +21,7 @@ pub(crate) enum Engine {
 impl Engine {
     const ALL: [Self; 4] = [Self::Redis, Self::Valkey, Self::Redict, Self::Memcached];
 
-    /// The prefix of its programs and folders.
+    /// The prefix of its programs and directories.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Redis => "redis",
@@ -69,8 +68,8 @@ impl FromStr for Version {
 pub(crate) struct Server {
     pub(crate) engine: Engine,
     pub(crate) version: Version,
-    /// The server program.
-    pub(crate) program: PathBuf,
+    /// The server binary.
+    pub(crate) binary: PathBuf,
     /// The command line client; memcached has none.
     pub(crate) client: Option<PathBuf>,
 }
@@ -82,22 +81,22 @@ impl fmt::Display for Server {
 }
 
 impl Server {
-    /// The server in `folder`, if there is one.
-    fn in_folder(folder: &Path) -> Option<Self> {
+    /// The server in `dir`, if there is one.
+    fn from_dir(dir: &Path) -> Option<Self> {
         // The directory name decides, because some Valkey packages also have a `redis-server`.
-        let name = folder.file_name()?.to_str()?;
+        let name = dir.file_name()?.to_str()?;
         Engine::ALL.into_iter().filter(|engine| name.starts_with(engine.name())).find_map(|engine| {
-            let bin = folder.join("bin");
-            let program = if engine.is_redis_like() {
+            let bin = dir.join("bin");
+            let binary = if engine.is_redis_like() {
                 bin.join(format!("{}-server", engine.name()))
             } else {
                 bin.join(engine.name())
             };
-            program.is_file().then(|| Self {
+            binary.is_file().then(|| Self {
                 engine,
-                version: recorded_version(folder),
+                version: recorded_version(dir),
                 client: engine.is_redis_like().then(|| bin.join(format!("{}-cli", engine.name()))),
-                program,
+                binary,
             })
         })
     }
@@ -123,11 +122,11 @@ impl Server {
 
     /// Whether its build supports TLS. Such a server complains about a missing certificate; others do not know TLS.
     pub(crate) fn has_tls(&self) -> bool {
-        let mut program = Command::new(&self.program);
+        let mut binary = Command::new(&self.binary);
         let output =
-            program.args(["--port", "0", "--tls-port", "1"]).current_dir(std::env::temp_dir()).output();
-        let said = output.map(|output| [output.stdout, output.stderr].concat()).unwrap_or_default();
-        String::from_utf8_lossy(&said).contains("tls-cert-file")
+            binary.args(["--port", "0", "--tls-port", "1"]).current_dir(std::env::temp_dir()).output();
+        let printed = output.map(|output| [output.stdout, output.stderr].concat()).unwrap_or_default();
+        String::from_utf8_lossy(&printed).contains("tls-cert-file")
     }
 
     /// Whether values can be tested on a live server: from Redis 7.0 on, CONFIG SET accepts several names and applies
@@ -139,7 +138,7 @@ impl Server {
 
 /// The available servers, looked up once per process and sorted by engine and version.
 ///
-/// Behaviour is tested on the oldest and the newest server of each engine, which are [`Servers::chosen`], and on
+/// Behaviour is tested on the oldest and the newest server of each engine, which are [`Servers::selected`], and on
 /// specific versions where something changed. `scripts/test --long` uses all of them.
 pub(crate) struct Servers;
 
@@ -159,30 +158,29 @@ impl Servers {
     }
 
     /// The servers for testing behaviour.
-    pub(crate) fn chosen() -> impl Iterator<Item = &'static Server> {
-        ends(&Self::all().iter().collect::<Vec<_>>())
+    pub(crate) fn selected() -> impl Iterator<Item = &'static Server> {
+        oldest_and_newest(&Self::all().iter().collect::<Vec<_>>())
     }
 
     /// The servers for testing TLS.
     pub(crate) fn with_tls() -> impl Iterator<Item = &'static Server> {
-        let declarable =
-            Self::all().iter().filter(|s| s.engine.is_redis_like() && s.engine != Engine::Redict);
-        ends(&declarable.filter(|server| server.has_tls()).collect::<Vec<_>>())
+        let supported = Self::all().iter().filter(|s| s.engine.is_redis_like() && s.engine != Engine::Redict);
+        oldest_and_newest(&supported.filter(|server| server.has_tls()).collect::<Vec<_>>())
     }
 
-    /// The chosen servers that read a redis.conf: redis, valkey, redict.
+    /// The selected servers that read a redis.conf: redis, valkey, redict.
     pub(crate) fn redis_like() -> impl Iterator<Item = &'static Server> {
-        Self::chosen().filter(|s| s.engine.is_redis_like())
+        Self::selected().filter(|s| s.engine.is_redis_like())
     }
 
-    /// The chosen servers that a spec can declare, so without Redict.
-    pub(crate) fn declarable() -> impl Iterator<Item = &'static Server> {
-        Self::chosen().filter(|s| s.engine != Engine::Redict)
+    /// The selected servers that a spec can declare, so without Redict.
+    pub(crate) fn supported() -> impl Iterator<Item = &'static Server> {
+        Self::selected().filter(|s| s.engine != Engine::Redict)
     }
 
-    /// The chosen servers of one engine.
-    pub(crate) fn of(engine: Engine) -> impl Iterator<Item = &'static Server> {
-        Self::chosen().filter(move |s| s.engine == engine)
+    /// The selected servers of one engine.
+    pub(crate) fn by_engine(engine: Engine) -> impl Iterator<Item = &'static Server> {
+        Self::selected().filter(move |s| s.engine == engine)
     }
 
     /// The chosen Redis and Valkey servers.
@@ -191,7 +189,7 @@ impl Servers {
     }
 
     /// One server for each of these minor versions.
-    pub(crate) fn wanted(minors: &[(Engine, &str)]) -> Vec<&'static Server> {
+    pub(crate) fn get_each(minors: &[(Engine, &str)]) -> Vec<&'static Server> {
         minors.iter().map(|(engine, minor)| Self::get(*engine, minor)).collect()
     }
 
@@ -207,22 +205,23 @@ impl Servers {
 }
 
 /// The oldest and the newest server of each engine; all of them in long runs.
-fn ends(servers: &[&'static Server]) -> impl Iterator<Item = &'static Server> + use<> {
-    let is_end = |server: &Server| {
+fn oldest_and_newest(servers: &[&'static Server]) -> impl Iterator<Item = &'static Server> + use<> {
+    let is_oldest_or_newest = |server: &Server| {
         let mut same_engine = servers.iter().filter(|other| other.engine == server.engine);
         same_engine.next().is_some_and(|first| *first == server)
             || same_engine.next_back().is_some_and(|last| *last == server)
     };
-    let chosen: Vec<_> = servers.iter().copied().filter(|server| is_long() || is_end(server)).collect();
-    assert!(!chosen.is_empty(), "no suitable server: run scripts/fetch");
-    chosen.into_iter()
+    let selected: Vec<_> =
+        servers.iter().copied().filter(|server| is_exhaustive() || is_oldest_or_newest(server)).collect();
+    assert!(!selected.is_empty(), "no suitable server: run scripts/fetch");
+    selected.into_iter()
 }
 
-fn find_in(folder: &Path) -> Vec<Server> {
-    let mut found: Vec<Server> = std::fs::read_dir(folder)
+fn find_in(dir: &Path) -> Vec<Server> {
+    let mut found: Vec<Server> = std::fs::read_dir(dir)
         .into_iter()
         .flatten()
-        .filter_map(|entry| Server::in_folder(&entry.ok()?.path()))
+        .filter_map(|entry| Server::from_dir(&entry.ok()?.path()))
         .collect();
     found.sort_by_key(|s| (s.engine, s.version));
     found

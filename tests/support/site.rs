@@ -1,4 +1,4 @@
-//! A rendered spec in a folder of this machine: every node has its own folder and a loopback address.
+//! A rendered spec in a directory of this machine: every node has its own directory and a loopback address.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -15,12 +15,12 @@ use tempfile::TempDir;
 use super::files::write;
 use super::launch::Launch;
 use super::passwords::Passwords;
-use super::running::Running;
+use super::running::RunningServer;
 use super::servers::Server;
-use super::texts::{Texts, findings};
+use super::spec_files::{SpecFiles, findings};
 use super::tls::Certificates;
 
-/// A checked spec whose folders are on this machine, and its files.
+/// A checked spec whose directories are on this machine, and its files.
 #[derive(Debug)]
 pub(crate) struct Site {
     pub(crate) model: Checked<Model>,
@@ -30,47 +30,51 @@ pub(crate) struct Site {
     certificates: Option<Arc<Certificates>>,
     /// The text of the additional layer.
     pub(crate) layer: String,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 /// Why a site could not be created.
 #[derive(Debug)]
-pub(crate) enum NoSite {
+pub(crate) enum SiteError {
     /// The findings of `check`.
     Diagnostics(String),
     /// The error of rendering.
-    Unrendered(String),
+    Render(String),
 }
 
-impl std::fmt::Display for NoSite {
+impl std::fmt::Display for SiteError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            NoSite::Diagnostics(text) | NoSite::Unrendered(text) => f.write_str(text),
+            SiteError::Diagnostics(text) | SiteError::Render(text) => f.write_str(text),
         }
     }
 }
 
 impl Site {
-    /// Renders the spec at a path, with an additional layer that gives every node its own folder.
-    pub(crate) fn render(texts: &Texts, spec: &Path, passwords: Option<Passwords>) -> Result<Self, NoSite> {
+    /// Renders the spec at a path, with an additional layer that gives every node its own directory.
+    pub(crate) fn render(
+        texts: &SpecFiles,
+        spec: &Path,
+        passwords: Option<Passwords>,
+    ) -> Result<Self, SiteError> {
         let compiled = texts.compile(spec);
-        let draft = compiled.checked().ok_or_else(|| NoSite::Diagnostics(findings(&compiled)))?;
-        let folder = TempDir::with_prefix("cachewright-site-").expect("a temporary folder");
-        // `dir` is printed without symbolic links.
-        let root = folder.path().canonicalize().expect("it is there");
+        let draft = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
+        let dir = TempDir::with_prefix("cachewright-site-").expect("a temporary directory");
+        // `dir_path` is printed without symbolic links.
+        let root = dir.path().canonicalize().expect("it exists");
         let top = spec.with_file_name("on-this-machine.toml");
         let layer = layer(&draft, &root, spec);
         let compiled = texts.clone().with(&top, layer.clone()).compile(&top);
-        let model = compiled.checked().ok_or_else(|| NoSite::Diagnostics(findings(&compiled)))?;
+        let model = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
         let options = RenderOptions {
             secrets: passwords.as_ref().map(|source| source as _),
             ..RenderOptions::default()
         };
         let artifacts = emit(&model, &options).map_err(|errors| {
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            NoSite::Unrendered(lines.join("\n"))
+            SiteError::Render(lines.join("\n"))
         })?;
-        let site = Site { model, artifacts, passwords, certificates: None, layer, folder };
+        let site = Site { model, artifacts, passwords, certificates: None, layer, dir };
         site.install();
         Ok(site)
     }
@@ -82,7 +86,7 @@ impl Site {
     }
 
     pub(crate) fn root(&self) -> PathBuf {
-        self.folder.path().canonicalize().expect("it is there")
+        self.dir.path().canonicalize().expect("it exists")
     }
 
     /// Writes every file: configuration at its path, users where their server expects them.
@@ -100,9 +104,10 @@ impl Site {
         }
         for set in &self.model.sentinels {
             for node in &set.nodes {
-                let dir = node.own.get("dir").or_else(|| set.shared.get("dir"));
-                if let Some(Assigned::Value(Value::Text(dir))) = dir.map(|dir| &dir.value) {
-                    std::fs::create_dir_all(String::from_utf8(dir.clone()).unwrap()).unwrap();
+                let dir_path = node.own.get("dir").or_else(|| set.shared.get("dir"));
+                if let Some(Assigned::Value(Value::Text(dir_path))) = dir_path.map(|dir_path| &dir_path.value)
+                {
+                    std::fs::create_dir_all(String::from_utf8(dir_path.clone()).unwrap()).unwrap();
                 }
                 if !set.users.is_empty() {
                     let users = self.artifact(&SentinelSet::folder(&set.name), &node.id.0, "users.acl");
@@ -124,7 +129,7 @@ impl Site {
     pub(crate) fn launch<'s>(&self, server: &'s Server, deployment: &Deployment, node: &Node) -> Launch<'s> {
         let file = format!("{}.conf", deployment.target.engine.name());
         let path = self.root().join("out").join(&deployment.name.value).join(&node.id.0).join(file);
-        self.secured(server.launch().file(path).at(self.socket(node)), deployment.tls)
+        self.with_tls_if_required(server.launch().file(path).at(self.socket(node)), deployment.tls)
     }
 
     /// Prepares the start of a sentinel with its own file.
@@ -134,13 +139,13 @@ impl Site {
         set: &SentinelSet,
         node: &Node,
     ) -> Launch<'s> {
-        let folder = format!("sentinels-{}", set.name.value);
-        let path = self.root().join("out").join(folder).join(&node.id.0).join("sentinel.conf");
-        self.secured(server.launch_sentinel().file(path).at(self.socket(node)), set.tls)
+        let dir = format!("sentinels-{}", set.name.value);
+        let path = self.root().join("out").join(dir).join(&node.id.0).join("sentinel.conf");
+        self.with_tls_if_required(server.launch_sentinel().file(path).at(self.socket(node)), set.tls)
     }
 
     /// Uses TLS for the client if no plain port is open.
-    fn secured<'s>(&self, launch: Launch<'s>, tls: Option<Tls>) -> Launch<'s> {
+    fn with_tls_if_required<'s>(&self, launch: Launch<'s>, tls: Option<Tls>) -> Launch<'s> {
         match &self.certificates {
             Some(certificates) if tls.is_some_and(|tls| !tls.plain_too) => launch.tls(certificates.client()),
             _ => launch,
@@ -178,7 +183,7 @@ impl Site {
             command.args(["--user", user]).env("REDISCLI_AUTH", password);
         }
         if let Some(files) = &self.certificates {
-            command.arg("--cacert").arg(files.authority());
+            command.arg("--cacert").arg(files.ca_cert());
             command.arg("--cert").arg(files.cert()).arg("--key").arg(files.key());
         }
         let output = command.output().expect("sh");
@@ -200,7 +205,7 @@ pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> 
     }
 }
 
-/// A login with all rights, if a deployment has users at all.
+/// A login with all permissions, if a deployment has users at all.
 pub(crate) const ADMIN: &str = "harness";
 
 /// Logs in as the user of the additional layer, if there are users.
@@ -216,15 +221,15 @@ pub(crate) fn log_in<'s>(launch: Launch<'s>, site: &Site, deployment: &Deploymen
 
 /// Starts every node of a deployment.
 #[track_caller]
-pub(crate) fn start_all(site: &Site, server: &Server, deployment: &Deployment) -> Vec<Running> {
+pub(crate) fn start_all(site: &Site, server: &Server, deployment: &Deployment) -> Vec<RunningServer> {
     let start = |node| log_in(site.launch(server, deployment, node), site, deployment).start();
     deployment.nodes.iter().map(start).collect()
 }
 
-/// The layer that gives every node a folder.
+/// The layer that gives every node a directory.
 fn layer(model: &Model, root: &Path, spec: &Path) -> String {
-    let below = spec.file_name().unwrap().to_string_lossy();
-    let mut text = format!("format = 1\nname = \"{}\"\nextends = [\"{below}\"]\n", model.name);
+    let base = spec.file_name().unwrap().to_string_lossy();
+    let mut text = format!("format = 1\nname = \"{}\"\nextends = [\"{base}\"]\n", model.name);
     let mut node = |table: &str, name: &str, node: &str| {
         let dir = root.join("data").join(name).join(node);
         writeln!(text, "[{table}.\"{name}\".nodes.\"{node}\"]\ndata-dir = \"{}\"", dir.display()).unwrap();

@@ -12,31 +12,31 @@ use tempfile::TempDir;
 /// The addresses in the certificate of servers.
 const ADDRESSES: &str = "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:127.0.0.4,IP:127.0.0.5";
 
-/// The files of one authority, in a folder that is removed with this.
+/// The files of one authority, in a directory that is removed with this.
 #[derive(Debug)]
 pub(crate) struct Certificates {
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Certificates {
     /// Creates an authority and a certificate for servers and their clients.
-    pub(crate) fn make() -> Self {
-        let folder = TempDir::with_prefix("cachewright-tls-").expect("a temporary folder");
-        let made = Self { folder };
-        let path = |name| made.path(name);
-        made.openssl(&format!(
+    pub(crate) fn generate() -> Self {
+        let dir = TempDir::with_prefix("cachewright-tls-").expect("a temporary directory");
+        let certificates = Self { dir };
+        let path = |name| certificates.path(name);
+        certificates.openssl(&format!(
             "req -x509 {NEW_KEY} -days 2 -subj /CN=authority -keyout {} -out {}",
             path("ca.key"),
             path("ca.pem")
         ));
-        made.openssl(&format!(
+        certificates.openssl(&format!(
             "req {NEW_KEY} -subj /CN=server -keyout {} -out {}",
             path("key.pem"),
             path("request.pem")
         ));
         let extensions = format!("subjectAltName={ADDRESSES}\nextendedKeyUsage=serverAuth,clientAuth\n");
-        std::fs::write(made.path("extensions"), extensions).expect("the extensions");
-        made.openssl(&format!(
+        std::fs::write(certificates.path("extensions"), extensions).expect("the extensions");
+        certificates.openssl(&format!(
             "x509 -req -in {} -CA {} -CAkey {} -set_serial 2 -days 2 -extfile {} -out {}",
             path("request.pem"),
             path("ca.pem"),
@@ -44,7 +44,7 @@ impl Certificates {
             path("extensions"),
             path("cert.pem")
         ));
-        made
+        certificates
     }
 
     /// The certificate, for servers and for clients.
@@ -57,21 +57,20 @@ impl Certificates {
         self.path("key.pem")
     }
 
-    /// The authority.
-    pub(crate) fn authority(&self) -> String {
+    pub(crate) fn ca_cert(&self) -> String {
         self.path("ca.pem")
     }
 
-    /// A folder with the authority, with the file name that OpenSSL expects.
-    pub(crate) fn authorities(&self) -> String {
-        let folder = self.path("authorities");
-        if Path::new(&folder).exists() {
-            return folder;
+    /// A directory with the authority, with the file name that OpenSSL expects.
+    pub(crate) fn ca_dir(&self) -> String {
+        let dir = self.path("authorities");
+        if Path::new(&dir).exists() {
+            return dir;
         }
-        std::fs::create_dir_all(&folder).expect("the folder of authorities");
-        let hash = self.openssl(&format!("x509 -in {} -noout -hash", self.authority()));
-        std::fs::copy(self.authority(), format!("{folder}/{}.0", hash.trim())).expect("a copy");
-        folder
+        std::fs::create_dir_all(&dir).expect("the directory of authorities");
+        let hash = self.openssl(&format!("x509 -in {} -noout -hash", self.ca_cert()));
+        std::fs::copy(self.ca_cert(), format!("{dir}/{}.0", hash.trim())).expect("a copy");
+        dir
     }
 
     /// The same key, with a password.
@@ -92,36 +91,36 @@ impl Certificates {
 
     /// A client that trusts the authority and uses the certificate.
     pub(crate) fn client(&self) -> TlsClient {
-        self.client_of(self)
+        self.client_with_cert_from(self)
     }
 
     /// A client that trusts the authority and uses the certificate of another one.
-    pub(crate) fn client_of(&self, other: &Self) -> TlsClient {
-        let shown = ClientTlsConfig { client_cert: bytes(&other.cert()), client_key: bytes(&other.key()) };
+    pub(crate) fn client_with_cert_from(&self, other: &Self) -> TlsClient {
+        let identity = ClientTlsConfig { client_cert: bytes(&other.cert()), client_key: bytes(&other.key()) };
         TlsClient {
-            certificates: TlsCertificates { client_tls: Some(shown), ..self.anonymous().certificates },
+            certificates: TlsCertificates { client_tls: Some(identity), ..self.anonymous().certificates },
         }
     }
 
     /// A client that trusts the authority and has no certificate.
     pub(crate) fn anonymous(&self) -> TlsClient {
-        let root_cert = Some(bytes(&self.authority()));
+        let root_cert = Some(bytes(&self.ca_cert()));
         TlsClient { certificates: TlsCertificates { client_tls: None, root_cert } }
     }
 
     fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).into_os_string().into_string().expect("a path in UTF-8")
+        self.dir.path().join(name).into_os_string().into_string().expect("a path in UTF-8")
     }
 
     /// Runs the command and returns its output.
     fn openssl(&self, arguments: &str) -> String {
         let output = Command::new("openssl")
             .args(arguments.split(' '))
-            .current_dir(self.folder.path())
+            .current_dir(self.dir.path())
             .output()
             .unwrap_or_else(|error| panic!("the openssl command must create the certificates: {error}"));
-        let complaint = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "openssl {arguments}: {complaint}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "openssl {arguments}: {stderr}");
         String::from_utf8(output.stdout).expect("text")
     }
 }

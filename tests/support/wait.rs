@@ -2,21 +2,21 @@
 
 use std::time::{Duration, Instant};
 
-/// The time limit for operations that normally take milliseconds: CI machines are slow and shared.
-pub(crate) const LIMIT: Duration = Duration::from_secs(30);
+/// The timeout for operations that normally take milliseconds: CI machines are slow and shared.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The first and the longest pause between checks: a check often needs a connection.
-const PAUSES: [Duration; 2] = [Duration::from_millis(3), Duration::from_millis(50)];
+const POLL_INTERVALS: [Duration; 2] = [Duration::from_millis(3), Duration::from_millis(50)];
 
-/// Checks `condition` until it returns a value or the time limit is reached.
-pub(crate) fn try_until<T>(limit: Duration, mut condition: impl FnMut() -> Option<T>) -> Option<T> {
-    let end = Instant::now() + limit;
-    let [mut pause, longest] = PAUSES;
+/// Checks `condition` until it returns a value or the timeout is reached.
+pub(crate) fn try_until<T>(timeout: Duration, mut condition: impl FnMut() -> Option<T>) -> Option<T> {
+    let deadline = Instant::now() + timeout;
+    let [mut pause, longest] = POLL_INTERVALS;
     loop {
         if let Some(value) = condition() {
             return Some(value);
         }
-        if Instant::now() >= end {
+        if Instant::now() >= deadline {
             return None;
         }
         std::thread::sleep(pause);
@@ -24,9 +24,9 @@ pub(crate) fn try_until<T>(limit: Duration, mut condition: impl FnMut() -> Optio
     }
 }
 
-/// Checks `condition` until it is true. Panics with `what` after [`LIMIT`].
+/// Checks `condition` until it is true. Panics with `what` after [`TIMEOUT`].
 #[track_caller]
 pub(crate) fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let met = try_until(LIMIT, || condition().then_some(()));
-    assert!(met.is_some(), "waited {LIMIT:?} in vain until {what}");
+    let met = try_until(TIMEOUT, || condition().then_some(()));
+    assert!(met.is_some(), "timed out after {TIMEOUT:?} waiting until {what}");
 }

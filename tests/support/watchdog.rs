@@ -17,7 +17,7 @@ while read -r line; do
     pid=${line#?}
     case $line in
         +*) pids="$pids$pid " ;;
-        # A server may be taken away twice: when it is stopped, and when it is dropped.
+        # A server may be removed twice: when it is stopped, and when it is dropped.
         -*) case $pids in *" $pid "*) pids="${pids%%" $pid "*} ${pids#*" $pid "}" ;; esac ;;
     esac
 done
@@ -38,15 +38,15 @@ static SHELL: LazyLock<Mutex<(Child, ChildStdin)>> = LazyLock::new(|| {
 
 /// Kills the process when this one ends.
 pub(crate) fn watch(pid: u32) {
-    tell(&format!("+{pid}\n"));
+    send(&format!("+{pid}\n"));
 }
 
 /// Removes a process from the list: it has ended, and its pid can be reused.
 pub(crate) fn forget(pid: u32) {
-    tell(&format!("-{pid}\n"));
+    send(&format!("-{pid}\n"));
 }
 
-fn tell(line: &str) {
+fn send(line: &str) {
     let mut shell = SHELL.lock().unwrap_or_else(PoisonError::into_inner);
     shell.1.write_all(line.as_bytes()).expect("the watching shell is there");
 }

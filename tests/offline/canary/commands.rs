@@ -2,46 +2,46 @@
 
 use std::path::Path;
 
-use super::specs::Planted;
+use super::specs::CanarySpec;
 use super::tree;
-use crate::support::canary::shown;
-use crate::support::cli::program;
+use crate::support::canary::find_leak;
+use crate::support::cli::cachewright;
 
-/// Runs a command in the folder of a spec, and searches its output.
+/// Runs a command in the directory of a spec, and searches its output.
 #[track_caller]
-pub(crate) fn run(planted: &Planted, args: &[&str]) -> Option<i32> {
-    let mut command = program();
-    planted.give(&mut command);
-    let output = command.current_dir(planted.folder.path()).args(args).output().unwrap();
+pub(crate) fn run(canary_spec: &CanarySpec, args: &[&str]) -> Option<i32> {
+    let mut command = cachewright();
+    canary_spec.set_env(&mut command);
+    let output = command.current_dir(canary_spec.dir.path()).args(args).output().unwrap();
     for (stream, bytes) in [("output", &output.stdout), ("errors", &output.stderr)] {
-        if let Some(how) = shown(bytes, &planted.canaries) {
-            panic!("{args:?} shows {how} in its {stream}:\n{}", String::from_utf8_lossy(bytes));
+        if let Some(leak) = find_leak(bytes, &canary_spec.canaries) {
+            panic!("{args:?} shows {leak} in its {stream}:\n{}", String::from_utf8_lossy(bytes));
         }
     }
     output.status.code()
 }
 
 /// Searches all written files.
-fn look_through(planted: &Planted) {
-    let files = tree(planted.folder.path());
+fn assert_no_leak_in_files(canary_spec: &CanarySpec) {
+    let files = tree(canary_spec.dir.path());
     let written = files.iter().filter(|(path, _)| !path.starts_with("secrets"));
     for (path, bytes) in written {
-        assert_eq!(shown(bytes, &planted.canaries), None, "{}", path.display());
+        assert_eq!(find_leak(bytes, &canary_spec.canaries), None, "{}", path.display());
     }
 }
 
 #[test]
 fn checking_and_rendering_show_no_secret_of_any_version() {
-    for planted in Planted::all() {
-        assert_eq!(run(&planted, &["check", "spec.toml", "--format", "json"]), Some(0));
-        assert_eq!(run(&planted, &["render", "spec.toml", "-o", "out"]), Some(0));
-        assert!(planted.folder.path().join("out/whole/h1/users.acl").exists());
-        look_through(&planted);
+    for canary_spec in CanarySpec::all() {
+        assert_eq!(run(&canary_spec, &["check", "spec.toml", "--format", "json"]), Some(0));
+        assert_eq!(run(&canary_spec, &["render", "spec.toml", "-o", "out"]), Some(0));
+        assert!(canary_spec.dir.path().join("out/whole/h1/users.acl").exists());
+        assert_no_leak_in_files(&canary_spec);
     }
 }
 
 /// Arguments and the expected exit code.
-const ENDS: &[(&[&str], i32)] = &[
+const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["check", "spec.toml"], 0),
     (&["diff", "spec.toml", "spec.toml"], 0),
     (&["check", "spec.toml", "--color", "always", "--deny", "warnings"], 0),
@@ -84,14 +84,14 @@ const ENDS: &[(&[&str], i32)] = &[
 
 #[test]
 fn no_command_shows_a_secret() {
-    for planted in Planted::newest() {
-        for &(args, code) in ENDS {
-            assert_eq!(run(&planted, args), Some(code), "{args:?}");
+    for canary_spec in CanarySpec::newest() {
+        for &(args, code) in INVOCATIONS {
+            assert_eq!(run(&canary_spec, args), Some(code), "{args:?}");
         }
-        assert!(run(&planted, &["upgrade", "spec.toml", "--to", "8.0"]).is_some());
+        assert!(run(&canary_spec, &["upgrade", "spec.toml", "--to", "8.0"]).is_some());
         // `with_secrets` checks the files that may contain secrets.
-        std::fs::remove_dir_all(planted.folder.path().join("secret")).unwrap();
-        look_through(&planted);
+        std::fs::remove_dir_all(canary_spec.dir.path().join("secret")).unwrap();
+        assert_no_leak_in_files(&canary_spec);
         for node in [
             "plain/h1",
             "profiled/h1",
@@ -101,9 +101,9 @@ fn no_command_shows_a_secret() {
             "sentinels-whole/h1",
             "sentinels-named/h1",
         ] {
-            assert_eq!(run(&planted, &["why", "spec.toml", node]), Some(0), "{node}");
+            assert_eq!(run(&canary_spec, &["why", "spec.toml", node]), Some(0), "{node}");
             for directive in ["requirepass", "tls-key-file-pass", "auth-pass"] {
-                run(&planted, &["why", "spec.toml", node, directive]);
+                run(&canary_spec, &["why", "spec.toml", node, directive]);
             }
         }
     }
@@ -112,7 +112,7 @@ fn no_command_shows_a_secret() {
 /// Every command is in the list above.
 #[test]
 fn no_command_is_forgotten() {
-    let output = program().arg("--help").output().unwrap();
+    let output = cachewright().arg("--help").output().unwrap();
     let help = String::from_utf8(output.stdout).unwrap();
     let commands = help.split("Commands:\n").nth(1).unwrap().split("\n\n").next().unwrap();
     let mut names: Vec<&str> = commands
@@ -124,22 +124,22 @@ fn no_command_is_forgotten() {
     assert_eq!(names, crate::generated_cli::COMMANDS);
     // `upgrade` is run separately, because its exit code depends on the engine.
     for name in names {
-        assert!(name == "upgrade" || ENDS.iter().any(|(args, _)| args[0] == name), "{name}");
+        assert!(name == "upgrade" || INVOCATIONS.iter().any(|(args, _)| args[0] == name), "{name}");
     }
 }
 
 /// Errors about a secret that is missing or invalid show its reference.
 #[test]
 fn errors_show_references() {
-    for planted in Planted::newest() {
-        let mut command = program();
-        planted.give(&mut command);
-        command.env_remove("S1").env("S2", "c4n4ry\nb1rd").current_dir(planted.folder.path());
+    for canary_spec in CanarySpec::newest() {
+        let mut command = cachewright();
+        canary_spec.set_env(&mut command);
+        command.env_remove("S1").env("S2", "c4n4ry\nb1rd").current_dir(canary_spec.dir.path());
         let output = command.args(["render", "spec.toml", "-o", "out", "--with-secrets"]).output().unwrap();
         let printed = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(1), "{printed}");
         assert!(printed.contains("the secret env:S1 for"), "{printed}");
-        assert_eq!(shown(printed.as_bytes(), &planted.canaries), None, "{printed}");
-        assert!(!Path::new(&planted.folder.path().join("out")).exists());
+        assert_eq!(find_leak(printed.as_bytes(), &canary_spec.canaries), None, "{printed}");
+        assert!(!Path::new(&canary_spec.dir.path().join("out")).exists());
     }
 }

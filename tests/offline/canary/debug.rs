@@ -9,68 +9,68 @@ use cachewright::render::tree::{compare, write};
 use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, emit};
 use cachewright::spec::SecretRef;
 
-use super::specs::Planted;
-use crate::support::canary::{Canary, shown};
-use crate::support::texts::Texts;
+use super::specs::CanarySpec;
+use crate::support::canary::{Canary, find_leak};
+use crate::support::spec_files::SpecFiles;
 
-impl SecretSource for Planted {
+impl SecretSource for CanarySpec {
     fn get(&self, reference: &SecretRef) -> Option<Secret> {
-        Some(Secret(self.behind(&reference.to_string()).value().into_bytes()))
+        Some(Secret(self.canary_for(&reference.to_string()).value().into_bytes()))
     }
 }
 
 #[track_caller]
-fn hides(what: &str, value: &dyn Debug) {
+fn assert_debug_is_redacted(what: &str, value: &dyn Debug) {
     for text in [format!("{value:?}"), format!("{value:#?}")] {
-        if let Some(how) = shown(text.as_bytes(), &[Canary(1)]) {
-            let lines = text.lines().filter(|line| shown(line.as_bytes(), &[]).is_some()).take(5);
-            panic!("{what} shows {how}: {:#?}", lines.collect::<Vec<_>>());
+        if let Some(leak) = find_leak(text.as_bytes(), &[Canary(1)]) {
+            let lines = text.lines().filter(|line| find_leak(line.as_bytes(), &[]).is_some()).take(5);
+            panic!("{what} shows {leak}: {:#?}", lines.collect::<Vec<_>>());
         }
     }
 }
 
 fn compiled(text: String) -> cachewright::pipeline::Compiled {
     let path = Path::new("spec.toml");
-    Texts::default().with(path, text).compile(path)
+    SpecFiles::default().with(path, text).compile(path)
 }
 
 #[test]
 fn rendering_with_secrets() {
-    for planted in Planted::newest() {
-        let checked = compiled(planted.text.clone()).take_checked().unwrap();
-        let options = RenderOptions { secrets: Some(&planted), ..RenderOptions::default() };
-        hides("options", &options);
+    for canary_spec in CanarySpec::newest() {
+        let checked = compiled(canary_spec.text.clone()).take_checked().unwrap();
+        let options = RenderOptions { secrets: Some(&canary_spec), ..RenderOptions::default() };
+        assert_debug_is_redacted("options", &options);
         let artifacts = emit(&checked, &options).unwrap();
         assert!(
-            artifacts.iter().any(|artifact| shown(&artifact.bytes, &[]).is_some()),
+            artifacts.iter().any(|artifact| find_leak(&artifact.bytes, &[]).is_some()),
             "they contain secrets"
         );
-        hides("artifacts", &artifacts);
-        let out = planted.folder.path().join("out");
-        hides("the written files", &write(&out, &checked, &artifacts).unwrap());
+        assert_debug_is_redacted("artifacts", &artifacts);
+        let out = canary_spec.dir.path().join("out");
+        assert_debug_is_redacted("the written files", &write(&out, &checked, &artifacts).unwrap());
         let bare = emit(&checked, &RenderOptions::default()).unwrap();
         let comparison = compare(&out, &checked, &bare).unwrap();
         assert!(comparison.changed.iter().any(|file| file.old.as_ref().unwrap().has_secrets));
-        hides("the comparison", &comparison);
+        assert_debug_is_redacted("the comparison", &comparison);
         let panic = catch_unwind(AssertUnwindSafe(|| assert_eq!(artifacts, bare))).unwrap_err();
-        hides("a panic", panic.downcast_ref::<String>().unwrap());
+        assert_debug_is_redacted("a panic", panic.downcast_ref::<String>().unwrap());
     }
 }
 
 #[test]
 fn secrets_themselves() {
     let value = Canary(1).value();
-    hides("a secret", &Secret(value.clone().into_bytes()));
-    hides("bytes", &Bytes::from(value.clone()));
+    assert_debug_is_redacted("a secret", &Secret(value.clone().into_bytes()));
+    assert_debug_is_redacted("bytes", &Bytes::from(value.clone()));
     let mut sources = Sources::default();
     sources.add("spec.toml", value);
-    hides("texts", &sources);
+    assert_debug_is_redacted("texts", &sources);
 }
 
 /// Literal secrets in a spec are also hidden in everything derived from it.
 #[test]
 fn specs_with_literal_secrets() {
-    let planted = Planted::newest().next().unwrap();
+    let canary_spec = CanarySpec::newest().next().unwrap();
     let value = Canary(1).value();
     for (from, to) in [
         (".plain.config]\n", format!(".plain.config]\nrequirepas = \"{value}\"\n")),
@@ -80,9 +80,9 @@ fn specs_with_literal_secrets() {
         ("{ env = \"S20\" }", format!("\"{value}\"")),
         ("~* +@read\"", format!("~* >{value} +@read\"")),
     ] {
-        let compiled = compiled(planted.text.replacen(from, &to, 1));
+        let compiled = compiled(canary_spec.text.replacen(from, &to, 1));
         assert!(!compiled.findings.is_empty(), "{to}");
-        hides(&format!("what was made of {to}"), &compiled);
-        hides(&format!("the model of {to}"), &compiled.model);
+        assert_debug_is_redacted(&format!("what was made of {to}"), &compiled);
+        assert_debug_is_redacted(&format!("the model of {to}"), &compiled.model);
     }
 }

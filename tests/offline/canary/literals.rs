@@ -8,15 +8,15 @@ use cachewright::pipeline::{self, Compiled};
 use cachewright::report::{Options, human, json};
 use cachewright::spec::Date;
 
-use super::specs::Planted;
+use super::specs::CanarySpec;
 use super::tree;
-use crate::support::canary::{Canary, shown};
-use crate::support::cli::program;
-use crate::support::texts::Texts;
+use crate::support::canary::{Canary, find_leak};
+use crate::support::cli::cachewright;
+use crate::support::spec_files::SpecFiles;
 
 const CANARY: Canary = Canary(9999);
 
-/// Ways to write a secret instead of a reference. `@` stands for the secret.
+/// Ways to write a secret instead of a reference. `@` is a placeholder for the secret.
 const FORMS: [&str; 26] = [
     "\"@\"",
     "'@'",
@@ -52,9 +52,9 @@ struct Cases(usize);
 
 impl Cases {
     #[track_caller]
-    fn look_at(&mut self, compiled: &Compiled, what: &str) {
+    fn assert_no_leak(&mut self, compiled: &Compiled, what: &str) {
         self.0 += 1;
-        look_at(compiled, what);
+        assert_no_leak(compiled, what);
     }
 }
 
@@ -65,12 +65,12 @@ impl Drop for Cases {
 }
 
 /// A few different places: a directive, a key, a list of passwords, and one for sentinels.
-fn sample(planted: &Planted) -> Vec<Reference> {
+fn sample(canary_spec: &CanarySpec) -> Vec<Reference> {
     let mut seen = BTreeSet::new();
-    let mut all = telling(planted);
+    let mut all = distinct_references(canary_spec);
     let kinds = ["requirepass", "password", "passwords", "key-file-password", "auth-pass", "sentinel-pass"];
     all.retain(|reference| {
-        let key = &planted.text[reference.key.clone()];
+        let key = &canary_spec.text[reference.key.clone()];
         kinds.contains(&key) && seen.insert(key.to_owned())
     });
     assert!(seen.len() >= 5, "{seen:?}");
@@ -81,21 +81,21 @@ type Render = fn(&Diagnostics, &Sources, &Options<'_>) -> String;
 
 /// Checks the findings in every format for secrets.
 #[track_caller]
-fn look_at(compiled: &Compiled, what: &str) {
+fn assert_no_leak(compiled: &Compiled, what: &str) {
     assert!(!compiled.findings.is_empty(), "{what}: nothing is found");
     let secrets = compiled.secrets();
     for (render, color) in [(human::render as Render, false), (human::render, true), (json::render, false)] {
         let options = Options { color, redact: &secrets };
         let text = render(&compiled.findings, &compiled.sources, &options);
-        if let Some(how) = shown(text.as_bytes(), &[CANARY]) {
-            panic!("{what}: shows {how}:\n{text}");
+        if let Some(leak) = find_leak(text.as_bytes(), &[CANARY]) {
+            panic!("{what}: shows {leak}:\n{text}");
         }
     }
 }
 
 fn compile(text: &str) -> Compiled {
     let path = Path::new("spec.toml");
-    Texts::default().with(path, text.to_owned()).compile(path)
+    SpecFiles::default().with(path, text.to_owned()).compile(path)
 }
 
 /// A reference in a text: the ranges of its key and of itself.
@@ -106,49 +106,50 @@ struct Reference {
 
 fn references(text: &str) -> Vec<Reference> {
     let mut found = Vec::new();
-    for (at, _) in text.match_indices("{ env = \"").chain(text.match_indices("{ file = \"")) {
-        let end = at + text[at..].find('}').unwrap() + 1;
-        let before = text[..at].trim_end_matches(['[', ' ', '=']);
-        let from = before.rfind(|c: char| !c.is_ascii_alphanumeric() && c != '-').map_or(0, |at| at + 1);
+    for (index, _) in text.match_indices("{ env = \"").chain(text.match_indices("{ file = \"")) {
+        let end = index + text[index..].find('}').unwrap() + 1;
+        let before = text[..index].trim_end_matches(['[', ' ', '=']);
+        let from =
+            before.rfind(|c: char| !c.is_ascii_alphanumeric() && c != '-').map_or(0, |index| index + 1);
         // The key of the second item of a list is before the first item.
         if !before.ends_with(',') {
-            found.push(Reference { key: from..before.len(), value: at..end });
+            found.push(Reference { key: from..before.len(), value: index..end });
         }
     }
     found
 }
 
 /// One reference for each key of each family, because others are handled in the same way.
-fn telling(planted: &Planted) -> Vec<Reference> {
+fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
     let mut seen = BTreeSet::new();
-    let mut all = references(&planted.text);
+    let mut all = references(&canary_spec.text);
     all.sort_by_key(|reference| reference.value.start);
     all.retain(|reference| {
-        let above = &planted.text[..reference.key.start];
-        let of_sentinels = above.rfind("\n[").is_some_and(|at| above[at..].starts_with("\n[sentinels"));
+        let above = &canary_spec.text[..reference.key.start];
+        let of_sentinels = above.rfind("\n[").is_some_and(|index| above[index..].starts_with("\n[sentinels"));
         let line = above.rsplit('\n').next().unwrap_or("").split(' ').next().unwrap_or("");
-        seen.insert(format!("{of_sentinels} {line} {}", &planted.text[reference.key.clone()]))
+        seen.insert(format!("{of_sentinels} {line} {}", &canary_spec.text[reference.key.clone()]))
     });
     all
 }
 
 /// Replaces a reference with a form of the secret, and checks the findings.
 #[track_caller]
-fn try_form(cases: &mut Cases, planted: &Planted, reference: &Reference, form: &str) {
-    let mut text = planted.text.clone();
+fn try_form(cases: &mut Cases, canary_spec: &CanarySpec, reference: &Reference, form: &str) {
+    let mut text = canary_spec.text.clone();
     text.replace_range(reference.value.clone(), &form.replace('@', &CANARY.value()));
-    let at = planted.text[..reference.value.start].rsplit("\n[").next().unwrap_or("");
-    cases.look_at(&compile(&text), &format!("{form} behind\n[{at}"));
+    let index = canary_spec.text[..reference.value.start].rsplit("\n[").next().unwrap_or("");
+    cases.assert_no_leak(&compile(&text), &format!("{form} behind\n[{index}"));
 }
 
 #[test]
 fn in_every_place() {
     let mut cases = Cases(0);
-    for planted in Planted::newest() {
-        for (at, reference) in telling(&planted).iter().enumerate() {
+    for canary_spec in CanarySpec::newest() {
+        for (index, reference) in distinct_references(&canary_spec).iter().enumerate() {
             // A different form in each place.
-            for form in ["\"@\"", FORMS[at % FORMS.len()]] {
-                try_form(&mut cases, &planted, reference, form);
+            for form in ["\"@\"", FORMS[index % FORMS.len()]] {
+                try_form(&mut cases, &canary_spec, reference, form);
             }
         }
     }
@@ -157,10 +158,10 @@ fn in_every_place() {
 #[test]
 fn in_every_form() {
     let mut cases = Cases(0);
-    let planted = Planted::newest().next().unwrap();
-    for reference in sample(&planted) {
+    let canary_spec = CanarySpec::newest().next().unwrap();
+    for reference in sample(&canary_spec) {
         for form in FORMS {
-            try_form(&mut cases, &planted, &reference, form);
+            try_form(&mut cases, &canary_spec, &reference, form);
         }
     }
 }
@@ -199,17 +200,17 @@ fn misspelled(key: &str) -> Vec<String> {
 fn under_misspelled_keys() {
     let mut cases = Cases(0);
     // Both engines have nearly the same keys.
-    let planted = Planted::newest().nth(1).unwrap();
-    for (at, reference) in telling(&planted).iter().enumerate() {
-        let key = &planted.text[reference.key.clone()];
-        for (slip, other) in misspelled(key).into_iter().enumerate().filter(|(_, other)| other != key) {
+    let canary_spec = CanarySpec::newest().nth(1).unwrap();
+    for (index, reference) in distinct_references(&canary_spec).iter().enumerate() {
+        let key = &canary_spec.text[reference.key.clone()];
+        for (typo, other) in misspelled(key).into_iter().enumerate().filter(|(_, other)| other != key) {
             let forms = ["\"@\"", "[\"@\"]", "{ value = \"@\" }", "\"\"\"\n@\"\"\"", "\"@"];
-            let form = forms[(at + slip) % forms.len()];
-            let mut text = planted.text.clone();
+            let form = forms[(index + typo) % forms.len()];
+            let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &form.replace('@', &CANARY.value()));
             text.replace_range(reference.key.clone(), &other);
             // In upper case, it is still the same directive.
-            cases.look_at(&compile(&text), &format!("{other} = {form}"));
+            cases.assert_no_leak(&compile(&text), &format!("{other} = {form}"));
         }
     }
 }
@@ -218,9 +219,9 @@ fn under_misspelled_keys() {
 #[test]
 fn beside_other_mistakes() {
     let mut cases = Cases(0);
-    for planted in Planted::newest().take(1) {
-        for reference in sample(&planted) {
-            for (before, behind) in [
+    for canary_spec in CanarySpec::newest().take(1) {
+        for reference in sample(&canary_spec) {
+            for (before, after) in [
                 ("", " = 1"),
                 ("", ", nonsense"),
                 ("", " nonsense"),
@@ -229,14 +230,14 @@ fn beside_other_mistakes() {
                 ("nonsense ", ""),
                 ("= ", ""),
             ] {
-                let mut text = planted.text.clone();
+                let mut text = canary_spec.text.clone();
                 text.replace_range(
                     reference.value.clone(),
-                    &format!("{before}\"{}\"{behind}", CANARY.value()),
+                    &format!("{before}\"{}\"{after}", CANARY.value()),
                 );
-                cases.look_at(
+                cases.assert_no_leak(
                     &compile(&text),
-                    &format!("{before}@{behind} at {}", &planted.text[reference.key.clone()]),
+                    &format!("{before}@{after} at {}", &canary_spec.text[reference.key.clone()]),
                 );
             }
         }
@@ -245,17 +246,20 @@ fn beside_other_mistakes() {
 
 /// After a key with another sign than `=`, or without any.
 #[test]
-fn behind_other_signs() {
+fn after_other_separators() {
     let mut cases = Cases(0);
-    let planted = Planted::newest().next().unwrap();
-    for reference in sample(&planted) {
+    let canary_spec = CanarySpec::newest().next().unwrap();
+    for reference in sample(&canary_spec) {
         for sign in [" , ", ", ", " ; ", " ", " => ", " = , ", " == ", "\n", " , , ", ") "] {
-            let mut text = planted.text.clone();
+            let mut text = canary_spec.text.clone();
             text.replace_range(
                 reference.key.end..reference.value.end,
                 &format!("{sign}\"{}\"", CANARY.value()),
             );
-            cases.look_at(&compile(&text), &format!("{}{sign:?}", &planted.text[reference.key.clone()]));
+            cases.assert_no_leak(
+                &compile(&text),
+                &format!("{}{sign:?}", &canary_spec.text[reference.key.clone()]),
+            );
         }
     }
 }
@@ -264,26 +268,26 @@ fn behind_other_signs() {
 #[test]
 fn in_layers() {
     let mut cases = Cases(0);
-    for planted in Planted::newest().take(1) {
-        let value: toml::Value = toml::from_str(&planted.text).unwrap();
+    for canary_spec in CanarySpec::newest().take(1) {
+        let value: toml::Value = toml::from_str(&canary_spec.text).unwrap();
         let json = serde_json::to_string_pretty(&value).unwrap();
         let top = |layer: &str| {
-            planted.text.replacen("format = 1\n", &format!("format = 1\nextends = [\"{layer}\"]\n"), 1)
+            canary_spec.text.replacen("format = 1\n", &format!("format = 1\nextends = [\"{layer}\"]\n"), 1)
         };
         let main = Path::new("spec.toml");
-        for reference in sample(&planted) {
-            let mut text = planted.text.clone();
+        for reference in sample(&canary_spec) {
+            let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &format!("\"{}\"", CANARY.value()));
-            let texts = Texts::default().with(Path::new("base.toml"), text.clone());
+            let texts = SpecFiles::default().with(Path::new("base.toml"), text.clone());
             // An upper layer overrides it, but the secret is still in the repository.
             let compiled = texts.clone().with(main, top("base.toml")).compile(main);
             let found = compiled.findings.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
-            assert!(found, "{}", &planted.text[reference.key.clone()]);
-            cases.look_at(&compiled, "a layer of TOML below");
+            assert!(found, "{}", &canary_spec.text[reference.key.clone()]);
+            cases.assert_no_leak(&compiled, "a layer of TOML below");
             let only = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
-            cases.look_at(&texts.with(main, only.to_owned()).compile(main), "a layer of TOML");
+            cases.assert_no_leak(&texts.with(main, only.to_owned()).compile(main), "a layer of TOML");
 
-            let written = &planted.text[reference.value.clone()];
+            let written = &canary_spec.text[reference.value.clone()];
             let parsed: toml::Table = toml::from_str(&format!("v = {written}")).unwrap();
             let (key, source) = parsed["v"].as_table().unwrap().iter().next().unwrap();
             let place = json.find(&format!("\"{key}\": {source}")).unwrap();
@@ -301,33 +305,33 @@ fn in_layers() {
             ] {
                 let mut json = json.clone();
                 json.replace_range(open..close, &form.replace('@', &CANARY.value()));
-                let texts = Texts::default()
+                let texts = SpecFiles::default()
                     .with(Path::new("base.json"), json)
                     .with(main, only.replace(".toml", ".json"));
-                cases.look_at(&texts.compile(main), &format!("{form} in a layer of JSON"));
+                cases.assert_no_leak(&texts.compile(main), &format!("{form} in a layer of JSON"));
             }
         }
     }
 }
 
-/// In a layer whose tables the spec replaces or removes: `check` finds each secret, and `why` shows none, neither as
+/// In a layer whose tables the spec replaces or removes: `check` finds each secret, and `reason` shows none, neither as
 /// a value nor in quoted lines.
 #[test]
 fn in_tables_that_are_removed() {
-    let planted = Planted::newest().next().unwrap();
-    let folder = planted.folder.path();
+    let canary_spec = CanarySpec::newest().next().unwrap();
+    let dir = canary_spec.dir.path();
     let secret = CANARY.value();
     let base = format!(
         "[redis.plain.users.gone]\npasswords = [\"{secret}\"]\nrules = [\"on\", \">{secret}\"]\n\
          [redis.plain.config]\nuser = \"gone on >{secret}\"\nmasterauth = \"{secret}\"\n\
          [sentinels.named.config]\nsentinel-pass = \"{secret}\"\n"
     );
-    std::fs::write(folder.join("base.toml"), &base).unwrap();
-    let text = planted.text.replacen("format = 1\n", "format = 1\nextends = [\"base.toml\"]\n", 1);
+    std::fs::write(dir.join("base.toml"), &base).unwrap();
+    let text = canary_spec.text.replacen("format = 1\n", "format = 1\nextends = [\"base.toml\"]\n", 1);
     let text = text.replacen(".plain.config]\n", ".plain.config]\nunset = [\"user\"]\n", 1);
-    std::fs::write(planted.spec(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
+    std::fs::write(canary_spec.spec(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
     let compiled =
-        pipeline::compile(&planted.spec(), &Texts::default(), Date { year: 2026, month: 1, day: 1 });
+        pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
     let found = compiled.findings.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
     assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.findings);
     for args in [
@@ -336,7 +340,7 @@ fn in_tables_that_are_removed() {
         &["why", "spec.toml", "plain/h1", "masterauth"],
         &["why", "spec.toml", "sentinels-named/h1"],
     ] {
-        assert_eq!(super::commands::run(&planted, args), Some(1), "{args:?}");
+        assert_eq!(super::commands::run(&canary_spec, args), Some(1), "{args:?}");
     }
 }
 
@@ -344,7 +348,7 @@ fn in_tables_that_are_removed() {
 #[test]
 fn in_rules_of_users() {
     let mut cases = Cases(0);
-    let planted = Planted::newest().next().unwrap();
+    let canary_spec = CanarySpec::newest().next().unwrap();
     for rules in [
         "\"~* >@ +@read\"",
         "\"~* <@ +@read\"",
@@ -362,14 +366,14 @@ fn in_rules_of_users() {
             .replace("<@", &format!("<{}", CANARY.value()));
         for from in ["rules = \"~* +@read\"", "users.one = "] {
             let key = if from.starts_with("users") { "users.one = " } else { "rules = " };
-            let text = planted.text.replacen(from, &format!("{key}{literal} #"), 1);
-            cases.look_at(&compile(&text), &format!("{key}{rules}"));
+            let text = canary_spec.text.replacen(from, &format!("{key}{literal} #"), 1);
+            cases.assert_no_leak(&compile(&text), &format!("{key}{rules}"));
         }
         let user = format!(".plain.config]\nuser = {literal}\n");
-        let compiled = compile(&planted.text.replacen(".plain.config]\n", &user, 1));
+        let compiled = compile(&canary_spec.text.replacen(".plain.config]\n", &user, 1));
         // The second line may look like a user with a strange name.
         if !compiled.findings.is_empty() {
-            cases.look_at(&compiled, &format!("user = {rules}"));
+            cases.assert_no_leak(&compiled, &format!("user = {rules}"));
         }
     }
 }
@@ -377,11 +381,11 @@ fn in_rules_of_users() {
 /// The commands that print findings or parts of a model.
 #[test]
 fn by_every_command() {
-    for planted in Planted::newest().take(1) {
-        for reference in sample(&planted).into_iter().take(3) {
-            let mut text = planted.text.clone();
+    for canary_spec in CanarySpec::newest().take(1) {
+        for reference in sample(&canary_spec).into_iter().take(3) {
+            let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &format!("\"{}\"", CANARY.value()));
-            std::fs::write(planted.spec(), text).unwrap();
+            std::fs::write(canary_spec.spec(), text).unwrap();
             for args in [
                 &["check", "spec.toml"][..],
                 &["check", "spec.toml", "--format", "json"],
@@ -392,24 +396,24 @@ fn by_every_command() {
                 &["why", "spec.toml", "sentinels-whole/h1"],
                 &["place", "spec.toml"],
             ] {
-                let mut command = program();
-                planted.give(&mut command);
-                let output = command.current_dir(planted.folder.path()).args(args).output().unwrap();
+                let mut command = cachewright();
+                canary_spec.set_env(&mut command);
+                let output = command.current_dir(canary_spec.dir.path()).args(args).output().unwrap();
                 assert_ne!(output.status.code(), Some(0), "{args:?}");
                 let all = [output.stdout, output.stderr].concat();
-                let how = shown(&all, &planted.canaries);
-                assert_eq!(how, None, "{args:?}: {}", String::from_utf8_lossy(&all));
+                let leak = find_leak(&all, &canary_spec.canaries);
+                assert_eq!(leak, None, "{args:?}: {}", String::from_utf8_lossy(&all));
             }
-            assert!(!planted.folder.path().join("out").exists());
+            assert!(!canary_spec.dir.path().join("out").exists());
         }
     }
 }
 
-/// In the spec's own templates, rendered like in `check`.
+/// In the spec's custom templates, rendered like in `check`.
 #[test]
 fn in_templates() {
     let mut cases = Cases(0);
-    for planted in Planted::newest() {
+    for canary_spec in CanarySpec::newest() {
         for line in [
             "requirepass {{ \"@\" | nope }}",
             "requirepass {{ '@' | shell | nope(1) }}",
@@ -429,8 +433,8 @@ fn in_templates() {
             "{{ \"@\" | nope }} is the password",
             "requirepass\t@\nbroken {{",
         ] {
-            let compiled = filled_in(&planted, line);
-            cases.look_at(&compiled, line);
+            let compiled = compile_with_template(&canary_spec, line);
+            cases.assert_no_leak(&compiled, line);
         }
     }
 }
@@ -438,8 +442,8 @@ fn in_templates() {
 /// The exception in docs/secrets.md: a template that parses and mentions no secret.
 #[test]
 fn secrets_that_cannot_be_detected() {
-    let planted = Planted::newest().next().unwrap();
-    let compiled = filled_in(&planted, "{% set note = \"@\" | nope %}");
+    let canary_spec = CanarySpec::newest().next().unwrap();
+    let compiled = compile_with_template(&canary_spec, "{% set note = \"@\" | nope %}");
     let secrets = compiled.secrets();
     let options = Options { color: false, redact: &secrets };
     let text = human::render(&compiled.findings, &compiled.sources, &options);
@@ -447,15 +451,15 @@ fn secrets_that_cannot_be_detected() {
 }
 
 /// The result for a spec with this line in the template of an artifact.
-fn filled_in(planted: &Planted, line: &str) -> Compiled {
-    let templates = planted.folder.path().join("templates");
+fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
+    let templates = canary_spec.dir.path().join("templates");
     let text = format!("{}\n", line.replace('@', &CANARY.value()));
     crate::support::files::write(&templates.join("own.j2"), text.as_bytes(), 0o600);
-    let spec = planted.text.replacen("name =", "templates = \"templates\"\nname =", 1);
+    let spec = canary_spec.text.replacen("name =", "templates = \"templates\"\nname =", 1);
     let spec = format!("{spec}\n[artifacts.own]\ntemplate = \"own.j2\"\nper = \"node\"\npath = \"own\"\n");
-    std::fs::write(planted.spec(), spec).unwrap();
+    std::fs::write(canary_spec.spec(), spec).unwrap();
     let mut compiled =
-        pipeline::compile(&planted.spec(), &Texts::default(), Date { year: 2026, month: 1, day: 1 });
+        pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
     compiled.try_templates();
     let read = !compiled.findings.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
     let codes: Vec<&'static Rule> = compiled.findings.iter().map(|finding| finding.rule).collect();
@@ -466,17 +470,17 @@ fn filled_in(planted: &Planted, line: &str) -> Compiled {
 /// The same, but with commands.
 #[test]
 fn in_templates_by_every_command() {
-    let planted = Planted::newest().next().unwrap();
+    let canary_spec = CanarySpec::newest().next().unwrap();
     for line in ["requirepass {{ \"@\" | nope }}", "requirepass {% @ %}"] {
-        filled_in(&planted, line);
+        compile_with_template(&canary_spec, line);
         for args in [
             &["check", "spec.toml"][..],
             &["check", "spec.toml", "--format", "json"],
             &["render", "spec.toml", "-o", "out"],
             &["render", "spec.toml", "-o", "out", "--with-secrets"],
         ] {
-            assert_eq!(super::commands::run(&planted, args), Some(1), "{args:?} of {line}");
+            assert_eq!(super::commands::run(&canary_spec, args), Some(1), "{args:?} of {line}");
         }
-        assert!(tree(&planted.folder.path().join("out")).is_empty());
+        assert!(tree(&canary_spec.dir.path().join("out")).is_empty());
     }
 }

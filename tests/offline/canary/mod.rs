@@ -1,14 +1,14 @@
 //! Secrets must not leak. Specs have unique values in every place for a secret. The tests search for them in
-//! everything that the program prints and writes, and in every program that rendered scripts run.
+//! everything that the binary prints and writes, and in every program that rendered scripts run.
 
 mod commands;
 mod debug;
+mod key_paths;
 mod literals;
-mod places;
 mod specs;
 mod with_secrets;
 
-use crate::support::canary::{Canary, hex, shown};
+use crate::support::canary::{Canary, find_leak, hex};
 use crate::support::files::tree;
 
 #[test]
@@ -33,7 +33,7 @@ fn a_canary_is_found_in_every_encoding() {
         "eHhjNG40cnkwMDA3YjFyZA==".to_owned(),
         canary.hash(),
     ] {
-        assert!(shown(text.as_bytes(), &[canary]).is_some(), "{text}");
+        assert!(find_leak(text.as_bytes(), &[canary]).is_some(), "{text}");
     }
-    assert_eq!(shown(b"requirepass: secret env:S0007, left out", &[canary]), None);
+    assert_eq!(find_leak(b"requirepass: secret env:S0007, left out", &[canary]), None);
 }

@@ -8,15 +8,15 @@ use std::process::Command;
 use cachewright::servers::catalog::{self, Engine, Version, VersionRange};
 use tempfile::TempDir;
 
-use super::places::{self, Place};
+use super::key_paths::{self, KeyPath};
 use crate::support::canary::Canary;
 
 /// The first version whose sentinels have users.
 const WITH_SENTINEL_USERS: Version = Version::new(6, 2, 0);
 
-/// A spec in its own folder, with its secrets.
-pub(crate) struct Planted {
-    pub(crate) folder: TempDir,
+/// A spec in its own directory, with its secrets.
+pub(crate) struct CanarySpec {
+    pub(crate) dir: TempDir,
     pub(crate) engine: Engine,
     pub(crate) text: String,
     pub(crate) canaries: Vec<Canary>,
@@ -24,51 +24,54 @@ pub(crate) struct Planted {
     variables: Vec<(String, Canary)>,
 }
 
-impl Planted {
+impl CanarySpec {
     /// The spec of an engine and minor.
     pub(crate) fn new(engine: Engine, versions: VersionRange) -> Self {
-        let folder = TempDir::with_prefix("cachewright-secrets-").unwrap();
-        let mut planted = Planted {
-            folder,
+        let dir = TempDir::with_prefix("cachewright-secrets-").unwrap();
+        let mut canary_spec = CanarySpec {
+            dir,
             engine,
             text: String::new(),
             canaries: Vec::new(),
             files: Vec::new(),
             variables: Vec::new(),
         };
-        planted.text = planted.write(versions);
-        planted.write_files();
-        std::fs::write(planted.spec(), &planted.text).unwrap();
-        planted
+        canary_spec.text = canary_spec.write(versions);
+        canary_spec.write_files();
+        std::fs::write(canary_spec.spec(), &canary_spec.text).unwrap();
+        canary_spec
     }
 
     /// One for every supported minor of every engine with secrets.
-    pub(crate) fn all() -> impl Iterator<Item = Planted> {
+    pub(crate) fn all() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().flat_map(|engine| {
             catalog::supported(engine)
                 .iter()
-                .map(move |minor| Planted::new(engine, VersionRange::exactly(minor.last_known)))
+                .map(move |minor| CanarySpec::new(engine, VersionRange::exactly(minor.last_known)))
         })
     }
 
     /// The newest of each engine.
-    pub(crate) fn newest() -> impl Iterator<Item = Planted> {
+    pub(crate) fn newest() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().map(|engine| {
-            Planted::new(engine, VersionRange::exactly(catalog::supported(engine).last().unwrap().last_known))
+            CanarySpec::new(
+                engine,
+                VersionRange::exactly(catalog::supported(engine).last().unwrap().last_known),
+            )
         })
     }
 
     pub(crate) fn spec(&self) -> PathBuf {
-        self.folder.path().join("spec.toml")
+        self.dir.path().join("spec.toml")
     }
 
     /// Adds the secrets to the environment of a command.
-    pub(crate) fn give(&self, command: &mut Command) {
+    pub(crate) fn set_env(&self, command: &mut Command) {
         command.envs(self.variables.iter().map(|(name, canary)| (name, canary.value())));
     }
 
     /// The secret for a reference, as named in manifests.
-    pub(crate) fn behind(&self, reference: &str) -> Canary {
+    pub(crate) fn canary_for(&self, reference: &str) -> Canary {
         let variable = |name| self.variables.iter().find(|(known, _)| known == name);
         let file = |path| self.files.iter().find(|(known, _)| known == Path::new(path));
         let found = match reference.split_once(':').unwrap() {
@@ -102,7 +105,7 @@ impl Planted {
         let canary = Canary(self.canaries.len() + 1);
         self.canaries.push(canary);
         if canary.0.is_multiple_of(3) {
-            let path = self.folder.path().join(format!("secrets/s{}", canary.0));
+            let path = self.dir.path().join(format!("secrets/s{}", canary.0));
             let reference = format!("{{ file = \"{}\" }}", path.display());
             self.files.push((path, canary));
             reference
@@ -126,11 +129,11 @@ impl Planted {
 
     fn write(&mut self, versions: VersionRange) -> String {
         let engine = self.engine;
-        let names = places::secret_directives(engine, versions);
-        let places = places::declared(engine, versions);
+        let names = key_paths::secret_directives(engine, versions);
+        let places = key_paths::declared(engine, versions);
         let below = |table: &[&str]| -> BTreeSet<String> {
-            let in_table = |place: &&Place| place[..place.len() - 1].iter().eq(table);
-            places.iter().filter(in_table).filter_map(|place| place.last().cloned()).collect()
+            let in_table = |key_path: &&KeyPath| key_path[..key_path.len() - 1].iter().eq(table);
+            places.iter().filter(in_table).filter_map(|key_path| key_path.last().cloned()).collect()
         };
         let of_sentinels = below(&["sentinels", "*", "config"]);
         let mut text = String::from("format = 1\nname = \"canary\"\n[hosts]\n");
@@ -138,13 +141,13 @@ impl Planted {
             writeln!(text, "h{host} = {{ address = \"127.0.9.{host}\" }}").unwrap();
         }
         text += &self.directives(&names, "profiles.shared.config");
-        for (name, port, more) in
+        for (name, port, extra) in
             [("plain", 6001, ""), ("profiled", 6002, "profiles = [\"shared\"]\n"), ("noded", 6003, "")]
         {
             write!(
                 text,
                 "[{engine}.{name}]\nversion = \"{versions}\"\ntopology = \"standalone\"\nhosts = [\"h1\"]\n\
-                 port = {port}\n{more}"
+                 port = {port}\n{extra}"
             )
             .unwrap();
         }
@@ -205,23 +208,23 @@ impl Planted {
     }
 
     /// The places with a secret in the text.
-    fn used(&self) -> BTreeSet<Place> {
+    fn used(&self) -> BTreeSet<KeyPath> {
         fn walk(
             value: &toml::Value,
-            path: &mut Place,
-            declared: &BTreeSet<Place>,
-            found: &mut BTreeSet<Place>,
+            path: &mut KeyPath,
+            declared: &BTreeSet<KeyPath>,
+            found: &mut BTreeSet<KeyPath>,
         ) {
             match value {
                 toml::Value::Table(table)
                     if table.len() == 1 && table.keys().all(|k| k == "env" || k == "file") =>
                 {
-                    let is = |place: &&Place| {
-                        place.len() == path.len()
-                            && place.iter().zip(path.iter()).all(|(part, key)| part == "*" || part == key)
+                    let is = |key_path: &&KeyPath| {
+                        key_path.len() == path.len()
+                            && key_path.iter().zip(path.iter()).all(|(part, key)| part == "*" || part == key)
                     };
-                    let place = declared.iter().find(is);
-                    found.insert(place.unwrap_or_else(|| panic!("{path:?} is not declared")).clone());
+                    let key_path = declared.iter().find(is);
+                    found.insert(key_path.unwrap_or_else(|| panic!("{path:?} is not declared")).clone());
                 }
                 toml::Value::Table(table) => {
                     for (key, value) in table {
@@ -239,17 +242,17 @@ impl Planted {
             }
         }
         let version = self.text.lines().find_map(|line| line.strip_prefix("version = ")).unwrap();
-        let declared = places::declared(self.engine, version.trim_matches('"').parse().unwrap());
+        let declared = key_paths::declared(self.engine, version.trim_matches('"').parse().unwrap());
         let mut found = BTreeSet::new();
         let value: toml::Value = toml::from_str(&self.text).unwrap();
         walk(&value, &mut Vec::new(), &declared, &mut found);
         let protects_keys =
-            declared.iter().any(|place| place.last().is_some_and(|key| key == "tls-key-file-pass"));
+            declared.iter().any(|key_path| key_path.last().is_some_and(|key| key == "tls-key-file-pass"));
         let versions: VersionRange = version.trim_matches('"').parse().unwrap();
         let observes = versions.first >= WITH_SENTINEL_USERS;
-        let needed = |place: &&Place| {
-            let key = place.last().map(String::as_str);
-            let of_sentinels = place[0] == "sentinels" && place.contains(&"observer".to_owned());
+        let needed = |key_path: &&KeyPath| {
+            let key = key_path.last().map(String::as_str);
+            let of_sentinels = key_path[0] == "sentinels" && key_path.contains(&"observer".to_owned());
             (protects_keys || key != Some("key-file-password")) && (observes || !of_sentinels)
         };
         let missing: Vec<_> = declared.difference(&found).filter(needed).collect();
@@ -261,10 +264,12 @@ impl Planted {
 /// Every declared place is used: a new one fails here until the spec above has it.
 #[test]
 fn every_place_has_a_canary_in_a_valid_spec() {
-    for planted in Planted::all() {
-        assert!(planted.used().len() >= 10, "{:?}", planted.used());
+    for canary_spec in CanarySpec::all() {
+        assert!(canary_spec.used().len() >= 10, "{:?}", canary_spec.used());
         let path = Path::new("spec.toml");
-        let compiled = crate::support::texts::Texts::default().with(path, planted.text.clone()).compile(path);
-        assert!(compiled.checked().is_some(), "{}", crate::support::texts::findings(&compiled));
+        let compiled = crate::support::spec_files::SpecFiles::default()
+            .with(path, canary_spec.text.clone())
+            .compile(path);
+        assert!(compiled.checked().is_some(), "{}", crate::support::spec_files::findings(&compiled));
     }
 }

@@ -9,9 +9,9 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::commands::run;
-use super::specs::Planted;
+use super::specs::CanarySpec;
 use super::tree;
-use crate::support::canary::{Canary, shown};
+use crate::support::canary::{Canary, find_leak};
 use crate::support::cli::BINARY;
 
 const RENDER: [&str; 5] = ["render", "spec.toml", "-o", "out", "--with-secrets"];
@@ -24,15 +24,15 @@ struct Listed {
     mode: String,
 }
 
-fn manifest(planted: &Planted) -> BTreeMap<String, Listed> {
-    let text = std::fs::read(planted.folder.path().join("out/manifest.json")).unwrap();
+fn manifest(canary_spec: &CanarySpec) -> BTreeMap<String, Listed> {
+    let text = std::fs::read(canary_spec.dir.path().join("out/manifest.json")).unwrap();
     let manifest: Value = serde_json::from_slice(&text).unwrap();
     let mut files = BTreeMap::new();
     for file in manifest["files"].as_array().unwrap() {
         let mut listed = Listed { mode: file["mode"].as_str().unwrap().to_owned(), ..Listed::default() };
         for slot in file["secrets"].as_array().into_iter().flatten() {
             if slot["filled"] == Value::Bool(true) {
-                let canary = planted.behind(slot["secret"].as_str().unwrap());
+                let canary = canary_spec.canary_for(slot["secret"].as_str().unwrap());
                 let user = slot["place"].as_str().unwrap().starts_with("user ");
                 if user {
                     listed.hashed.insert(canary)
@@ -52,10 +52,10 @@ fn mode(path: &Path) -> u32 {
 
 #[test]
 fn secrets_are_only_where_the_manifest_says() {
-    for planted in Planted::all() {
-        assert_eq!(run(&planted, &RENDER), Some(0));
-        let (listed, mut seen) = (manifest(&planted), BTreeSet::new());
-        let out = planted.folder.path().join("out");
+    for canary_spec in CanarySpec::all() {
+        assert_eq!(run(&canary_spec, &RENDER), Some(0));
+        let (listed, mut seen) = (manifest(&canary_spec), BTreeSet::new());
+        let out = canary_spec.dir.path().join("out");
         for (path, bytes) in tree(&out) {
             let (name, mut rest) = (path.to_str().unwrap(), String::from_utf8(bytes.clone()).unwrap());
             let none = Listed::default();
@@ -70,48 +70,48 @@ fn secrets_are_only_where_the_manifest_says() {
                 rest = rest.replace(&canary.hash(), "");
             }
             seen.extend(listed.plain.union(&listed.hashed).copied());
-            assert_eq!(shown(rest.as_bytes(), &planted.canaries), None, "{name}");
+            assert_eq!(find_leak(rest.as_bytes(), &canary_spec.canaries), None, "{name}");
             if !listed.plain.is_empty() || !listed.hashed.is_empty() {
                 assert_eq!((mode(&out.join(&path)), listed.mode.as_str()), (0o600, "0600"), "{name}");
             }
         }
-        assert_eq!(seen, planted.canaries.iter().copied().collect(), "every secret is rendered");
+        assert_eq!(seen, canary_spec.canaries.iter().copied().collect(), "every secret is rendered");
     }
 }
 
 #[test]
 fn differences_are_shown_without_secrets() {
-    for mut planted in Planted::newest() {
+    for mut canary_spec in CanarySpec::newest() {
         let check = [&RENDER[..], &["--check", "--color", "always"]].concat();
         let without = ["render", "spec.toml", "-o", "out", "--check"];
-        assert_eq!(run(&planted, &RENDER), Some(0));
-        assert_eq!(run(&planted, &check), Some(0));
-        assert_eq!(run(&planted, &without), Some(1), "against references");
-        planted.rotate();
-        assert_eq!(run(&planted, &check), Some(1), "with other secrets");
-        assert_eq!(run(&planted, &RENDER), Some(0));
-        let text = planted.text.replace(".plain.config]\n", ".plain.config]\nmaxmemory = \"1gb\"\n");
+        assert_eq!(run(&canary_spec, &RENDER), Some(0));
+        assert_eq!(run(&canary_spec, &check), Some(0));
+        assert_eq!(run(&canary_spec, &without), Some(1), "against references");
+        canary_spec.rotate();
+        assert_eq!(run(&canary_spec, &check), Some(1), "with other secrets");
+        assert_eq!(run(&canary_spec, &RENDER), Some(0));
+        let text = canary_spec.text.replace(".plain.config]\n", ".plain.config]\nmaxmemory = \"1gb\"\n");
         let text = text.replace("+@read", "+@write").replace("quorum = 2", "quorum = 1");
-        std::fs::write(planted.spec(), text).unwrap();
-        assert_eq!(run(&planted, &check), Some(1), "with other settings");
-        assert_eq!(run(&planted, &without), Some(1));
+        std::fs::write(canary_spec.spec(), text).unwrap();
+        assert_eq!(run(&canary_spec, &check), Some(1), "with other settings");
+        assert_eq!(run(&canary_spec, &without), Some(1));
         // Remove the signs that they contain secrets: with a public mode, or without the manifest.
-        let out = planted.folder.path().join("out");
+        let out = canary_spec.dir.path().join("out");
         for path in tree(&out).keys() {
             std::fs::set_permissions(out.join(path), PermissionsExt::from_mode(0o644)).unwrap();
         }
-        assert_eq!(run(&planted, &check), Some(1));
+        assert_eq!(run(&canary_spec, &check), Some(1));
         std::fs::remove_file(out.join("manifest.json")).unwrap();
-        assert_eq!(run(&planted, &check), Some(1));
-        assert_eq!(run(&planted, &without), Some(1));
+        assert_eq!(run(&canary_spec, &check), Some(1));
+        assert_eq!(run(&canary_spec, &without), Some(1));
     }
 }
 
 /// Even with an open umask, a killed run leaves no secrets that others can read.
 #[test]
 fn a_killed_run_leaves_no_readable_secrets() {
-    let planted = Planted::newest().next().unwrap();
-    let out = planted.folder.path().join("out");
+    let canary_spec = CanarySpec::newest().next().unwrap();
+    let out = canary_spec.dir.path().join("out");
     let mut left = 0;
     let mut round = 0;
     // The time when a file with a secret exists depends on the machine, so repeat until a run is killed then.
@@ -120,9 +120,9 @@ fn a_killed_run_leaves_no_readable_secrets() {
         assert!(round < 500, "no run left a file with a secret");
         let _ = std::fs::remove_dir_all(&out);
         let mut command = Command::new("sh");
-        planted.give(&mut command);
+        canary_spec.set_env(&mut command);
         command.args(["-c", "umask 000; exec \"$0\" \"$@\"", BINARY]);
-        command.args(RENDER).current_dir(planted.folder.path());
+        command.args(RENDER).current_dir(canary_spec.dir.path());
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         // As soon as there are files, then a little later each time.
         while !out.exists() && child.try_wait().unwrap().is_none() {
@@ -132,13 +132,13 @@ fn a_killed_run_leaves_no_readable_secrets() {
         child.kill().unwrap();
         child.wait().unwrap();
         for (path, bytes) in tree(&out) {
-            let holds = shown(&bytes, &planted.canaries);
-            if let Some(how) = holds {
+            let holds = find_leak(&bytes, &canary_spec.canaries);
+            if let Some(leak) = holds {
                 left += 1;
-                assert_eq!(mode(&out.join(&path)), 0o600, "{} holds {how}", path.display());
+                assert_eq!(mode(&out.join(&path)), 0o600, "{} holds {leak}", path.display());
             }
         }
     }
-    assert_eq!(run(&planted, &RENDER), Some(0));
+    assert_eq!(run(&canary_spec, &RENDER), Some(0));
     assert!(!out.join(".cachewright").exists(), "leftovers are removed");
 }

@@ -9,7 +9,7 @@ use cachewright::report::{self, Options};
 use cachewright::spec::{Date, ReadText};
 
 use crate::support::corpus::Corpus;
-use crate::support::texts::Texts;
+use crate::support::spec_files::SpecFiles;
 
 /// Checks every file, and returns the path and rule name of each diagnostic. No report may show a password.
 fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
@@ -22,7 +22,7 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
             eprintln!("{}: not the configuration of a server", path.display());
             continue;
         };
-        let compiled = check_existing(&Files::read(kind, path, text, &Texts::default()), None, today);
+        let compiled = check_existing(&Files::read(kind, path, text, &SpecFiles::default()), None, today);
 
         for finding in compiled.findings.iter() {
             fired.push((path.strip_prefix(&corpus.root).unwrap().to_owned(), finding.rule.name));

@@ -1,5 +1,5 @@
 //! Our verdicts on corpus files match those of Redis 7.0.15: accepted, or
-//! refused at a line.
+//! rejected at a line.
 //!
 //! When the verdicts were recorded, paths were changed to existing ones, `replicaof` and announced addresses were
 //! removed, modules were not loaded, and sentinels monitored 127.0.0.1. The test does the same.
@@ -17,14 +17,14 @@ fn target() -> Target {
 }
 
 /// The file as the server got it. Lines keep their numbers.
-fn mapped(mut bytes: Vec<u8>) -> ConfDoc {
+fn as_recorded(mut bytes: Vec<u8>) -> ConfDoc {
     let doc = ConfDoc::parse(bytes.clone());
-    for (at, line) in doc.directives() {
+    for (index, line) in doc.directives() {
         let name = line.key();
-        let taken_out = matches!(name.as_ref(), "replicaof" | "slaveof" | "loadmodule")
+        let is_removed = matches!(name.as_ref(), "replicaof" | "slaveof" | "loadmodule")
             || name.starts_with("cluster-announce");
-        if taken_out {
-            bytes[doc.lines()[at].content.range()].fill(b'#');
+        if is_removed {
+            bytes[doc.lines()[index].content.range()].fill(b'#');
         }
     }
     let monitors: Vec<_> = doc
@@ -39,7 +39,7 @@ fn mapped(mut bytes: Vec<u8>) -> ConfDoc {
     ConfDoc::parse(bytes)
 }
 
-fn ours(verdict: &ConfVerdict) -> Option<(usize, String)> {
+fn first_error(verdict: &ConfVerdict) -> Option<(usize, String)> {
     match verdict.first_refusal() {
         Some(line) => Some((line.line, line.problem.as_ref().map(ToString::to_string).unwrap_or_default())),
         None if verdict.combinations.is_empty() => None,
@@ -50,10 +50,10 @@ fn ours(verdict: &ConfVerdict) -> Option<(usize, String)> {
 fn our_verdicts_match_those_of_redis_7_0_15(corpus: &Corpus) {
     let (mut agreed, mut disagreed) = (0, Vec::new());
     for entry in corpus.files(&["redis", "sentinel"]) {
-        let doc = mapped(entry.bytes());
+        let doc = as_recorded(entry.bytes());
         let recorded = entry.verdict.unwrap();
         let reader = if entry.kind == "sentinel" { ConfReader::Sentinel } else { ConfReader::Server };
-        let ours = ours(&judge_conf(&doc, &target(), reader));
+        let ours = first_error(&judge_conf(&doc, &target(), reader));
         if ours.as_ref().map(|(line, _)| *line) == recorded.error_line {
             agreed += 1;
         } else {

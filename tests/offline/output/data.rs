@@ -1,6 +1,6 @@
 //! Changes that affect which data servers load at their next start.
 
-use super::{Place, spec};
+use super::{Workspace, spec};
 
 #[test]
 fn changes_of_data_files_are_announced() {
@@ -11,15 +11,15 @@ fn changes_of_data_files_are_announced() {
         ("hz = 10", "hz = 10, databases = 4", "with keys in a database above the limit does not start"),
     ];
     for (old, new, expected) in changes {
-        let place = Place::new();
-        place.rendered(&place.spec("one.toml", &spec(2, 10)));
-        let run = place.rendered(&place.spec("one.toml", &spec(2, 20)));
+        let workspace = Workspace::new();
+        workspace.rendered(&workspace.spec("one.toml", &spec(2, 10)));
+        let run = workspace.rendered(&workspace.spec("one.toml", &spec(2, 20)));
         assert!(!run.err.contains("warning"), "{}", run.err);
-        let changed = place.spec("one.toml", &spec(2, 10).replace(old, new));
-        for run in [place.check(&changed), place.rendered(&changed)] {
+        let changed = workspace.spec("one.toml", &spec(2, 10).replace(old, new));
+        for run in [workspace.check(&changed), workspace.rendered(&changed)] {
             assert!(run.err.contains(expected) && run.err.contains("s/a-6379/redis.conf"), "{}", run.err);
         }
-        let run = place.rendered(&changed);
+        let run = workspace.rendered(&changed);
         assert!(!run.err.contains("warning"), "{}", run.err);
     }
 }

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
-use super::{Place, Tree, WORK, spec};
-use crate::support::cli::{finish, program};
+use super::{Tree, WORK_DIR, Workspace, spec};
+use crate::support::cli::{cachewright, capture};
 
 /// Pseudo-random numbers, the same in every run.
-struct Numbers(u64);
+struct Rng(u64);
 
-impl Numbers {
+impl Rng {
     fn below(&mut self, limit: u64) -> u64 {
         // Knuth's MMIX constants; the upper bits are the most random ones.
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -19,14 +19,14 @@ impl Numbers {
     }
 }
 
-fn start(place: &Place, spec: &Path) -> Child {
-    let mut command = program();
-    command.arg("render").arg(spec).arg("-o").arg(place.out());
+fn start(workspace: &Workspace, spec: &Path) -> Child {
+    let mut command = cachewright();
+    command.arg("render").arg(spec).arg("-o").arg(workspace.out());
     command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
 /// When a run is killed.
-enum Moment {
+enum KillPoint {
     /// After some time.
     After(Duration),
     /// Some time after it has started to move files into place.
@@ -34,12 +34,12 @@ enum Moment {
 }
 
 /// Starts a run and kills it. Returns whether it was still working.
-fn kill(place: &Place, spec: &Path, moment: &Moment) -> bool {
-    let mut child = start(place, spec);
+fn kill(workspace: &Workspace, spec: &Path, moment: &KillPoint) -> bool {
+    let mut child = start(workspace, spec);
     match moment {
-        Moment::After(delay) => std::thread::sleep(*delay),
-        Moment::Moving(delay) => {
-            let pending = place.out().join(WORK).join("pending-0.json");
+        KillPoint::After(delay) => std::thread::sleep(*delay),
+        KillPoint::Moving(delay) => {
+            let pending = workspace.out().join(WORK_DIR).join("pending-0.json");
             while !pending.exists() && child.try_wait().unwrap().is_none() {
                 std::hint::spin_loop();
             }
@@ -55,8 +55,8 @@ fn kill(place: &Place, spec: &Path, moment: &Moment) -> bool {
 
 /// Every file matches one of the renderings, and files that all of them have exist.
 #[track_caller]
-fn old_or_new(now: &Tree, all: &[&Tree]) {
-    for (path, file) in now.iter().filter(|(path, _)| !path.starts_with(WORK)) {
+fn assert_old_or_new(now: &Tree, all: &[&Tree]) {
+    for (path, file) in now.iter().filter(|(path, _)| !path.starts_with(WORK_DIR)) {
         assert!(all.iter().any(|tree| tree.get(path) == Some(file)), "{path} is neither old nor new");
     }
     for path in all[0].keys().filter(|path| all.iter().all(|tree| tree.contains_key(*path))) {
@@ -66,15 +66,18 @@ fn old_or_new(now: &Tree, all: &[&Tree]) {
 
 #[test]
 fn killed_at_random_every_file_is_old_or_new() {
-    let place = Place::new();
-    let mut numbers = Numbers(7);
+    let workspace = Workspace::new();
+    let mut rng = Rng(7);
     // The same nodes with other settings, more and fewer nodes, and a different deployment.
     let texts = [spec(80, 10), spec(80, 20), spec(50, 30), super::deployment("other", 30, 10)];
-    let specs: Vec<PathBuf> =
-        texts.iter().enumerate().map(|(number, text)| place.spec(&format!("{number}.toml"), text)).collect();
-    let clean: Vec<Tree> = specs.iter().map(|spec| place.clean(spec)).collect();
+    let specs: Vec<PathBuf> = texts
+        .iter()
+        .enumerate()
+        .map(|(number, text)| workspace.spec(&format!("{number}.toml"), text))
+        .collect();
+    let clean: Vec<Tree> = specs.iter().map(|spec| workspace.fresh_render(spec)).collect();
     let started = Instant::now();
-    place.rendered(&specs[0]);
+    workspace.rendered(&specs[0]);
     let whole = u64::try_from(started.elapsed().as_micros()).unwrap();
 
     let (mut killed, mut left_work, mut mixed) = (0, 0, 0);
@@ -86,45 +89,45 @@ fn killed_at_random_every_file_is_old_or_new() {
         assert!(round < 1000, "{killed} {left_work} {mixed}: too few to tell");
         // Sometimes kill several in a row before one can finish.
         let mut touched = vec![now];
-        for _ in 0..=numbers.below(2) {
-            let next = usize::try_from(numbers.below(4)).unwrap();
+        for _ in 0..=rng.below(2) {
+            let next = usize::try_from(rng.below(4)).unwrap();
             let moment = if round % 2 == 0 {
-                Moment::After(Duration::from_micros(numbers.below(whole)))
+                KillPoint::After(Duration::from_micros(rng.below(whole)))
             } else {
-                Moment::Moving(Duration::from_micros(numbers.below(2000)))
+                KillPoint::Moving(Duration::from_micros(rng.below(2000)))
             };
-            killed += usize::from(kill(&place, &specs[next], &moment));
+            killed += usize::from(kill(&workspace, &specs[next], &moment));
             touched.push(next);
-            let tree = place.tree();
-            old_or_new(&tree, &touched.iter().map(|spec| &clean[*spec]).collect::<Vec<_>>());
-            left_work += usize::from(place.out().join(WORK).exists());
-            let visible: Tree = tree.into_iter().filter(|(path, _)| !path.starts_with(WORK)).collect();
+            let tree = workspace.tree();
+            assert_old_or_new(&tree, &touched.iter().map(|spec| &clean[*spec]).collect::<Vec<_>>());
+            left_work += usize::from(workspace.out().join(WORK_DIR).exists());
+            let visible: Tree = tree.into_iter().filter(|(path, _)| !path.starts_with(WORK_DIR)).collect();
             let is_whole = clean.contains(&visible);
             mixed += usize::from(!is_whole);
             // The check shows whether it matches the spec.
-            let code = place.check(&specs[next]).code;
+            let code = workspace.check(&specs[next]).code;
             assert_eq!(code, Some(i32::from(visible != clean[next])));
         }
         // The next run always succeeds, with the same spec or another one.
-        now = usize::try_from(numbers.below(4)).unwrap();
-        place.rendered(&specs[now]);
-        assert_eq!(place.tree(), clean[now]);
+        now = usize::try_from(rng.below(4)).unwrap();
+        workspace.rendered(&specs[now]);
+        assert_eq!(workspace.tree(), clean[now]);
     }
     eprintln!("{killed} runs killed, {left_work} left their work, {mixed} a mixture of old and new");
 }
 
 #[test]
-fn many_at_once_leave_one_whole_rendering() {
-    let place = Place::new();
-    let specs = [place.spec("one.toml", &spec(40, 10)), place.spec("two.toml", &spec(30, 20))];
-    let clean = [place.clean(&specs[0]), place.clean(&specs[1])];
+fn concurrent_runs_leave_one_complete_output() {
+    let workspace = Workspace::new();
+    let specs = [workspace.spec("one.toml", &spec(40, 10)), workspace.spec("two.toml", &spec(30, 20))];
+    let clean = [workspace.fresh_render(&specs[0]), workspace.fresh_render(&specs[1])];
     let (mut done, mut refused) = (0, 0);
     let mut rounds = 0;
     // Until some of them conflict.
     while rounds < 10 || refused == 0 {
         rounds += 1;
         assert!(rounds < 200, "{done} runs, and none met another");
-        let children: Vec<Child> = (0..6).map(|number| start(&place, &specs[number % 2])).collect();
+        let children: Vec<Child> = (0..6).map(|number| start(&workspace, &specs[number % 2])).collect();
         for child in children {
             let output = child.wait_with_output().unwrap();
             let printed = String::from_utf8(output.stderr).unwrap();
@@ -137,7 +140,7 @@ fn many_at_once_leave_one_whole_rendering() {
                 code => panic!("{code:?}: {printed}"),
             }
         }
-        let tree = place.tree();
+        let tree = workspace.tree();
         assert!(clean.contains(&tree), "neither of the two: {:?}", tree.keys().collect::<Vec<_>>());
     }
     eprintln!("{done} runs, {refused} refused");
@@ -146,24 +149,25 @@ fn many_at_once_leave_one_whole_rendering() {
 
 #[test]
 fn checking_during_a_run_never_fails() {
-    let place = Place::new();
-    let specs = [place.spec("one.toml", &spec(40, 10)), place.spec("two.toml", &spec(40, 20))];
-    place.rendered(&specs[0]);
+    let workspace = Workspace::new();
+    let specs = [workspace.spec("one.toml", &spec(40, 10)), workspace.spec("two.toml", &spec(40, 20))];
+    workspace.rendered(&specs[0]);
     for round in 0..10 {
-        let mut child = start(&place, &specs[(round + 1) % 2]);
-        let run = finish(program().args(["render", "--check", "-o"]).arg(place.out()).arg(&specs[0]));
+        let mut child = start(&workspace, &specs[(round + 1) % 2]);
+        let run =
+            capture(cachewright().args(["render", "--check", "-o"]).arg(workspace.out()).arg(&specs[0]));
         assert!(matches!(run.code, Some(0 | 1)), "{run:?}");
         assert!(child.wait().unwrap().success());
     }
 }
 
 #[test]
-fn folders_that_a_killed_run_emptied_are_removed() {
-    let place = Place::new();
-    place.rendered(&place.spec("old.toml", &super::deployment("other", 1, 10)));
-    for file in place.tree().keys().filter(|path| path.starts_with("other/") && !path.ends_with('/')) {
-        std::fs::remove_file(place.out().join(file)).unwrap();
+fn dirs_that_a_killed_run_emptied_are_removed() {
+    let workspace = Workspace::new();
+    workspace.rendered(&workspace.spec("old.toml", &super::deployment("other", 1, 10)));
+    for file in workspace.tree().keys().filter(|path| path.starts_with("other/") && !path.ends_with('/')) {
+        std::fs::remove_file(workspace.out().join(file)).unwrap();
     }
-    place.rendered(&place.spec("new.toml", &spec(1, 10)));
-    assert!(!place.out().join("other").exists());
+    workspace.rendered(&workspace.spec("new.toml", &spec(1, 10)));
+    assert!(!workspace.out().join("other").exists());
 }

@@ -1,11 +1,11 @@
-//! The output folder: which files are written, kept, removed and refused, and that they are always complete.
+//! The output directory: which files are written, kept, removed and rejected, and that they are always complete.
 
 mod checked;
 mod data;
 mod killed;
-mod owned;
-mod refused;
-mod same_bytes;
+mod ownership;
+mod reproducible;
+mod write_errors;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,23 +13,23 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::support::cli::{Run, finish, program};
+use crate::support::cli::{Run, cachewright, capture};
 
-/// The work folder of a run.
-const WORK: &str = ".cachewright";
+/// The work directory of a run.
+const WORK_DIR: &str = ".cachewright";
 
-/// A folder with specs and an output folder.
-struct Place {
-    folder: TempDir,
+/// A directory with specs and an output directory.
+struct Workspace {
+    dir: TempDir,
 }
 
-impl Place {
+impl Workspace {
     fn new() -> Self {
-        Place { folder: TempDir::with_prefix("cachewright-output-").unwrap() }
+        Workspace { dir: TempDir::with_prefix("cachewright-output-").unwrap() }
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     fn out(&self) -> PathBuf {
@@ -44,7 +44,7 @@ impl Place {
     }
 
     fn render(&self, spec: &Path) -> Run {
-        finish(program().arg("render").arg(spec).arg("-o").arg(self.out()))
+        capture(cachewright().arg("render").arg(spec).arg("-o").arg(self.out()))
     }
 
     #[track_caller]
@@ -55,38 +55,38 @@ impl Place {
     }
 
     fn check(&self, spec: &Path) -> Run {
-        finish(program().arg("render").arg(spec).arg("--check").arg("-o").arg(self.out()))
+        capture(cachewright().arg("render").arg(spec).arg("--check").arg("-o").arg(self.out()))
     }
 
     fn tree(&self) -> Tree {
         tree(&self.out())
     }
 
-    /// The files that a spec renders into an empty folder.
-    fn clean(&self, spec: &Path) -> Tree {
-        let folder = tempfile::tempdir_in(self.folder.path()).unwrap();
-        let run = finish(program().arg("render").arg(spec).arg("-o").arg(folder.path()));
+    /// The files that a spec renders into an empty directory.
+    fn fresh_render(&self, spec: &Path) -> Tree {
+        let dir = tempfile::tempdir_in(self.dir.path()).unwrap();
+        let run = capture(cachewright().arg("render").arg(spec).arg("-o").arg(dir.path()));
         assert_eq!(run.code, Some(0), "{run:?}");
-        tree(folder.path())
+        tree(dir.path())
     }
 }
 
-/// The mode and content of every file below a folder. Folders end with `/` and have no content.
+/// The mode and content of every file below a directory. Directories end with `/` and have no content.
 type Tree = BTreeMap<String, (u32, Vec<u8>)>;
 
-fn tree(folder: &Path) -> Tree {
+fn tree(dir: &Path) -> Tree {
     use std::os::unix::fs::MetadataExt;
 
     let mut files = Tree::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(next) = folders.pop() {
+    let mut dirs = vec![dir.to_path_buf()];
+    while let Some(next) = dirs.pop() {
         for entry in std::fs::read_dir(next).unwrap() {
             let path = entry.unwrap().path();
-            let name = path.strip_prefix(folder).unwrap().to_str().unwrap().to_owned();
+            let name = path.strip_prefix(dir).unwrap().to_str().unwrap().to_owned();
             let metadata = std::fs::symlink_metadata(&path).unwrap();
             if metadata.is_dir() {
                 files.insert(format!("{name}/"), (0, Vec::new()));
-                folders.push(path);
+                dirs.push(path);
             } else {
                 files.insert(name, (metadata.mode() & 0o7777, std::fs::read(&path).unwrap_or_default()));
             }

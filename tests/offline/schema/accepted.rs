@@ -14,7 +14,7 @@ const CASES: u64 = 25;
 fn random_valid_specs_satisfy_the_schema() {
     let schema = Schema::new();
     let build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
-    let certificates = Certificates::make();
+    let certificates = Certificates::generate();
     let (mut accepted, mut wrong) = (0, Vec::new());
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported(engine) {

@@ -9,16 +9,16 @@ fn is_layer(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "toml" || extension == "json")
 }
 
-/// Every file of some folders that is a layer.
+/// Every file of some directories that is a layer.
 fn layers() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut folders = vec![root.join("examples"), root.join("templates/init")];
+    let mut dirs = vec![root.join("examples"), root.join("templates/init")];
     let mut layers = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).unwrap() {
+    while let Some(dir) = dirs.pop() {
+        for entry in std::fs::read_dir(dir).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else if is_layer(&path) {
                 layers.push(path);
             }

@@ -2,6 +2,6 @@
 
 mod accepted;
 mod examples;
-mod refused;
+mod rejected;
 mod settings;
 mod validator;

@@ -61,10 +61,10 @@ fn lists_are_accepted_where_check_accepts_them() {
 fn secrets_must_be_references() {
     let schema = Schema::new();
     let validator = schema.definition("redis-constraints/properties/requirepass");
-    for sound in
+    for valid in
         [json!({ "env": "A" }), json!({ "file": "/a" }), json!(""), json!({ "override": { "env": "A" } })]
     {
-        assert!(validator.is_valid(&sound), "{sound}");
+        assert!(validator.is_valid(&valid), "{valid}");
     }
     for wrong in
         [json!("hunter2"), json!(7), json!({ "env": "A", "file": "/a" }), json!({ "value": "hunter2" })]

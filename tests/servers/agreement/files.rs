@@ -8,11 +8,11 @@ use cachewright::servers::value::{FileSettings, Judgement, file_rules, fold_line
 
 use crate::support::launch::Launch;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::Server;
 use crate::support::wait;
 
-/// Files to try; FOLDER stands for a folder that exists, PORT for a free port.
+/// Files to try; DIR is a placeholder for a directory that exists, PORT for a free port.
 const FILES: &[&[&str]] = &[
     &[],
     &["cluster-enabled yes"],
@@ -20,18 +20,18 @@ const FILES: &[&[&str]] = &[
     &["cluster-enabled yes", "replicaof no one"],
     &["replicaof 127.0.0.1 1"],
     &["user a on"],
-    &["aclfile FOLDER/users.acl"],
-    &["aclfile FOLDER/users.acl", "user a on"],
+    &["aclfile DIR/users.acl"],
+    &["aclfile DIR/users.acl", "user a on"],
     &["aclfile \"\"", "user a on"],
     &["tls-port PORT"],
     &["tls-replication yes"],
     &["tls-cluster yes"],
     &["tls-port 0"],
     &["port 0"],
-    &["port 0", "unixsocket FOLDER/socket"],
+    &["port 0", "unixsocket DIR/socket"],
     &["bind \"\""],
-    &["bind \"\"", "unixsocket FOLDER/socket"],
-    &["bind \"\"", "cluster-enabled yes", "unixsocket FOLDER/socket"],
+    &["bind \"\"", "unixsocket DIR/socket"],
+    &["bind \"\"", "cluster-enabled yes", "unixsocket DIR/socket"],
     &["bind 127.0.0.1 -::1"],
     &["bind \"127.0.0.1 -::1\""],
     &["bind *"],
@@ -49,7 +49,7 @@ const FILES: &[&[&str]] = &[
     &["hz 1000"],
     &["nosuch 1"],
     &["no.such 1"],
-    &["include FOLDER/none*.conf"],
+    &["include DIR/none*.conf"],
     &["save 900 1", "save \"\"", "save 60 5"],
     &["replica-read-only yes", "slave-read-only no"],
 ];
@@ -63,19 +63,19 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
             launch = launch.port(Port::reserve_for_cluster());
         }
         launch.write("users.acl", "");
-        let lines: Vec<String> = lines.iter().map(|line| filled(line, &launch)).collect();
+        let lines: Vec<String> = lines.iter().map(|line| expand_placeholders(line, &launch)).collect();
         let ours = our_problem(&lines, target);
         // If the file sets a port, the harness cannot check readiness there.
-        let elsewhere = lines
+        let has_custom_address = lines
             .iter()
             .any(|line| ["port ", "bind ", "cluster-enabled "].iter().any(|p| line.starts_with(p)));
         let mut launch = launch.lines(lines.clone());
-        if elsewhere {
-            launch = launch.ready_when_it_prints("eady to accept connections");
+        if has_custom_address {
+            launch = launch.ready_on_log("eady to accept connections");
         }
         let theirs = match launch.try_start() {
             Err(refusal) => Some(refusal.reason()),
-            Ok(running) => ours.as_deref().and_then(|ours| dies(&running, ours)),
+            Ok(running) => ours.as_deref().and_then(|ours| wait_for_crash(&running, ours)),
         };
         if ours.is_some() != theirs.is_some() {
             wrong.push(format!("{lines:?}: we say {ours:?}, the server {theirs:?}"));
@@ -86,16 +86,16 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
 
 /// Whether a server crashes as expected after its first response: this happens at its first background work, which
 /// may come later.
-fn dies(running: &Running, ours: &str) -> Option<String> {
+fn wait_for_crash(running: &RunningServer, ours: &str) -> Option<String> {
     let crashes = ours.contains("CrashesTheServer");
     let gone = || running.try_command(&["PING"]).is_err().then(|| "gone after its first answer".to_owned());
-    if crashes { wait::try_until(wait::LIMIT, gone) } else { None }
+    if crashes { wait::try_until(wait::TIMEOUT, gone) } else { None }
 }
 
-fn filled(line: &str, launch: &Launch<'_>) -> String {
-    let folder = launch.folder().display().to_string();
+fn expand_placeholders(line: &str, launch: &Launch<'_>) -> String {
+    let dir = launch.dir().display().to_string();
     // An unused port above the one of the harness.
-    line.replace("FOLDER", &folder).replace("PORT", &(launch.number() ^ 1).to_string())
+    line.replace("DIR", &dir).replace("PORT", &(launch.port_number() ^ 1).to_string())
 }
 
 /// Our reason why the server does not start with the file.

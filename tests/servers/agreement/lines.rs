@@ -6,26 +6,26 @@ use cachewright::servers::catalog::{
 use cachewright::servers::text::conf::ConfDoc;
 use cachewright::servers::value::{Judgement, Stage, Unknown, judge, unknown_directive};
 
-use super::values::{RAW, of_kind};
-use crate::support::long::is_sampled;
+use super::values::{RAW, values_for_kind};
+use crate::support::sampling::is_sampled;
 
 /// One line of a file.
-pub(crate) struct Line {
+pub(crate) struct LineCase {
     pub(crate) text: String,
-    /// The directive and our judgement, if the target knows the line.
+    /// The directive and our verdict, if the target knows the line.
     pub(crate) judged: Option<(&'static Directive, Judgement)>,
     /// Why the parser would stop at the line.
     pub(crate) refusal: Option<String>,
     /// The server's error message, if we know it.
-    pub(crate) words: Option<String>,
+    pub(crate) expected_error: Option<String>,
 }
 
-/// Refused lines are sampled: each server tries others. Each of them needs a run of the server's program, while
+/// Rejected lines are sampled: each server tries others. Each of them needs a run of the server binary, while
 /// accepted ones share a few runs.
-const SHARE: usize = 32;
+const SAMPLE_ONE_IN: usize = 32;
 
 /// The lines to test on the server with this index.
-pub(crate) fn lines(target: &Target, turn: usize) -> Vec<Line> {
+pub(crate) fn lines(target: &Target, offset: usize) -> Vec<LineCase> {
     let version = target.versions.first;
     let mut texts = Vec::new();
     for directive in directives(target.engine) {
@@ -39,7 +39,7 @@ pub(crate) fn lines(target: &Target, turn: usize) -> Vec<Line> {
             continue;
         }
         let names = || std::iter::once(facts.name).chain(facts.aliases.iter().copied());
-        for value in of_kind(facts).into_iter().chain(raw(facts)) {
+        for value in values_for_kind(facts).into_iter().chain(raw(facts)) {
             texts.push(format!("{} {value}", facts.name));
         }
         // Other names use the same parser.
@@ -49,19 +49,19 @@ pub(crate) fn lines(target: &Target, turn: usize) -> Vec<Line> {
         }
     }
     texts.extend(["nosuch", "nosuch 1", "no.such", "no.such 1", "nosuch 1 2", "\"\" 1"].map(str::to_owned));
-    texts.retain(|text| !touches_the_machine(text) && !reads_quotes_differently(text, target));
+    texts.retain(|text| !opens_unwritable_log(text) && !reads_quotes_differently(text, target));
     texts.sort();
     texts.dedup();
     let lines = texts.into_iter().map(|text| line(text, target)).enumerate();
     lines
-        .filter(|(number, line)| line.refusal.is_none() || is_sampled(*number, SHARE, turn))
+        .filter(|(number, line)| line.refusal.is_none() || is_sampled(*number, SAMPLE_ONE_IN, offset))
         .map(|(_, line)| line)
         .collect()
 }
 
 /// Generic values. For directives with side effects when parsed, only wrong numbers of arguments.
 fn raw(facts: &Facts) -> impl Iterator<Item = String> + use<> {
-    let does_something = matches!(
+    let has_side_effects = matches!(
         facts.kind,
         Kind::Special(
             Special::Include { .. }
@@ -71,7 +71,7 @@ fn raw(facts: &Facts) -> impl Iterator<Item = String> + use<> {
                 | Special::Loadmodule
         )
     );
-    let values = if does_something { &[] } else { RAW };
+    let values = if has_side_effects { &[] } else { RAW };
     values.iter().map(|value| (*value).to_owned())
 }
 
@@ -91,7 +91,7 @@ fn sample(facts: &Facts) -> String {
 }
 
 /// 6.x opens a log file when it parses the line, so the file must be writable.
-fn touches_the_machine(text: &str) -> bool {
+fn opens_unwritable_log(text: &str) -> bool {
     let lower = text.to_lowercase();
     lower.starts_with("logfile ") && (lower.contains('/') || lower.len() > 200)
 }
@@ -102,13 +102,18 @@ fn reads_quotes_differently(text: &str, target: &Target) -> bool {
 }
 
 /// A line and our verdict.
-fn line(text: String, target: &Target) -> Line {
+fn line(text: String, target: &Target) -> LineCase {
     let document = ConfDoc::parse(text.as_bytes());
     if let Some(error) = document.errors().next() {
-        return Line { refusal: Some(format!("{:?}", error.problem)), text, judged: None, words: None };
+        return LineCase {
+            refusal: Some(format!("{:?}", error.problem)),
+            text,
+            judged: None,
+            expected_error: None,
+        };
     }
     let Some((_, parsed)) = document.directives().next() else {
-        return Line { text, judged: None, refusal: None, words: None };
+        return LineCase { text, judged: None, refusal: None, expected_error: None };
     };
     let args: Vec<&[u8]> = parsed.args.iter().map(|arg| arg.value.as_slice()).collect();
     let name = parsed.key().into_owned();
@@ -116,15 +121,20 @@ fn line(text: String, target: &Target) -> Line {
     let known = directive(target.engine, &name).filter(|d| d.at(version).is_some_and(|f| f.knows(&name)));
     let Some(directive) = known else {
         let fatal = unknown_directive(&name, args.len(), target) == Unknown::Fatal;
-        return Line { text, judged: None, refusal: fatal.then(|| "unknown".to_owned()), words: None };
+        return LineCase {
+            text,
+            judged: None,
+            refusal: fatal.then(|| "unknown".to_owned()),
+            expected_error: None,
+        };
     };
     let judgement = judge(directive, &args, target);
     let reason =
         judgement.refusal().map(|(_, reason)| reason).filter(|reason| reason.stage() == Stage::Parse);
-    // Modules judge their settings after the file.
+    // Modules validate their settings after the file.
     let reason = reason
         .filter(|_| args.is_empty() || directive.group != Group::Modules || directive.name == "loadmodule");
-    let words = reason.and_then(|reason| reason.server_says(target));
+    let expected_error = reason.and_then(|reason| reason.server_says(target));
     let refusal = reason.map(|reason| format!("{reason:?}"));
-    Line { text, judged: Some((directive, judgement)), refusal, words }
+    LineCase { text, judged: Some((directive, judgement)), refusal, expected_error }
 }

@@ -9,49 +9,51 @@ mod lines;
 mod start;
 mod values;
 
-use crate::support::probe::{self, Verdict};
+use crate::support::probe::{self, ParseResult};
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::target::target;
-use lines::{Line, lines};
+use lines::{LineCase, lines};
 
 /// The maximum number of disagreements to print for each server.
-const SHOWN: usize = 40;
+const MAX_PRINTED: usize = 40;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_parsers_agree() {
     let mut disagreements = 0;
-    for (turn, server) in servers().enumerate() {
+    for (offset, server) in servers().enumerate() {
         let target = target(server);
-        let lines = lines(&target, turn);
+        let lines = lines(&target, offset);
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
-        let verdicts = probe::each(server, &texts);
+        let verdicts = probe::each_line(server, &texts);
         let wrong: Vec<String> =
             lines.iter().zip(&verdicts).filter_map(|(line, verdict)| disagreement(line, verdict)).collect();
         let refused = verdicts.iter().filter(|verdict| !verdict.is_accepted()).count();
         println!("{server}: {} lines tried, {refused} refused, {} disagreements", lines.len(), wrong.len());
-        wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));
+        wrong.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
         disagreements += wrong.len();
     }
     assert_eq!(disagreements, 0, "see above");
 }
 
-/// The servers in the catalogue, without redict, a fork of Redis 7.2 with directives of 7.4.
+/// The servers in the catalog, without redict, a fork of Redis 7.2 with directives of 7.4.
 fn servers() -> impl Iterator<Item = &'static Server> {
     Servers::all().iter().filter(|server| server.engine.is_redis_like() && server.engine != Engine::Redict)
 }
 
 /// The difference between our verdict or error message and those of the server.
-fn disagreement(line: &Line, verdict: &Verdict) -> Option<String> {
+fn disagreement(line: &LineCase, verdict: &ParseResult) -> Option<String> {
     let theirs = match verdict {
-        Verdict::Accepted => None,
-        Verdict::Refused { message, .. } => Some(message.clone()),
-        Verdict::Crashed { story } => return Some(format!("{:?}: the server crashed: {story}", line.text)),
+        ParseResult::Accepted => None,
+        ParseResult::Rejected { message, .. } => Some(message.clone()),
+        ParseResult::Crashed { details } => {
+            return Some(format!("{:?}: the server crashed: {details}", line.text));
+        }
     };
     if line.refusal.is_some() != theirs.is_some() {
         return Some(format!("{:?}: we say {:?}, the server {theirs:?}", line.text, line.refusal));
     }
-    let quoted = line.words.as_ref().zip(theirs.as_ref()).filter(|(ours, theirs)| ours != theirs);
+    let quoted = line.expected_error.as_ref().zip(theirs.as_ref()).filter(|(ours, theirs)| ours != theirs);
     quoted.map(|(ours, theirs)| format!("{:?}: we quote {ours:?}, the server says {theirs:?}", line.text))
 }
 
@@ -59,16 +61,16 @@ fn disagreement(line: &Line, verdict: &Verdict) -> Option<String> {
 #[ignore = "needs servers: run scripts/test"]
 fn the_servers_print_our_canonical_form() {
     let mut disagreements = 0;
-    for (turn, server) in servers().enumerate() {
+    for (offset, server) in servers().enumerate() {
         let target = target(server);
-        let report = start::compare(server, &target, &lines(&target, turn), turn);
+        let report = start::compare(server, &target, &lines(&target, offset), offset);
         println!(
-            "{server}: {} values started in {} runs, {} printed otherwise",
+            "{server}: {} values started in {} runs, {} printed differently",
             report.tried,
             report.starts,
             report.wrong.len()
         );
-        report.wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));
+        report.wrong.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
         disagreements += report.wrong.len();
     }
     assert_eq!(disagreements, 0, "see above");
@@ -81,7 +83,7 @@ fn verdicts_on_whole_files_match_real_starts() {
     for server in Servers::redis_and_valkey() {
         let (tried, wrong) = files::compare(server, &target(server));
         println!("{server}: {tried} files tried, {} disagreements", wrong.len());
-        wrong.iter().take(SHOWN).for_each(|story| println!("    {story}"));
+        wrong.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
         disagreements += wrong.len();
     }
     assert_eq!(disagreements, 0, "see above");

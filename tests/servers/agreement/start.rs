@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use cachewright::servers::catalog::{Directive, Facts, Kind, Shown, Special, Target};
 use cachewright::servers::value::{Judgement, Reason, Value};
 
-use super::lines::Line;
-use crate::support::long::is_sampled;
+use super::lines::LineCase;
+use crate::support::sampling::is_sampled;
 use crate::support::servers::Server;
 
-/// The result of a comparison.
 #[derive(Default)]
 pub(crate) struct Report {
     pub(crate) tried: usize,
@@ -48,19 +47,19 @@ const NOT_STARTED: &[(&str, &str)] = &[
 ];
 
 /// Starts are sampled: each server does others.
-const SHARE: usize = 4;
+const SAMPLE_ONE_IN: usize = 4;
 
 /// Starts the server with accepted values and compares what it prints.
-pub(crate) fn compare(server: &Server, target: &Target, lines: &[Line], turn: usize) -> Report {
-    let mut queues: BTreeMap<&'static str, Vec<(&Line, Vec<u8>)>> = BTreeMap::new();
+pub(crate) fn compare(server: &Server, target: &Target, lines: &[LineCase], offset: usize) -> Report {
+    let mut queues: BTreeMap<&'static str, Vec<(&LineCase, Vec<u8>)>> = BTreeMap::new();
     for line in lines {
         if let Some((directive, expected)) = expectation(line, target) {
             queues.entry(directive.name).or_default().push((line, expected));
         }
     }
-    let most = queues.values().map(Vec::len).max().unwrap_or(0);
+    let rounds = queues.values().map(Vec::len).max().unwrap_or(0);
     let mut report = Report::default();
-    for round in (0..most).filter(|round| is_sampled(*round, SHARE, turn)) {
+    for round in (0..rounds).filter(|round| is_sampled(*round, SAMPLE_ONE_IN, offset)) {
         let batch: Vec<_> =
             queues.iter().filter_map(|(name, queue)| Some((*name, queue.get(round)?))).collect();
         compare_batch(server, target, &batch, &mut report);
@@ -68,7 +67,7 @@ pub(crate) fn compare(server: &Server, target: &Target, lines: &[Line], turn: us
     report
 }
 
-type Item<'a> = (&'static str, &'a (&'a Line, Vec<u8>));
+type Item<'a> = (&'static str, &'a (&'a LineCase, Vec<u8>));
 
 /// Starts the server once. If it fails or does not respond, splits the file in halves until only the lines that cause
 /// it are left.
@@ -85,9 +84,9 @@ fn compare_batch(server: &Server, target: &Target, batch: &[Item<'_>], report: &
                 }
             }
         }
-        Err(story) if batch.len() == 1 => {
+        Err(details) if batch.len() == 1 => {
             report.tried += 1;
-            report.wrong.push(format!("{:?} does not start: {story}", batch[0].1.0.text));
+            report.wrong.push(format!("{:?} does not start: {details}", batch[0].1.0.text));
         }
         Err(_) => {
             let (first, second) = batch.split_at(batch.len() / 2);
@@ -104,9 +103,9 @@ fn printed(server: &Server, target: &Target, batch: &[Item<'_>]) -> Result<Vec<V
     let mut connection = running.connect().map_err(|error| error.to_string())?;
     let mut ask = |(name, _): &Item<'_>| {
         let name = facts(target, name).name;
-        let answer: Result<(String, Vec<u8>), _> =
+        let reply: Result<(String, Vec<u8>), _> =
             redis::cmd("CONFIG").arg("GET").arg(name).query(&mut connection);
-        answer.map(|(_, printed)| printed).map_err(|error| format!("CONFIG GET {name}: {error}"))
+        reply.map(|(_, printed)| printed).map_err(|error| format!("CONFIG GET {name}: {error}"))
     };
     batch.iter().map(&mut ask).collect()
 }
@@ -116,7 +115,7 @@ fn facts(target: &Target, name: &str) -> &'static Facts {
 }
 
 /// What a server should print for a line, if it can be started with it.
-fn expectation(line: &Line, target: &Target) -> Option<(&'static Directive, Vec<u8>)> {
+fn expectation(line: &LineCase, target: &Target) -> Option<(&'static Directive, Vec<u8>)> {
     let (directive, judgement) = line.judged.as_ref()?;
     let facts = directive.at(target.versions.first)?;
     let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
@@ -130,18 +129,18 @@ fn expectation(line: &Line, target: &Target) -> Option<(&'static Directive, Vec<
 
 /// Whether the test can still use a server with this value.
 fn is_harmless(name: &str, value: &Value) -> bool {
-    const ROOM: u64 = 1 << 20;
+    const MIN_BUFFER_BYTES: u64 = 1 << 20;
     match (name, value) {
         // These allocate memory at startup, and one thread each.
         ("databases" | "io-threads", Value::Integer(number)) => *number <= 20,
         // Small values disconnect the test itself.
         ("timeout", Value::Integer(number)) => *number == 0 || *number > 60,
-        ("client-query-buffer-limit", Value::Bytes(bytes)) => *bytes >= ROOM,
+        ("client-query-buffer-limit", Value::Bytes(bytes)) => *bytes >= MIN_BUFFER_BYTES,
         ("client-query-buffer-limit", _) => false,
         ("maxmemory-clients", value) => *value == Value::Bytes(0),
-        ("client-output-buffer-limit", Value::OutputLimits(limits)) => limits
-            .normal
-            .is_none_or(|limit| [limit.hard, limit.soft].iter().all(|size| *size == 0 || *size >= ROOM)),
+        ("client-output-buffer-limit", Value::OutputLimits(limits)) => limits.normal.is_none_or(|limit| {
+            [limit.hard, limit.soft].iter().all(|size| *size == 0 || *size >= MIN_BUFFER_BYTES)
+        }),
         _ => true,
     }
 }

@@ -49,7 +49,7 @@ pub(crate) const RAW: &[&str] = &[
 ];
 
 /// Values to test for the kind of a directive.
-pub(crate) fn of_kind(facts: &Facts) -> Vec<String> {
+pub(crate) fn values_for_kind(facts: &Facts) -> Vec<String> {
     let mut values = match facts.kind {
         Kind::Bool => texts(&["yes", "no", "YES", "Yes", "yesno", "y"]),
         Kind::Enum(words) => words.iter().flat_map(|w| [w.word.to_owned(), w.word.to_uppercase()]).collect(),
@@ -92,7 +92,7 @@ pub(crate) fn of_kind(facts: &Facts) -> Vec<String> {
         ]),
         Kind::Text { .. } => text_values(),
         Kind::Ignored => texts(&["1", "1 2", "x y z"]),
-        Kind::Special(special) => of_special(special),
+        Kind::Special(special) => special_values(special),
     };
     values.extend(facts.default.filter(|d| !d.is_empty()).map(|default| {
         let several = matches!(facts.kind, Kind::Special(_) | Kind::Flags(_));
@@ -193,7 +193,7 @@ fn text_values() -> Vec<String> {
 
 /// Values of directives with their own grammar.
 #[expect(clippy::too_many_lines, reason = "a table")]
-fn of_special(special: Special) -> Vec<String> {
+fn special_values(special: Special) -> Vec<String> {
     match special {
         Special::Bind { .. } => {
             let mut values = texts(&[

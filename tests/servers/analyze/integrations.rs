@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::{cachewright, spec_for};
+use super::{command_with, spec_for};
 use crate::support::cli::BINARY;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tools::{python, succeed, tool};
@@ -13,7 +13,8 @@ use crate::support::tools::{python, succeed, tool};
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn graph_prints_mermaid() {
-    let graph = succeed(&mut cachewright(&["graph", "examples/shop/production.toml", "--format", "mermaid"]));
+    let graph =
+        succeed(&mut command_with(&["graph", "examples/shop/production.toml", "--format", "mermaid"]));
     insta::assert_snapshot!("mermaid", graph);
 }
 
@@ -22,20 +23,17 @@ fn graph_prints_mermaid() {
 fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
     let promtool = tool("promtool");
     let out = tempfile::tempdir().unwrap();
-    succeed(cachewright(&["render", "tests/servers/analyze/monitored.toml", "-o"]).arg(out.path()));
+    succeed(command_with(&["render", "tests/servers/analyze/monitored.toml", "-o"]).arg(out.path()));
     insta::assert_snapshot!("mcp", fs::read_to_string(out.path().join(".mcp.json")).unwrap());
-    let folder = out.path().join("monitoring");
-    let dashboard: Value = serde_json::from_slice(&fs::read(folder.join("dashboard.json")).unwrap()).unwrap();
+    let dir = out.path().join("monitoring");
+    let dashboard: Value = serde_json::from_slice(&fs::read(dir.join("dashboard.json")).unwrap()).unwrap();
     let query = |panel: &Value| json!({ "record": format!("panel{}", panel["id"]), "expr": panel["targets"][0]["expr"] });
     let queries: Value = dashboard["panels"].as_array().unwrap().iter().map(query).collect();
-    fs::write(
-        folder.join("queries.yml"),
-        json!({ "groups": [{ "name": "a", "rules": queries }] }).to_string(),
-    )
-    .unwrap();
-    fs::copy("tests/servers/analyze/alerts.yml", folder.join("alerts.yml")).unwrap();
+    fs::write(dir.join("queries.yml"), json!({ "groups": [{ "name": "a", "rules": queries }] }).to_string())
+        .unwrap();
+    fs::copy("tests/servers/analyze/alerts.yml", dir.join("alerts.yml")).unwrap();
     for args in ["check rules --lint-fatal rules.yml queries.yml", "test rules alerts.yml"] {
-        succeed(Command::new(&promtool).args(args.split(' ')).current_dir(&folder));
+        succeed(Command::new(&promtool).args(args.split(' ')).current_dir(&dir));
     }
 }
 
@@ -43,8 +41,8 @@ fn promtool_accepts_the_rules_and_the_queries_of_the_dashboard() {
 #[ignore = "needs servers: run scripts/test"]
 fn the_official_mcp_client_lists_and_calls_the_tools() {
     let (mut python, server) = (python(), Servers::get(Engine::Redis, "7.0"));
-    let one = server.launch().start();
-    let (folder, _) = spec_for(&one, "config.hz = 20\n");
+    let node = server.launch().start();
+    let (dir, _) = spec_for(&node, "config.hz = 20\n");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/servers/analyze/mcp_client.py");
-    succeed(python.args([script, BINARY]).current_dir(folder.path()));
+    succeed(python.args([script, BINARY]).current_dir(dir.path()));
 }

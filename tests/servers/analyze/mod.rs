@@ -2,33 +2,33 @@
 
 mod integrations;
 mod lints;
-mod numbers;
+mod metrics;
 mod problems;
 mod recommendations;
 
 use std::process::Command;
 use std::thread;
 
-use crate::support::cli::program;
-use crate::support::running::Running;
+use crate::support::cli::cachewright;
+use crate::support::running::RunningServer;
 use crate::support::servers::Engine;
 use crate::support::wait;
 use serde_json::Value;
 
-fn cachewright(args: &[&str]) -> Command {
-    let mut command = program();
+fn command_with(args: &[&str]) -> Command {
+    let mut command = cachewright();
     command.args(args);
     command
 }
 
-fn url(running: &Running) -> String {
+fn url(running: &RunningServer) -> String {
     let scheme = if running.server().engine == Engine::Memcached { "memcached" } else { "redis" };
     format!("--url={scheme}://{}", running.socket())
 }
 
 /// The exit code and the first deployment.
 fn analyze(args: &[&str]) -> (i32, Value) {
-    let output = cachewright(&["analyze", "--for=200ms", "--format=json"]).args(args).output().unwrap();
+    let output = command_with(&["analyze", "--for=200ms", "--format=json"]).args(args).output().unwrap();
     let document = serde_json::from_slice::<Value>(&output.stdout);
     let mut document = document.unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)));
     (output.status.code().unwrap(), document["deployments"][0].take())
@@ -40,30 +40,32 @@ fn findings(result: &Value) -> impl Iterator<Item = &Value> {
 
 /// Waits until a rule fires with this text. Returns the exit code.
 #[track_caller]
-fn fires_with(args: &[&str], rule: &str, text: &str) -> i32 {
-    let found = wait::try_until(wait::LIMIT, || {
+fn assert_fires_with(args: &[&str], rule: &str, text: &str) -> i32 {
+    let found = wait::try_until(wait::TIMEOUT, || {
         let (code, result) = analyze(args);
-        findings(&result).any(|one| one["rule"] == rule && one.to_string().contains(text)).then_some(code)
+        findings(&result)
+            .any(|finding| finding["rule"] == rule && finding.to_string().contains(text))
+            .then_some(code)
     });
     found.unwrap_or_else(|| panic!("no {rule} with `{text}`: {:#}", analyze(args).1))
 }
 
 #[track_caller]
-fn fires(running: &Running, rule: &str, text: &str) -> i32 {
-    fires_with(&[&url(running)], rule, text)
+fn assert_fires(running: &RunningServer, rule: &str, text: &str) -> i32 {
+    assert_fires_with(&[&url(running)], rule, text)
 }
 
 /// Waits until no rule fires.
 #[track_caller]
-fn is_silent(running: &Running) {
+fn assert_healthy(running: &RunningServer) {
     let silent = || {
         Some(analyze(&[&url(running)])).filter(|(code, result)| *code == 0 && findings(result).count() == 0)
     };
-    assert!(wait::try_until(wait::LIMIT, silent).is_some(), "{:#}", analyze(&[&url(running)]).1);
+    assert!(wait::try_until(wait::TIMEOUT, silent).is_some(), "{:#}", analyze(&[&url(running)]).1);
 }
 
 /// Runs a command for each number, which replaces `#`.
-fn repeat(running: &Running, times: u32, command: &str) {
+fn repeat(running: &RunningServer, times: u32, command: &str) {
     let mut commands = redis::pipe();
     for number in 0..times {
         commands
@@ -73,7 +75,7 @@ fn repeat(running: &Running, times: u32, command: &str) {
     commands.exec(&mut running.connect().unwrap()).unwrap();
 }
 
-fn run(running: &Running, command: &str) {
+fn run(running: &RunningServer, command: &str) {
     running.command(&command.split(' ').collect::<Vec<_>>());
 }
 
@@ -87,15 +89,15 @@ fn under_load(mut load: impl FnMut(), test: impl FnOnce() + Send) {
     });
 }
 
-/// A folder with `shop.toml`, a spec for this server with more lines at its end.
-fn spec_for(running: &Running, more: &str) -> (tempfile::TempDir, String) {
-    let (folder, server) = (tempfile::tempdir().unwrap(), running.server());
+/// A directory with `shop.toml`, a spec for this server with more lines at its end.
+fn spec_for(running: &RunningServer, extra: &str) -> (tempfile::TempDir, String) {
+    let (dir, server) = (tempfile::tempdir().unwrap(), running.server());
     let (engine, version, port) = (server.engine.name(), server.version, running.port());
     let text = format!(
         "format = 1\nname = \"shop\"\nhosts.a.address = \"127.0.0.1\"\n[{engine}.pages]\nversion = \"{version}\"\n\
-         topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{more}"
+         topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{extra}"
     );
-    let path = folder.path().join("shop.toml");
+    let path = dir.path().join("shop.toml");
     std::fs::write(&path, text).unwrap();
-    (folder, path.display().to_string())
+    (dir, path.display().to_string())
 }

@@ -1,10 +1,10 @@
-//! What is wrong now.
+//! Rules of `analyze` that report current problems.
 
 use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
 
-use super::{fires, fires_with, is_silent, repeat, run, spec_for};
+use super::{assert_fires, assert_fires_with, assert_healthy, repeat, run, spec_for};
 use crate::support::fleet::{cluster_nodes, join, replicated, sentinels, wait_for_cluster, wait_for_replica};
 use crate::support::port::Port;
 use crate::support::servers::{Servers, in_parallel};
@@ -15,26 +15,26 @@ use crate::support::tools::succeed;
 #[ignore = "needs servers: run scripts/test"]
 fn refused_writes_name_their_error() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let one = server.launch().line("save 3600 100000").start();
-        is_silent(&one);
-        run(&one, "CONFIG SET min-replicas-to-write 1");
-        assert_eq!(fires(&one, "writes-refused", "explain NOREPLICAS"), 1);
-        run(&one, "CONFIG SET min-replicas-to-write 0");
-        run(&one, "SETRANGE big 4000000 x");
-        run(&one, "CONFIG SET maxmemory 2mb");
-        fires(&one, "writes-refused", "explain OOM");
-        run(&one, "CONFIG SET maxmemory-policy volatile-lru");
-        fires(&one, "writes-refused", "volatile-lru finds nothing");
-        run(&one, "DEL big");
-        run(&one, "CONFIG SET maxmemory 0");
-        let snapshot = one.folder().join("dump.rdb");
+        let node = server.launch().line("save 3600 100000").start();
+        assert_healthy(&node);
+        run(&node, "CONFIG SET min-replicas-to-write 1");
+        assert_eq!(assert_fires(&node, "writes-refused", "explain NOREPLICAS"), 1);
+        run(&node, "CONFIG SET min-replicas-to-write 0");
+        run(&node, "SETRANGE big 4000000 x");
+        run(&node, "CONFIG SET maxmemory 2mb");
+        assert_fires(&node, "writes-refused", "explain OOM");
+        run(&node, "CONFIG SET maxmemory-policy volatile-lru");
+        assert_fires(&node, "writes-refused", "volatile-lru finds nothing");
+        run(&node, "DEL big");
+        run(&node, "CONFIG SET maxmemory 0");
+        let snapshot = node.dir().join("dump.rdb");
         std::fs::create_dir(&snapshot).unwrap();
-        run(&one, "BGSAVE");
-        fires(&one, "writes-refused", "explain MISCONF");
-        fires(&one, "save-failed", "snapshot");
+        run(&node, "BGSAVE");
+        assert_fires(&node, "writes-refused", "explain MISCONF");
+        assert_fires(&node, "save-failed", "snapshot");
         std::fs::remove_dir(&snapshot).unwrap();
-        run(&one, "BGSAVE");
-        is_silent(&one);
+        run(&node, "BGSAVE");
+        assert_healthy(&node);
     });
 }
 
@@ -44,17 +44,17 @@ fn a_full_disk_stops_the_append_only_file() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         // Above its limit for files, a process that ignores the signal gets errors, as with a full disk.
         let launch = server.launch();
-        let (port, folder) = (launch.number(), launch.folder().display());
+        let (port, dir) = (launch.port_number(), launch.dir().display());
         let start = format!(
-            "#!/bin/sh\ntrap '' XFSZ\nulimit -f 200\nexec \"$1\" --bind 127.0.0.1 --port {port} --dir {folder} --appendonly yes\n"
+            "#!/bin/sh\ntrap '' XFSZ\nulimit -f 200\nexec \"$1\" --bind 127.0.0.1 --port {port} --dir {dir} --appendonly yes\n"
         );
         // A copy, because another thread's child may still hold the written file open.
-        let script = launch.folder().join("limited");
+        let script = launch.dir().join("limited");
         succeed(Command::new("install").arg(launch.write("text", &start)).arg(&script));
-        let one = launch.through(script).start();
-        one.command(&["SET", "big", &"x".repeat(500_000)]);
-        fires(&one, "writes-refused", "append-only file");
-        fires(&one, "save-failed", "append-only file");
+        let node = launch.via_script(script).start();
+        node.command(&["SET", "big", &"x".repeat(500_000)]);
+        assert_fires(&node, "writes-refused", "append-only file");
+        assert_fires(&node, "save-failed", "append-only file");
     });
 }
 
@@ -62,23 +62,23 @@ fn a_full_disk_stops_the_append_only_file() {
 #[ignore = "needs servers: run scripts/test"]
 fn servers_that_cannot_serve_are_found() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let one = server.launch().lines(["lua-time-limit 10", "maxclients 20", "rdbcompression no"]).start();
-        let connect = || TcpStream::connect(one.socket()).unwrap();
+        let node = server.launch().lines(["lua-time-limit 10", "maxclients 20", "rdbcompression no"]).start();
+        let connect = || TcpStream::connect(node.socket()).unwrap();
         let mut clients: Vec<_> = (0..17).map(|_| connect()).collect();
-        fires(&one, "clients-near-limit", "of 20");
+        assert_fires(&node, "clients-near-limit", "of 20");
         clients.extend((0..10).map(|_| connect()));
-        assert_eq!(fires(&one, "clients-refused", "are refused"), 3);
+        assert_eq!(assert_fires(&node, "clients-refused", "are refused"), 3);
         clients.truncate(1);
         clients[0].write_all(b"EVAL \"while true do end\" 0\r\n").unwrap();
-        fires(&one, "busy-script", "SCRIPT KILL");
-        run(&one, "SCRIPT KILL");
-        is_silent(&one);
+        assert_fires(&node, "busy-script", "SCRIPT KILL");
+        run(&node, "SCRIPT KILL");
+        assert_healthy(&node);
         // A loading server answers after every 2 MB.
-        repeat(&one, 40, "SETRANGE # 2100000 x");
-        run(&one, "SAVE");
-        let lines = [format!("dir {}", one.folder().display()), "key-load-delay 500000".to_owned()];
-        fires(
-            &server.launch().lines(lines).ready_when_it_prints("Loading RDB").start(),
+        repeat(&node, 40, "SETRANGE # 2100000 x");
+        run(&node, "SAVE");
+        let lines = [format!("dir {}", node.dir().display()), "key-load-delay 500000".to_owned()];
+        assert_fires(
+            &server.launch().lines(lines).ready_on_log("Loading RDB").start(),
             "still-loading",
             "wait",
         );
@@ -91,15 +91,15 @@ fn replicas_and_sentinels_fail() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut set = replicated(server, 1, &[]);
         let mut watching = sentinels(server, &set, "shop", 2, 2);
-        [&set.primary, &set.replicas[0], &watching[0]].into_iter().for_each(is_silent);
+        [&set.primary, &set.replicas[0], &watching[0]].into_iter().for_each(assert_healthy);
         watching.pop();
         set.replicas[0].signal("STOP");
-        assert_eq!(fires(&watching[0], "no-quorum", "`shop`"), 1);
-        fires(&set.primary, "replica-lagging", "behind");
+        assert_eq!(assert_fires(&watching[0], "no-quorum", "`shop`"), 1);
+        assert_fires(&set.primary, "replica-lagging", "behind");
         set.replicas[0].signal("CONT");
         set.primary.crash();
-        fires(&set.replicas[0], "replication-broken", "no link");
-        fires(&watching[0], "primary-down", "`shop`");
+        assert_fires(&set.replicas[0], "replication-broken", "no link");
+        assert_fires(&watching[0], "primary-down", "`shop`");
     });
 }
 
@@ -114,10 +114,10 @@ fn a_cluster_loses_a_replica_and_a_shard() {
         wait_for_cluster(&nodes);
         run(&nodes[3], &format!("CLUSTER REPLICATE {}", nodes[0].text(&["CLUSTER", "MYID"])));
         wait_for_replica(&nodes[3]);
-        is_silent(&nodes[0]);
+        assert_healthy(&nodes[0]);
         nodes.truncate(2);
-        fires(&nodes[0], "no-replica", "nothing takes over");
-        fires(&nodes[0], "cluster-down", "5462 slots");
+        assert_fires(&nodes[0], "no-replica", "nothing takes over");
+        assert_fires(&nodes[0], "cluster-down", "5462 slots");
     });
 }
 
@@ -125,16 +125,16 @@ fn a_cluster_loses_a_replica_and_a_shard() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_certificate_expires_in_two_days() {
     let server = Servers::with_tls().last().unwrap();
-    let (files, launch) = (Certificates::make(), server.launch());
+    let (files, launch) = (Certificates::generate(), server.launch());
     let lines = format!(
         "port 0\ntls-port {}\ntls-auth-clients no\ntls-cert-file {}\ntls-key-file {}",
-        launch.number(),
+        launch.port_number(),
         files.cert(),
         files.key()
     );
-    let one = launch.line(lines).tls(files.anonymous()).start();
-    let url = format!("--url=rediss://{}", one.socket());
-    assert_eq!(fires_with(&[&url, "--cacert", &files.authority()], "certificate-expiring", "renew"), 1);
+    let node = launch.line(lines).tls(files.anonymous()).start();
+    let url = format!("--url=rediss://{}", node.socket());
+    assert_eq!(assert_fires_with(&[&url, "--cacert", &files.ca_cert()], "certificate-expiring", "renew"), 1);
 }
 
 #[test]
@@ -142,14 +142,14 @@ fn a_certificate_expires_in_two_days() {
 fn a_set_has_two_primaries_and_then_none() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let start = |port| server.launch().port(port).line("repl-diskless-sync-delay 0").start();
-        let mut set: Vec<_> = Port::reserve_row(2, false).into_iter().map(start).collect();
-        let (_folder, spec) = spec_for(&set[0], "initial-primary = \"a\"\nsurvives = \"nothing\"\n");
+        let mut set: Vec<_> = Port::reserve_range(2, false).into_iter().map(start).collect();
+        let (_dir, spec) = spec_for(&set[0], "initial-primary = \"a\"\nsurvives = \"nothing\"\n");
         let text = std::fs::read_to_string(&spec).unwrap();
         std::fs::write(&spec, text.replace("standalone\"\nhosts", "replicated\"\nreplicas")).unwrap();
-        fires_with(&[&spec], "several-primaries", "2 nodes");
+        assert_fires_with(&[&spec], "several-primaries", "2 nodes");
         run(&set[1], &format!("REPLICAOF 127.0.0.1 {}", set[0].port()));
         super::wait::until("it is healthy", || super::analyze(&[&spec]).0 == 0);
         set[0].crash();
-        fires_with(&[&spec], "no-primary", "all writes fail");
+        assert_fires_with(&[&spec], "no-primary", "all writes fail");
     });
 }

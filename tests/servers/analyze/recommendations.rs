@@ -1,4 +1,4 @@
-//! What should change.
+//! Rules of `analyze` that recommend changes.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -8,30 +8,33 @@ use cachewright::diagnostic::Suggestion;
 use cachewright::live::{Route, State};
 use cachewright::spec::Date;
 
-use super::numbers::reading;
-use super::{fires, fires_with, is_silent, repeat, run, spec_for, under_load, url};
-use crate::support::running::Running;
+use super::metrics::reading;
+use super::{assert_fires, assert_fires_with, assert_healthy, repeat, run, spec_for, under_load, url};
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Servers, in_parallel};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn only_a_declared_cache_is_told_to_evict() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let one = server.launch().start();
-        repeat(&one, 2000, "SETRANGE # 2000 x");
-        let used: u64 = one.info("used_memory").unwrap().parse().unwrap();
-        run(&one, &format!("CONFIG SET maxmemory {}", used + used / 8));
+        let node = server.launch().start();
+        repeat(&node, 2000, "SETRANGE # 2000 x");
+        let used: u64 = node.info("used_memory").unwrap().parse().unwrap();
+        run(&node, &format!("CONFIG SET maxmemory {}", used + used / 8));
         assert_eq!(
-            fires(&one, "cannot-evict", "raise the limit if the hosts have the memory: `maxmemory "),
+            assert_fires(&node, "cannot-evict", "raise the limit if the hosts have the memory: `maxmemory "),
             0
         );
-        let (_folder, spec) =
-            spec_for(&one, "purpose = \"cache\"\nconfig.maxmemory-policy = \"noeviction\"\n");
-        fires_with(&[&spec], "cannot-evict", &format!(r#"`maxmemory-policy = \"allkeys-lru\"` ({spec}:10)"#));
-        run(&one, "CONFIG SET maxmemory-policy allkeys-lru");
-        fires(&one, "keys-without-ttl", "100%");
-        repeat(&one, 2000, "EXPIRE # 1000");
-        is_silent(&one);
+        let (_dir, spec) = spec_for(&node, "purpose = \"cache\"\nconfig.maxmemory-policy = \"noeviction\"\n");
+        assert_fires_with(
+            &[&spec],
+            "cannot-evict",
+            &format!(r#"`maxmemory-policy = \"allkeys-lru\"` ({spec}:10)"#),
+        );
+        run(&node, "CONFIG SET maxmemory-policy allkeys-lru");
+        assert_fires(&node, "keys-without-ttl", "100%");
+        repeat(&node, 2000, "EXPIRE # 1000");
+        assert_healthy(&node);
     });
 }
 
@@ -40,21 +43,21 @@ fn only_a_declared_cache_is_told_to_evict() {
 fn samples_find_big_hot_and_outgrown_keys() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let lines = ["maxmemory-policy allkeys-lfu", "lfu-log-factor 0", "hash-max-ziplist-entries 32"];
-        let one = server.launch().lines(lines).start();
+        let node = server.launch().lines(lines).start();
         let fields = |count| (0..count).map(|field| format!("f{field} 1")).collect::<Vec<_>>().join(" ");
-        repeat(&one, 50, &format!("HSET h# {}", fields(30)));
-        is_silent(&one);
-        repeat(&one, 20, &format!("HSET h# {}", fields(40)));
-        fires(&one, "outgrown-encoding", "-entries 64`");
-        run(&one, "SETRANGE report 2000000 x");
-        fires(&one, "big-keys", "`report`");
-        repeat(&one, 200, "HGET h7 f1");
-        fires(&one, "hot-keys", "`h7`");
+        repeat(&node, 50, &format!("HSET h# {}", fields(30)));
+        assert_healthy(&node);
+        repeat(&node, 20, &format!("HSET h# {}", fields(40)));
+        assert_fires(&node, "outgrown-encoding", "-entries 64`");
+        run(&node, "SETRANGE report 2000000 x");
+        assert_fires(&node, "big-keys", "`report`");
+        repeat(&node, 200, "HGET h7 f1");
+        assert_fires(&node, "hot-keys", "`h7`");
         let slow = "for i = 1, 2e7 do end";
         for _ in 0..5 {
-            one.command(&["EVAL", slow, "0"]);
+            node.command(&["EVAL", slow, "0"]);
         }
-        fires(&one, "slow-commands", "EVAL");
+        assert_fires(&node, "slow-commands", "EVAL");
     });
 }
 
@@ -62,25 +65,25 @@ fn samples_find_big_hot_and_outgrown_keys() {
 #[ignore = "needs servers: run scripts/test"]
 fn load_shows_churn_and_tracked_keys() {
     let server = Servers::get(Engine::Redis, "8.6");
-    let one = server.launch().start();
+    let node = server.launch().start();
     under_load(
-        || repeat(&one, 5, "INCR visits"),
+        || repeat(&node, 5, "INCR visits"),
         || {
-            fires(&one, "connection-churn", "pool");
-            fires_with(&[&url(&one), "--hot-keys"], "hot-keys", "`visits`");
+            assert_fires(&node, "connection-churn", "pool");
+            assert_fires_with(&[&url(&node), "--hot-keys"], "hot-keys", "`visits`");
         },
     );
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn deleted_keys_leave_gaps() {
+fn deleted_keys_fragment_memory() {
     let server = Servers::get(Engine::Redis, "7.0");
-    let one = server.launch().start();
-    one.command(&["EVAL", "for i = 1, 200000 do redis.call('SETRANGE', i, 1000, 'x') end", "0"]);
-    is_silent(&one);
-    one.command(&["EVAL", "for i = 1, 200000 do if i % 4 > 0 then redis.call('DEL', i) end end", "0"]);
-    fires(&one, "fragmented-memory", "activedefrag");
+    let node = server.launch().start();
+    node.command(&["EVAL", "for i = 1, 200000 do redis.call('SETRANGE', i, 1000, 'x') end", "0"]);
+    assert_healthy(&node);
+    node.command(&["EVAL", "for i = 1, 200000 do if i % 4 > 0 then redis.call('DEL', i) end end", "0"]);
+    assert_fires(&node, "fragmented-memory", "activedefrag");
 }
 
 /// No test can wait for a week, so this changes the uptime in a real answer.
@@ -88,9 +91,9 @@ fn deleted_keys_leave_gaps() {
 #[ignore = "needs servers: run scripts/test"]
 fn memory_is_unused_after_a_week() {
     let server = Servers::get(Engine::Redis, "7.0");
-    let one = server.launch().line("maxmemory 4gb").start();
-    is_silent(&one);
-    let (server, mut last) = reading(&one);
+    let node = server.launch().line("maxmemory 4gb").start();
+    assert_healthy(&node);
+    let (server, mut last) = reading(&node);
     let State::Server(state) = &mut last.state else { panic!("{last:?}") };
     *state.info.get_mut("uptime_in_days").unwrap() = "7".to_owned();
     let nodes = [Node {
@@ -111,8 +114,8 @@ fn memory_is_unused_after_a_week() {
 }
 
 /// Sends a command to memcached for each number, which replaces `#`.
-fn send(one: &Running, times: u32, command: &str) {
-    let mut stream = TcpStream::connect(one.socket()).unwrap();
+fn send(node: &RunningServer, times: u32, command: &str) {
+    let mut stream = TcpStream::connect(node.socket()).unwrap();
     let all: String = (0..times).map(|number| command.replace('#', &number.to_string())).collect();
     stream.write_all((all + "quit\r\n").as_bytes()).unwrap();
     stream.read_to_end(&mut Vec::new()).unwrap();
@@ -122,19 +125,19 @@ fn send(one: &Running, times: u32, command: &str) {
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_wastes_and_evicts() {
     let set = |bytes| format!("set {bytes}-# 0 0 {bytes} noreply\r\n{}\r\n", "x".repeat(bytes));
-    for server in Servers::of(Engine::Memcached) {
-        let one = server.launch().arg("-m16").arg("-f2").arg("-oslab_automove=0").start();
-        send(&one, 3, &set(800));
-        send(&one, 4, "get 800-#\r\n");
-        is_silent(&one);
-        assert_eq!(super::analyze(&[&url(&one)]).1["metrics"]["hitRate"], 75);
-        send(&one, 15_000, &set(800));
-        fires(&one, "wasted-slabs", "`-f 1.15`");
-        fires(&one, "evicted-unread", "`-m 24`");
-        send(&one, 15_000, "delete 800-# noreply\r\n");
+    for server in Servers::by_engine(Engine::Memcached) {
+        let node = server.launch().arg("-m16").arg("-f2").arg("-oslab_automove=0").start();
+        send(&node, 3, &set(800));
+        send(&node, 4, "get 800-#\r\n");
+        assert_healthy(&node);
+        assert_eq!(super::analyze(&[&url(&node)]).1["metrics"]["hitRate"], 75);
+        send(&node, 15_000, &set(800));
+        assert_fires(&node, "wasted-slabs", "`-f 1.15`");
+        assert_fires(&node, "evicted-unread", "`-m 24`");
+        send(&node, 15_000, "delete 800-# noreply\r\n");
         under_load(
-            || send(&one, 1000, &set(2900)),
-            || assert_eq!(fires(&one, "wasted-slabs", "slab_automove"), 0),
+            || send(&node, 1000, &set(2900)),
+            || assert_eq!(assert_fires(&node, "wasted-slabs", "slab_automove"), 0),
         );
     }
 }

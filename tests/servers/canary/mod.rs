@@ -11,11 +11,11 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use self::shims::Shims;
-use crate::support::canary::{Canary, shown};
+use crate::support::canary::{Canary, find_leak};
 use crate::support::files::{render, repo_path, write};
 use crate::support::is_root;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 
 const ADMIN: Canary = Canary(8001);
@@ -36,7 +36,7 @@ impl Host {
     fn new(server: &'static Server) -> Self {
         let root = TempDir::with_prefix("cachewright-watched-").unwrap();
         std::fs::set_permissions(root.path(), PermissionsExt::from_mode(0o755)).unwrap();
-        let host = Host { server, root, ports: Port::reserve_row(2, false), sentinel: Port::reserve() };
+        let host = Host { server, root, ports: Port::reserve_range(2, false), sentinel: Port::reserve() };
         for artifact in render(&host.spec()) {
             write(&host.root.path().join("etc").join(&artifact.path), &artifact.bytes, artifact.mode);
         }
@@ -61,22 +61,28 @@ impl Host {
         )
     }
 
-    fn node(&self, at: usize) -> String {
-        format!("here-{}", self.ports[at].number())
+    fn node(&self, index: usize) -> String {
+        format!("here-{}", self.ports[index].number())
     }
 
-    fn data(&self, at: usize) -> PathBuf {
-        self.root.path().join("data").join(self.node(at))
+    fn data(&self, index: usize) -> PathBuf {
+        self.root.path().join("data").join(self.node(index))
     }
 
-    fn rendered(&self, at: usize) -> PathBuf {
-        self.root.path().join("etc/fleet").join(self.node(at))
+    fn rendered(&self, index: usize) -> PathBuf {
+        self.root.path().join("etc/fleet").join(self.node(index))
     }
 
     /// Starts a node through a script, with its secrets in the environment or in a file.
-    fn start(&self, at: usize, script: &Path, shims: &Shims, environment: &[(&str, String)]) -> Running {
-        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[at].number());
-        let mut launch = self.server.launch().through(script).at(socket);
+    fn start(
+        &self,
+        index: usize,
+        script: &Path,
+        shims: &Shims,
+        environment: &[(&str, String)],
+    ) -> RunningServer {
+        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[index].number());
+        let mut launch = self.server.launch().via_script(script).at(socket);
         launch = launch.env("PATH", &shims.bin().display().to_string());
         for (name, value) in environment {
             launch = launch.env(name, value);
@@ -95,20 +101,20 @@ fn secrets_file() -> String {
 
 /// Checks what other users can see of a process.
 #[track_caller]
-fn look_at(running: &Running) {
+fn assert_no_leak(running: &RunningServer) {
     let process = PathBuf::from(format!("/proc/{}", running.pid()));
     for file in ["cmdline", "environ"] {
         let text = std::fs::read(process.join(file)).unwrap();
         assert!(!text.is_empty(), "{file}");
-        assert_eq!(shown(&text, &ALL), None, "{}: {file}", running.server());
+        assert_eq!(find_leak(&text, &ALL), None, "{}: {file}", running.server());
     }
-    assert_eq!(shown(running.log().as_bytes(), &ALL), None, "{}", running.server());
+    assert_eq!(find_leak(running.log().as_bytes(), &ALL), None, "{}", running.server());
 }
 
 fn newest() -> impl Iterator<Item = &'static Server> {
     [Engine::Redis, Engine::Valkey]
         .into_iter()
-        .filter_map(|engine| Servers::of(engine).max_by_key(|s| s.version))
+        .filter_map(|engine| Servers::by_engine(engine).max_by_key(|s| s.version))
 }
 
 /// Secrets from the environment, from a common file, and from separate files.
@@ -125,13 +131,13 @@ fn servers_sentinels_and_bootstrap() {
         let primary = host.start(0, &host.rendered(0).join("start.sh"), &shims, &secrets());
         write(&host.data(1).join("secrets.env"), secrets_file().as_bytes(), 0o600);
         let replica = host.start(1, &host.rendered(1).join("start.sh"), &shims, &[]);
-        let sentinel = server.launch_sentinel().through(root.join("etc/sentinels-main/here/start.sh"));
+        let sentinel = server.launch_sentinel().via_script(root.join("etc/sentinels-main/here/start.sh"));
         // It cannot remove unknown secrets from the environment: see docs/secrets.md.
         let own = secrets().into_iter().filter(|(name, _)| *name == "SENTINEL");
         let sentinel = own.fold(sentinel, |launch, (name, value)| launch.env(name, &value));
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel.number());
         let sentinel = sentinel.env("PATH", &path).at(socket).start();
-        let started = shims.judge(&[], &["awk", "mv", "sha256sum"]);
+        let started = shims.assert_no_leak(&[], &["awk", "mv", "sha256sum"]);
         let output = Command::new("sh")
             .arg(root.join("etc/fleet/bootstrap.sh"))
             .args(["--user", "admin", "--wait", "40"])
@@ -142,12 +148,12 @@ fn servers_sentinels_and_bootstrap() {
             .unwrap();
         let printed = [output.stdout, output.stderr].concat();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
-        assert_eq!(shown(&printed, &[ADMIN, REPLICA]), None);
+        assert_eq!(find_leak(&printed, &[ADMIN, REPLICA]), None);
         // The client reads its password there, so other programs of that script also have it.
-        let ran = shims.judge(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
+        let ran = shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
         assert!(ran > started);
         println!("{server}: {ran} programs of scripts were looked at");
-        [&primary, &replica, &sentinel].into_iter().for_each(look_at);
+        [&primary, &replica, &sentinel].into_iter().for_each(assert_no_leak);
         // The servers do use these secrets.
         let conf = format!("{}.conf", server.engine.name());
         assert!(REPLICA.is_in(&std::fs::read(host.data(1).join(conf)).unwrap()));
@@ -158,11 +164,11 @@ fn servers_sentinels_and_bootstrap() {
     }
 }
 
-/// Files with secrets are only accessible for their owner, and so is their folder.
+/// Files with secrets are only accessible for their owner, and so is their directory.
 fn everything_is_private(root: &Path) {
     let files = crate::support::files::tree(root);
     for (path, bytes) in files.iter().filter(|(path, _)| !path.starts_with("shims")) {
-        if shown(bytes, &ALL).is_some() {
+        if find_leak(bytes, &ALL).is_some() {
             let mode = std::fs::metadata(root.join(path)).unwrap().mode() & 0o777;
             assert_eq!(mode, 0o600, "{}", path.display());
         }
@@ -197,9 +203,10 @@ fn the_entry_point_of_a_container() {
         let entry_point = repo_path("examples/container/entrypoint.sh");
         let running = host.start(0, &entry_point, &shims, &environment);
         // All programs have the environment of the container until the server starts.
-        let ran = shims.judge(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });
+        let ran =
+            shims.assert_no_leak(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });
         println!("{server}: {ran} programs of the entry point were looked at");
-        look_at(&running);
+        assert_no_leak(&running);
         everything_is_private(root);
     }
 }

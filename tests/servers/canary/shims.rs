@@ -4,7 +4,7 @@
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use crate::support::canary::shown;
+use crate::support::canary::find_leak;
 use crate::support::files::write;
 
 const PROGRAMS: [&str; 30] = [
@@ -45,8 +45,8 @@ pub(crate) struct Shims {
 }
 
 impl Shims {
-    /// Creates them below a folder; `more` are additional programs.
-    pub(crate) fn new(root: &Path, more: &[&Path]) -> Self {
+    /// Creates the shims in a directory; `extra` are additional programs.
+    pub(crate) fn new(root: &Path, extra: &[&Path]) -> Self {
         let shims = Shims { root: root.join("shims") };
         let (bin, real) = (shims.bin(), shims.root.join("real"));
         std::fs::create_dir_all(&real).unwrap();
@@ -64,7 +64,7 @@ impl Shims {
         symlink("/bin/sh", bin.join("sh")).unwrap();
         let known = |name: &&&str| Path::new("/usr/bin").join(name).exists();
         let system = PROGRAMS.iter().filter(known).map(|name| Path::new("/usr/bin").join(name));
-        for program in system.chain(more.iter().map(|path| std::path::absolute(path).unwrap())) {
+        for program in system.chain(extra.iter().map(|path| std::path::absolute(path).unwrap())) {
             let name = program.file_name().unwrap();
             symlink("note", bin.join(name)).unwrap();
             symlink(&program, real.join(name)).unwrap();
@@ -73,7 +73,7 @@ impl Shims {
         shims
     }
 
-    /// The only folder in the PATH.
+    /// The only directory in the PATH.
     pub(crate) fn bin(&self) -> PathBuf {
         self.root.join("bin")
     }
@@ -84,17 +84,17 @@ impl Shims {
 
     /// Checks the log; `given` are variables that may contain a secret. Returns the number of programs that ran.
     #[track_caller]
-    pub(crate) fn judge(&self, given: &[&str], programs: &[&str]) -> usize {
-        let noted = std::fs::read_to_string(self.log()).unwrap();
-        for line in noted.lines() {
+    pub(crate) fn assert_no_leak(&self, given: &[&str], programs: &[&str]) -> usize {
+        let log = std::fs::read_to_string(self.log()).unwrap();
+        for line in log.lines() {
             let variable = line.split_once('=').map(|(name, _)| name);
             if !variable.is_some_and(|name| given.contains(&name)) {
-                assert_eq!(shown(line.as_bytes(), &[]), None, "{line}");
+                assert_eq!(find_leak(line.as_bytes(), &[]), None, "{line}");
             }
         }
         for program in programs {
-            assert!(noted.lines().any(|line| line == format!("ran {program}")), "{program} did not run");
+            assert!(log.lines().any(|line| line == format!("ran {program}")), "{program} did not run");
         }
-        noted.lines().filter(|line| line.starts_with("ran ")).count()
+        log.lines().filter(|line| line.starts_with("ran ")).count()
     }
 }

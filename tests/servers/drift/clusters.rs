@@ -5,10 +5,10 @@ use std::time::Duration;
 use cachewright::change::Action;
 use redis::Value;
 
-use super::observed::{How, declared, differences, drift, render};
+use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_cluster;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
@@ -22,16 +22,16 @@ fn spec(server: &Server, port: u16) -> String {
          port = {port}\n{}\
          [{engine}.all.config]\nrepl-diskless-sync-delay = 0\n\
          repl-ping-replica-period = 1\ncluster-migration-barrier = 9\n",
-        declared(server)
+        version_and_build(server)
     )
 }
 
-fn id(node: &Running) -> String {
+fn id(node: &RunningServer) -> String {
     node.text(&["CLUSTER", "MYID"])
 }
 
 /// The owner of a slot, according to a node.
-fn owner(node: &Running, slot: u16) -> Option<String> {
+fn owner(node: &RunningServer, slot: u16) -> Option<String> {
     let nodes = node.text(&["CLUSTER", "NODES"]);
     let nodes = cachewright::live::cluster_nodes(&nodes).unwrap();
     let serves = |node: &&cachewright::live::ClusterNode| {
@@ -41,16 +41,16 @@ fn owner(node: &Running, slot: u16) -> Option<String> {
 }
 
 /// Marks a slot as moving on both nodes.
-fn begin(from: &Running, to: &Running, slot: u16) {
+fn begin_migration(from: &RunningServer, to: &RunningServer, slot: u16) {
     let slot = slot.to_string();
     to.command(&["CLUSTER", "SETSLOT", &slot, "IMPORTING", &id(from)]);
     from.command(&["CLUSTER", "SETSLOT", &slot, "MIGRATING", &id(to)]);
 }
 
-/// Assigns it to its new owner, which is informed first.
-fn finish(from: &Running, to: &Running, leaders: &[&Running], slot: u16) {
+/// Assigns a slot to its new owner, which is informed first.
+fn finish_migration(from: &RunningServer, to: &RunningServer, primaries: &[&RunningServer], slot: u16) {
     let (slot, owner) = (slot.to_string(), id(to));
-    let others = leaders.iter().copied().filter(|node| id(node) != id(from) && id(node) != owner);
+    let others = primaries.iter().copied().filter(|node| id(node) != id(from) && id(node) != owner);
     for node in [to, from].into_iter().chain(others) {
         assert_eq!(node.command(&["CLUSTER", "SETSLOT", &slot, "NODE", &owner]), Value::Okay);
     }
@@ -58,7 +58,7 @@ fn finish(from: &Running, to: &Running, leaders: &[&Running], slot: u16) {
 
 /// Every connection is up, and every node reports a complete cluster. On a busy machine, both can be wrong for a
 /// moment.
-fn is_sound(fleet: &[Running]) -> bool {
+fn is_healthy(fleet: &[RunningServer]) -> bool {
     fleet.iter().all(|node| {
         let whole = node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == "cluster_state:ok");
         whole && node.info("master_link_status").is_none_or(|state| state == "up")
@@ -67,75 +67,75 @@ fn is_sound(fleet: &[Running]) -> bool {
 
 /// The suggested script fixes every difference.
 fn follow_advice(site: &Site, server: &Server) {
-    for difference in drift(site, &How::default()).into_values().flat_map(Result::unwrap) {
+    for difference in drift(site, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
         let is_advised =
             matches!(&difference.action, Some(Action::ByHand(text)) if text.contains("all/move-slots.sh"));
         assert!(is_advised, "{difference:?}");
     }
-    let (code, said) = site.run_script(server, "all/move-slots.sh", None);
-    assert_eq!(code, Some(0), "{server}: {said}");
-    assert_eq!(differences(site, &How::default()), [""; 0], "{server}: {said}");
+    let (code, reported) = site.run_script(server, "all/move-slots.sh", None);
+    assert_eq!(code, Some(0), "{server}: {reported}");
+    assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}: {reported}");
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn moved_slots_are_drift_but_failovers_are_not() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let ports = Port::reserve_row(2, true);
+        let ports = Port::reserve_range(2, true);
         let site = render(&spec(server, ports[0].number()));
         let deployment = &site.model.deployments[0];
         let mut fleet = start_all(&site, server, deployment);
-        let lonely = differences(&site, &How::default());
-        assert_eq!(lonely.len(), 6, "{server}: {lonely:?}");
-        let (code, said) = site.bootstrap(server, "all", None);
-        assert_eq!(code, Some(0), "{server}: {said}");
+        let before_bootstrap = differences(&site, &DriftOptions::default());
+        assert_eq!(before_bootstrap.len(), 6, "{server}: {before_bootstrap:?}");
+        let (code, reported) = site.bootstrap(server, "all", None);
+        assert_eq!(code, Some(0), "{server}: {reported}");
         wait_for_cluster(&fleet);
-        wait::until("the cluster is sound", || is_sound(&fleet));
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, fresh");
+        wait::until("the cluster is healthy", || is_healthy(&fleet));
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         // A failover within a shard.
         let replica = fleet.iter().find(|node| node.info("role").as_deref() == Some("slave")).unwrap();
-        wait::until("the replica is in step", || replica.info("master_link_status").as_deref() == Some("up"));
+        wait::until("the replica is in sync", || replica.info("master_link_status").as_deref() == Some("up"));
         // 6.0 waits forever for a primary whose stream has not started (`mf_master_offset` of 0).
         wait::until("the stream has started", || {
             replica.info("slave_repl_offset").is_some_and(|offset| offset != "0")
         });
-        let leads = || (replica.info("role").as_deref() == Some("master")).then_some(());
+        let is_primary = || (replica.info("role").as_deref() == Some("master")).then_some(());
         // A manual failover is aborted after five seconds and can then be requested again.
-        let led = (0..5).any(|_| {
+        let promoted = (0..5).any(|_| {
             drop(replica.try_command(&["CLUSTER", "FAILOVER"]));
-            wait::try_until(Duration::from_secs(6), leads).is_some()
+            wait::try_until(Duration::from_secs(6), is_primary).is_some()
         });
-        assert!(led, "{server}: the replica does not lead: {}", replica.log());
+        assert!(promoted, "{server}: the replica does not lead: {}", replica.log());
         let settled = || {
             fleet.iter().all(|node| owner(node, 0) == owner(&fleet[0], 0))
                 && fleet.iter().filter(|node| node.info("role").as_deref() == Some("slave")).count() == 3
         };
         wait::until("all agree", settled);
-        wait::until("the cluster is sound", || is_sound(&fleet));
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, after a failover");
+        wait::until("the cluster is healthy", || is_healthy(&fleet));
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, after a failover");
 
         // A slot while it moves, and after that.
-        let leaders: Vec<&Running> =
+        let primaries: Vec<&RunningServer> =
             fleet.iter().filter(|node| node.info("role").as_deref() == Some("master")).collect();
         let slot = 100_u16;
-        let from = leaders.iter().find(|node| owner(node, slot) == Some(id(node))).unwrap();
-        let to = leaders.iter().find(|node| id(node) != id(from)).unwrap();
-        begin(from, to, slot);
-        let open = differences(&site, &How::default());
+        let from = primaries.iter().find(|node| owner(node, slot) == Some(id(node))).unwrap();
+        let to = primaries.iter().find(|node| id(node) != id(from)).unwrap();
+        begin_migration(from, to, slot);
+        let open = differences(&site, &DriftOptions::default());
         assert_eq!(open.len(), 2, "{server}: {open:?}");
         assert!(open.iter().all(|line| line.contains("changed slots 100: not moving -> moving")), "{open:?}");
         follow_advice(&site, server);
-        begin(from, to, slot);
-        finish(from, to, &leaders, slot);
+        begin_migration(from, to, slot);
+        finish_migration(from, to, &primaries, slot);
         wait::until("all know of the move", || fleet.iter().all(|node| owner(node, slot) == Some(id(to))));
-        let moved = differences(&site, &How::default());
+        let moved = differences(&site, &DriftOptions::default());
         assert_eq!(moved.len(), 1, "{server}: {moved:?}");
         assert!(moved[0].contains("changed slots 100: shard"), "{moved:?}");
         follow_advice(&site, server);
 
         // A shard whose only replica moved to another one.
-        let primary_of = |node: &Running| {
+        let primary_of = |node: &RunningServer| {
             let text = node.text(&["CLUSTER", "NODES"]);
             let own = text.lines().find(|line| line.contains("myself"))?;
             own.split(' ').nth(3).filter(|id| *id != "-").map(str::to_owned)
@@ -145,13 +145,13 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let other = fleet.iter().find(|node| primary_of(node).is_none() && id(node) != own).unwrap();
         let follow = |primary: &str| {
             replica.command(&["CLUSTER", "REPLICATE", primary]);
-            wait::until("the cluster is sound", || is_sound(&fleet));
+            wait::until("the cluster is healthy", || is_healthy(&fleet));
         };
         follow(&id(other));
-        let alone = differences(&site, &How::default());
+        let alone = differences(&site, &DriftOptions::default());
         assert!(alone.len() == 1 && alone[0].contains(": changed cluster: shard "), "{server}: {alone:?}");
         follow(&own);
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, the replica is back");
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, the replica is back");
 
         // A node that is not in the spec.
         let unknown = server
@@ -163,7 +163,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let known = || {
             let all = "cluster_known_nodes:7";
             let knows =
-                |node: &Running| node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == all);
+                |node: &RunningServer| node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == all);
             fleet.iter().all(knows).then_some(())
         };
         // CLUSTER MEET is dropped if there is no response within the node timeout.
@@ -172,18 +172,18 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             wait::try_until(Duration::from_secs(6), known).is_some()
         });
         assert!(met, "{server}: not all know it: {}", fleet[0].text(&["CLUSTER", "NODES"]));
-        let extra = differences(&site, &How::default());
+        let extra = differences(&site, &DriftOptions::default());
         assert_eq!(extra.len(), 1, "{server}: {extra:?}");
         assert!(extra[0].contains("not-in-spec node at 127.0.0.1:"), "{extra:?}");
 
         // A slot that is moving to a node that is down.
-        let place = |is_it: &dyn Fn(&Running) -> bool| fleet.iter().position(is_it).unwrap();
-        let from = place(&|node| owner(node, slot) == Some(id(node)));
-        let to = place(&|node| primary_of(node).is_none() && id(node) != id(&fleet[from]));
-        begin(&fleet[from], &fleet[to], slot);
+        let position = |matches: &dyn Fn(&RunningServer) -> bool| fleet.iter().position(matches).unwrap();
+        let from = position(&|node| owner(node, slot) == Some(id(node)));
+        let to = position(&|node| primary_of(node).is_none() && id(node) != id(&fleet[from]));
+        begin_migration(&fleet[from], &fleet[to], slot);
         fleet.remove(to).stop();
         let wanted = format!("slots 100: not moving -> moving to {}", deployment.nodes[to].id);
-        let open = differences(&site, &How::default());
+        let open = differences(&site, &DriftOptions::default());
         assert!(open.iter().any(|line| line.ends_with(&wanted)), "{server}: {wanted}: {open:?}");
         println!("{server} ({}): a cluster swapped, moved and met", server.catalog_version());
     });

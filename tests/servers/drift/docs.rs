@@ -1,4 +1,4 @@
-//! Checks the commands and rights in docs/drift.md.
+//! Checks the commands and permissions in docs/drift.md.
 
 use cachewright::change::{Class, Standing, Subject};
 use cachewright::live::{ErrorKind, Question};
@@ -58,7 +58,7 @@ fn the_page_lists_every_command_that_is_sent() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn the_rights_on_the_page_are_sufficient_and_necessary() {
+fn the_permissions_on_the_page_are_sufficient_and_necessary() {
     let rules = block("rights").join(" ");
     let rules: Vec<&str> = rules.split_whitespace().collect();
     for server in Servers::redis_and_valkey() {
@@ -75,8 +75,8 @@ fn the_rights_on_the_page_are_sufficient_and_necessary() {
                 continue;
             }
             let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
-            let answer = redis::cmd(words[0]).arg(&words[1..]).query::<redis::Value>(&mut connection);
-            assert!(answer.is_ok(), "{server}: {}: {answer:?}", words.join(" "));
+            let reply = redis::cmd(words[0]).arg(&words[1..]).query::<redis::Value>(&mut connection);
+            assert!(reply.is_ok(), "{server}: {}: {reply:?}", words.join(" "));
         }
         // None of them changes a server.
         for words in [
@@ -85,8 +85,8 @@ fn the_rights_on_the_page_are_sufficient_and_necessary() {
             &["SET", "a", "b"],
             &["CLUSTER", "RESET"],
         ] {
-            let answer = redis::cmd(words[0]).arg(&words[1..]).query::<redis::Value>(&mut connection);
-            let error = answer.unwrap_err();
+            let reply = redis::cmd(words[0]).arg(&words[1..]).query::<redis::Value>(&mut connection);
+            let error = reply.unwrap_err();
             assert_eq!(error.code(), Some("NOPERM"), "{server}: {words:?}: {error}");
         }
     }

@@ -1,13 +1,13 @@
-//! Runs the commands that the program suggests, exactly as printed.
+//! Runs the commands that the binary suggests, exactly as printed.
 
 use std::process::Command;
 
-use crate::support::cli::{combined, program};
+use crate::support::cli::{cachewright, combined};
 use crate::support::servers::Server;
 use crate::support::site::Site;
 use crate::support::tools::tool;
 
-/// The file of a site's spec, with the layer that gives every node a folder.
+/// The file of a site's spec, with the layer that gives every node a directory.
 pub(crate) const SPEC: &str = "on-this-machine.toml";
 
 /// The variables with passwords in the specs of these tests.
@@ -30,7 +30,7 @@ pub(crate) fn after_check(site: &Site, args: &[&str]) -> Vec<String> {
 }
 
 fn report(site: &Site, args: &[&str]) -> String {
-    let mut program = with_passwords(program());
+    let mut program = with_passwords(cachewright());
     program.arg("drift").arg(site.root().join(SPEC)).args(["--format", "json"]).args(args);
     String::from_utf8(program.output().unwrap().stdout).unwrap()
 }
@@ -45,24 +45,24 @@ fn fixes(report: &str, kind: &str) -> Option<Vec<String>> {
     let report: serde_json::Value = serde_json::from_str(report).ok()?;
     let nodes = report["nodes"].as_array()?.iter();
     let differences = nodes.flat_map(|node| node["differences"].as_array().into_iter().flatten());
-    let fixes = differences.map(|one| &one["fix"]).filter(|fix| fix["kind"] == kind);
+    let fixes = differences.map(|change| &change["fix"]).filter(|fix| fix["kind"] == kind);
     fixes.map(|fix| fix["text"].as_str().map(str::to_owned)).collect()
 }
 
 /// Runs printed lines with the client of a server.
 #[track_caller]
 pub(crate) fn run(server: &Server, lines: &str) {
-    let folder = tempfile::tempdir().unwrap();
-    std::os::unix::fs::symlink(tool("busybox"), folder.path().join("nc")).unwrap();
-    let programs = server.program.parent().unwrap().display();
-    let path = format!("{programs}:{}:/usr/bin:/bin", folder.path().display());
+    let dir = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(tool("busybox"), dir.path().join("nc")).unwrap();
+    let programs = server.binary.parent().unwrap().display();
+    let path = format!("{programs}:{}:/usr/bin:/bin", dir.path().display());
     let mut shell = with_passwords(Command::new("sh"));
     let output = shell.arg("-c").arg(lines).env("PATH", path).output().unwrap();
-    let said = combined(&output);
-    assert!(output.status.success(), "{server}: {lines}: {said}");
+    let reported = combined(&output);
+    assert!(output.status.success(), "{server}: {lines}: {reported}");
     assert!(
-        !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| said.contains(word)),
-        "{lines}: {said}"
+        !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| reported.contains(word)),
+        "{lines}: {reported}"
     );
 }
 

@@ -5,9 +5,9 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use cachewright::servers::catalog::memcached::{StatFormat, options};
 
 use super::fixes;
-use super::observed::{How, differences, render};
+use super::fixture::{DriftOptions, differences, render};
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::site::Site;
 use crate::support::wait;
@@ -22,7 +22,7 @@ const SETS: [&str; 6] = [
     "D = \":\"\n",
 ];
 
-pub(crate) fn start(server: &'static Server, config: &str) -> (Site, Running, Port) {
+pub(crate) fn start(server: &'static Server, config: &str) -> (Site, RunningServer, Port) {
     let port = Port::reserve();
     let site = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
@@ -38,17 +38,17 @@ pub(crate) fn start(server: &'static Server, config: &str) -> (Site, Running, Po
     (site, running, port)
 }
 
-pub(crate) fn safe() -> How {
-    How { without_napi_ids: true, ..How::default() }
+pub(crate) fn without_napi_ids() -> DriftOptions {
+    DriftOptions { without_napi_ids: true, ..DriftOptions::default() }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_fresh_memcached_shows_no_drift() {
-    for server in Servers::of(Engine::Memcached) {
+    for server in Servers::by_engine(Engine::Memcached) {
         for config in SETS {
             let (site, _running, _port) = start(server, config);
-            assert_eq!(differences(&site, &safe()), [""; 0], "{server}: {config}");
+            assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {config}");
         }
         println!("{server}: {} sets of options, no drift", SETS.len());
     }
@@ -75,7 +75,7 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
         // Their response has no end marker, so wait for that of a second command.
         ("stats sizes_enable\r\nverbosity 0", "track_sizes", "stats sizes_disable\r\nverbosity 0"),
     ]
-    .map(|(change, option, back)| (change.to_owned(), option, back.to_owned()))
+    .map(|(change, option, revert)| (change.to_owned(), option, revert.to_owned()))
     .into();
     // Commands with a number as the only argument.
     for option in options() {
@@ -95,29 +95,33 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn every_changed_setting_is_reported_alone() {
-    for server in Servers::of(Engine::Memcached) {
+    for server in Servers::by_engine(Engine::Memcached) {
         let (site, running, _port) = start(server, "");
         let (mut tried, mut refused) = (0, Vec::new());
-        for (change, option, back) in changes(server) {
-            let answer = running.memcached(&change).concat();
-            if answer.contains("ERROR") {
-                refused.push(format!("{change} ({answer})"));
+        for (change, option, revert) in changes(server) {
+            let reply = running.memcached(&change).concat();
+            if reply.contains("ERROR") {
+                refused.push(format!("{change} ({reply})"));
                 continue;
             }
             // The crawler stops some time after the command.
-            let differs = || Some(differences(&site, &safe())).filter(|said| !said.is_empty());
-            let said = wait::try_until(wait::LIMIT, differs).unwrap_or_default();
-            assert_eq!(said.len(), 1, "{server}: {change}: {said:?}");
-            assert!(said[0].contains(&format!(" not-in-spec {option}: ")), "{server}: {change}: {said:?}");
+            let differs =
+                || Some(differences(&site, &without_napi_ids())).filter(|reported| !reported.is_empty());
+            let reported = wait::try_until(wait::TIMEOUT, differs).unwrap_or_default();
+            assert_eq!(reported.len(), 1, "{server}: {change}: {reported:?}");
+            assert!(
+                reported[0].contains(&format!(" not-in-spec {option}: ")),
+                "{server}: {change}: {reported:?}"
+            );
             match fixes::suggested(&site, &["--without-napi-ids"]).as_slice() {
                 [line] => fixes::run(server, line),
                 // It would evict items if it used more memory.
                 _ => {
                     assert_eq!(option, "memory-limit", "{server}: nothing is suggested");
-                    running.memcached(&back);
+                    running.memcached(&revert);
                 }
             }
-            assert_eq!(differences(&site, &safe()), [""; 0], "{server}: {back}");
+            assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {revert}");
             tried += 1;
         }
         println!(
@@ -131,18 +135,18 @@ fn every_changed_setting_is_reported_alone() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn declared_settings_can_be_changed() {
-    for server in Servers::of(Engine::Memcached) {
+    for server in Servers::by_engine(Engine::Memcached) {
         let (site, running, _port) = start(server, SETS[2]);
-        for (change, wanted, back) in [
+        for (change, wanted, revert) in [
             ("slabs automove 1", " changed slab_automove: 2 -> 1", "slabs automove 2"),
             ("lru temp_ttl -1", " changed temporary_ttl: 30 -> off", "lru temp_ttl 30"),
             ("lru tune 24 40 0.2 2.0", " changed hot_lru_pct: 25 -> 24", "lru tune 25 40 0.2 2.0"),
         ] {
             running.memcached(change);
-            let said = differences(&site, &safe());
-            assert!(said.len() == 1 && said[0].contains(wanted), "{server}: {change}: {said:?}");
-            running.memcached(back);
-            assert_eq!(differences(&site, &safe()), [""; 0], "{server}: {back}");
+            let reported = differences(&site, &without_napi_ids());
+            assert!(reported.len() == 1 && reported[0].contains(wanted), "{server}: {change}: {reported:?}");
+            running.memcached(revert);
+            assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {revert}");
         }
     }
 }
@@ -151,7 +155,7 @@ fn declared_settings_can_be_changed() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn an_old_memcached_is_not_asked_for_dangerous_settings() {
-    for server in Servers::of(Engine::Memcached) {
+    for server in Servers::by_engine(Engine::Memcached) {
         let (site, running, port) = start(server, "");
         drop(running);
         let mut lines: Vec<String> =
@@ -159,15 +163,24 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
         lines.push(port.number().to_string());
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
         let running = server.launch().only_args(lines).at(socket).start();
-        let said = differences(&site, &How::default());
+        let reported = differences(&site, &DriftOptions::default());
         let old = server.catalog_version() < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
         if old {
-            assert!(said.len() == 1 && said[0].contains("--without-napi-ids"), "{server}: {said:?}");
+            assert!(
+                reported.len() == 1 && reported[0].contains("--without-napi-ids"),
+                "{server}: {reported:?}"
+            );
             running.memcached("cache_memlimit 100");
-            let said = differences(&site, &How::default());
-            assert!(said.len() == 2 && said[1].contains("memory-limit: 64 -> 100"), "{server}: {said:?}");
+            let reported = differences(&site, &DriftOptions::default());
+            assert!(
+                reported.len() == 2 && reported[1].contains("memory-limit: 64 -> 100"),
+                "{server}: {reported:?}"
+            );
         } else {
-            assert!(said.len() == 1 && said[0].contains(" napi-ids: 0 -> 2"), "{server}: {said:?}");
+            assert!(
+                reported.len() == 1 && reported[0].contains(" napi-ids: 0 -> 2"),
+                "{server}: {reported:?}"
+            );
         }
         assert_eq!(running.memcached("version"), [format!("VERSION {}", server.version)]);
     }
@@ -176,18 +189,17 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_memcached_with_logins_is_reported() {
-    for server in Servers::of(Engine::Memcached) {
+    for server in Servers::by_engine(Engine::Memcached) {
         let (site, running, port) = start(server, "");
         drop(running);
         let launch = server.launch();
         launch.write("auth", "user:password\n");
-        let auth = launch.folder().join("auth").display().to_string();
+        let auth = launch.dir().join("auth").display().to_string();
         let mut arguments = ["-vv", "-l", "127.0.0.1", "-U", "0", "-Y"].map(str::to_owned).to_vec();
         arguments.extend([auth, "-p".to_owned(), port.number().to_string()]);
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let _running =
-            launch.only_args(arguments).at(socket).ready_when_it_prints("server listening").start();
-        let said = differences(&site, &safe());
-        assert!(said.len() == 1 && said[0].contains("it requires a login"), "{server}: {said:?}");
+        let _running = launch.only_args(arguments).at(socket).ready_on_log("server listening").start();
+        let reported = differences(&site, &without_napi_ids());
+        assert!(reported.len() == 1 && reported[0].contains("it requires a login"), "{server}: {reported:?}");
     }
 }

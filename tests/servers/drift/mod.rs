@@ -1,19 +1,19 @@
 //! Drift on real servers: a new server has none, every change is reported without anything else, and after reverting
 //! it there is none again.
 
-mod allowed;
 mod cli;
 mod clusters;
-mod copies;
 mod docs;
+mod faulty_nodes;
 mod fixes;
+mod fixture;
+mod host_files;
 mod memcached;
 mod mutate;
-mod neighbours;
-mod observed;
 mod observer;
 mod plans;
 mod replicated;
+mod sent_commands;
 mod sentinels;
 mod settings;
 mod state;

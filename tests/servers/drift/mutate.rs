@@ -1,4 +1,4 @@
-//! Other values for a setting, generated from the facts in the catalogue. The server decides which of them it
+//! Other values for a setting, generated from the facts in the catalog. The server decides which of them it
 //! accepts.
 
 use cachewright::servers::catalog::{Facts, Kind, Numeric, Special};
@@ -19,21 +19,21 @@ const TEXTS: &[(&str, &[&str])] = &[
     ("dbfilename", &["other.rdb"]),
 ];
 
-/// Values to test, except `now`, the most promising first.
-pub(crate) fn candidates(facts: &Facts, now: &str) -> Vec<String> {
-    let mut list = of_kind(facts, now);
-    list.retain(|value| value != now);
+/// Values to test, except `current`, the most promising first.
+pub(crate) fn candidates(facts: &Facts, current: &str) -> Vec<String> {
+    let mut list = values_for_kind(facts, current);
+    list.retain(|value| value != current);
     list
 }
 
-fn of_kind(facts: &Facts, now: &str) -> Vec<String> {
+fn values_for_kind(facts: &Facts, current: &str) -> Vec<String> {
     let texts = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect();
     match facts.kind {
         Kind::Bool => texts(&["yes", "no"]),
         Kind::Enum(words) => words.iter().map(|word| word.word.to_owned()).collect(),
         Kind::Flags(words) => words.iter().map(|word| word.word.to_owned()).collect(),
-        Kind::Integer(numeric) => numbers(numeric, now, &[7, -1, 1, 1000]),
-        Kind::Memory(numeric) => numbers(numeric, now, &[1 << 20, -(1 << 20), 7, -1]),
+        Kind::Integer(numeric) => numbers(numeric, current, &[7, -1, 1, 1000]),
+        Kind::Memory(numeric) => numbers(numeric, current, &[1 << 20, -(1 << 20), 7, -1]),
         Kind::MemoryOrPercent { .. } => texts(&["7%", "8mb", "0"]),
         Kind::Octal(_) | Kind::Special(Special::UncheckedOctal) => texts(&["700", "600"]),
         Kind::Text { .. } => match TEXTS.iter().find(|(name, _)| *name == facts.name) {
@@ -53,9 +53,9 @@ fn of_kind(facts: &Facts, now: &str) -> Vec<String> {
 }
 
 /// Numbers near the current one and near the bounds.
-fn numbers(numeric: Numeric, now: &str, steps: &[i128]) -> Vec<String> {
-    let now: i128 = now.parse().unwrap_or(0);
-    let near = steps.iter().map(|step| now + step);
+fn numbers(numeric: Numeric, current: &str, steps: &[i128]) -> Vec<String> {
+    let current: i128 = current.parse().unwrap_or(0);
+    let near = steps.iter().map(|step| current + step);
     let edges = [numeric.min, numeric.min + 1, numeric.max - 1, numeric.max];
     let fits = |number: &i128| (numeric.min..=numeric.max).contains(number);
     near.chain(edges).filter(fits).map(|number| number.to_string()).collect()

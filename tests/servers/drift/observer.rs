@@ -1,22 +1,22 @@
-//! The observer: its rights are sufficient for drift, and each of them is needed.
+//! The observer: its permissions are sufficient for drift, and each of them is needed.
 
 use cachewright::servers::catalog::sentinel::behaviour;
 use cachewright::servers::text::acl::write_rule;
 
-use super::allowed::{commands, recording};
 use super::fixes;
-use super::observed::{How, declared, differences, render};
+use super::fixture::{DriftOptions, differences, render, version_and_build};
+use super::sent_commands::{commands, recording_proxy};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
 
 const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
 
-/// The rights of the observer, each as a rule.
-fn rights(users: &[cachewright::model::User]) -> Vec<String> {
+/// The permissions of the observer, each as a rule.
+fn permissions(users: &[cachewright::model::User]) -> Vec<String> {
     let observer = users.iter().find(|user| user.name.value == "cachewright").unwrap();
     let rules = observer.rules.iter().filter_map(|rule| write_rule(&rule.value).ok());
     let rules = rules.map(|rule| String::from_utf8_lossy(&rule).into_owned());
@@ -24,35 +24,35 @@ fn rights(users: &[cachewright::model::User]) -> Vec<String> {
 }
 
 /// Removes and restores every right; without it, something cannot be read.
-fn each_is_needed(site: &Site, running: &Running, node: &str, rights: &[String]) {
+fn assert_each_is_required(site: &Site, running: &RunningServer, node: &str, permissions: &[String]) {
     let server = running.server();
-    let all: Vec<&str> = rights.iter().map(String::as_str).collect();
+    let all: Vec<&str> = permissions.iter().map(String::as_str).collect();
     let set = |rules: &[&str]| {
         let mut command = vec!["ACL", "SETUSER", "cachewright", "-@all"];
         command.extend(rules);
         running.command(&command);
     };
-    for right in &all {
-        let others: Vec<&str> = all.iter().filter(|other| *other != right).copied().collect();
+    for permission in &all {
+        let others: Vec<&str> = all.iter().filter(|other| *other != permission).copied().collect();
         set(&others);
-        let said = differences(site, &How::default());
+        let reported = differences(site, &DriftOptions::default());
         let unread = |line: &String| {
             line.starts_with(node)
                 && (line.contains(": unreadable ") || line.contains("the user lacks a permission"))
         };
-        assert!(said.iter().any(unread), "{server}: without {right}: {said:?}");
+        assert!(reported.iter().any(unread), "{server}: without {permission}: {reported:?}");
     }
     set(&all);
-    assert_eq!(differences(site, &How::default()), [""; 0], "{server}");
+    assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}");
 }
 
-fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, Running, Port) {
+fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, RunningServer, Port) {
     let port = Port::reserve();
     let site = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [{engine}.one]\nhosts = [\"a\"]\nport = {}\n{}{OBSERVER}{rest}",
         port.number(),
-        declared(server)
+        version_and_build(server)
     ));
     let deployment = &site.model.deployments[0];
     let launch = site.launch(server, deployment, &deployment.nodes[0]);
@@ -68,14 +68,14 @@ fn the_observer_can_compare_a_server() {
         let rest =
             format!("topology = \"standalone\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n");
         let (site, running, _port) = start(server, engine, &rest);
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
-        // Run suggested commands as a user with enough rights.
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
+        // Run suggested commands as a user with enough permissions.
         running.command(&["CONFIG", "SET", "hz", "20"]);
         fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
-        let rights = rights(&site.model.deployments[0].users);
-        each_is_needed(&site, &running, "one/a", &rights);
-        println!("{server}: {} rights, each needed", rights.len());
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
+        let permissions = permissions(&site.model.deployments[0].users);
+        assert_each_is_required(&site, &running, "one/a", &permissions);
+        println!("{server}: {} rights, each needed", permissions.len());
     }
 }
 
@@ -84,7 +84,7 @@ fn the_observer_can_compare_a_server() {
 fn an_open_server_stays_open_with_an_observer() {
     for server in Servers::redis_and_valkey() {
         let (site, running, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
         let open = redis::Client::open(format!("redis://{}/", running.socket())).unwrap();
         redis::cmd("SET").arg("k").arg("v").query::<()>(&mut open.get_connection().unwrap()).unwrap();
     }
@@ -94,28 +94,28 @@ fn an_open_server_stays_open_with_an_observer() {
 #[ignore = "needs servers: run scripts/test"]
 fn the_observer_can_compare_a_cluster() {
     for server in Servers::redis_and_valkey() {
-        let row = Port::reserve_row(3, true);
+        let row = Port::reserve_range(3, true);
         let engine = server.engine.name();
         let site = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.one]\nhosts = [\"a\", \"a\", \"a\"]\nport = {}\ntopology = \"cluster\"\nshards = 3\n{}{OBSERVER}\
              survives = \"nothing\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
             row[0].number(),
-            declared(server)
+            version_and_build(server)
         ));
         let deployment = &site.model.deployments[0];
         let start = |node| {
             let launch = site.launch(server, deployment, node);
             launch.login(None, "secret-of-env:P").start()
         };
-        let nodes: Vec<Running> = deployment.nodes.iter().map(start).collect();
-        let (code, said) = site.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
-        assert_eq!(code, Some(0), "{server}: {said}");
-        wait::until("nothing differs", || differences(&site, &How::default()).is_empty());
+        let nodes: Vec<RunningServer> = deployment.nodes.iter().map(start).collect();
+        let (code, reported) = site.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
+        assert_eq!(code, Some(0), "{server}: {reported}");
+        wait::until("nothing differs", || differences(&site, &DriftOptions::default()).is_empty());
         let name = format!("one/{}", deployment.nodes[0].id);
-        let rights = rights(&deployment.users);
-        each_is_needed(&site, &nodes[0], &name, &rights);
-        println!("{server}: {} rights in a cluster, each needed", rights.len());
+        let permissions = permissions(&deployment.users);
+        assert_each_is_required(&site, &nodes[0], &name, &permissions);
+        println!("{server}: {} rights in a cluster, each needed", permissions.len());
     }
 }
 
@@ -126,14 +126,14 @@ fn the_observer_can_compare_sentinels() {
         behaviour(server.catalog_engine(), server.catalog_version()).is_some_and(|behaviour| behaviour.users)
     };
     for server in Servers::redis_and_valkey().filter(with_users) {
-        let (one, row) = (Port::reserve_row(2, false), Port::reserve());
+        let (one, row) = (Port::reserve_range(2, false), Port::reserve());
         let engine = server.engine.name();
-        let built = declared(server);
+        let version_keys = version_and_build(server);
         let site = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-             [sentinels.main]\nengine = \"{engine}\"\n{built}hosts = [\"a\"]\nport = {}\n{OBSERVER}\
+             [sentinels.main]\nengine = \"{engine}\"\n{version_keys}hosts = [\"a\"]\nport = {}\n{OBSERVER}\
              [sentinels.main.config]\nrequirepass = {{ env = \"WATCH\" }}\n\
-             [{engine}.one]\n{built}topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"a\"]\n\
+             [{engine}.one]\n{version_keys}topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"a\"]\n\
              port = {}\nsurvives = \"nothing\"\n{OBSERVER}\
              [{engine}.one.sentinel]\nset = \"main\"\nquorum = 1\n\
              [{engine}.one.config]\nrepl-diskless-sync-delay = 0\n",
@@ -142,20 +142,25 @@ fn the_observer_can_compare_sentinels() {
         ));
         let deployment = &site.model.deployments[0];
         let running = start_all(&site, server, deployment);
-        let (code, said) = site.bootstrap(server, "one", None);
-        assert_eq!(code, Some(0), "{server}: {said}");
+        let (code, reported) = site.bootstrap(server, "one", None);
+        assert_eq!(code, Some(0), "{server}: {reported}");
         running[1..].iter().for_each(wait_for_replica);
         let set = &site.model.sentinels[0];
         let launch = site.launch_sentinel(server, set, &set.nodes[0]);
         let sentinel = launch.login(None, "secret-of-env:WATCH").start();
         wait_for_sentinel(&sentinel, "one", 1, 0);
-        wait::until("nothing differs", || differences(&site, &How::default()).is_empty());
+        wait::until("nothing differs", || differences(&site, &DriftOptions::default()).is_empty());
         sentinel.command(&["SENTINEL", "SET", "one", "parallel-syncs", "3"]);
         fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}");
-        let rights = rights(&set.users);
-        each_is_needed(&site, &sentinel, &format!("sentinels-main/{}", set.nodes[0].id), &rights);
-        println!("{server}: {} rights at a sentinel, each needed", rights.len());
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
+        let permissions = permissions(&set.users);
+        assert_each_is_required(
+            &site,
+            &sentinel,
+            &format!("sentinels-main/{}", set.nodes[0].id),
+            &permissions,
+        );
+        println!("{server}: {} rights at a sentinel, each needed", permissions.len());
         // Without a password, nothing works.
         let plain = redis::Client::open(format!("redis://127.0.0.1:{}/", row.number())).unwrap();
         let refused = plain.get_connection().and_then(|mut one| redis::cmd("INFO").query::<String>(&mut one));
@@ -175,15 +180,18 @@ fn a_rejected_observer_is_not_replaced_by_the_admin() {
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {number}\n{}{OBSERVER}\
              [{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
-            declared(server)
+            version_and_build(server)
         ));
         let login = "secret-of-env:P";
         let launch = server.launch().port(port).line(format!("requirepass {login}")).login(None, login);
         let _running = launch.start();
-        let (near, recorded) = recording(number);
-        let via = [(format!("127.0.0.1:{number}"), format!("127.0.0.1:{near}").parse().unwrap())];
-        let said = differences(&site, &How { via: via.into(), ..How::default() });
-        assert!(said.len() == 1 && said[0].contains("it refuses the login: WRONGPASS"), "{server}: {said:?}");
+        let (proxy_port, recorded) = recording_proxy(number);
+        let via = [(format!("127.0.0.1:{number}"), format!("127.0.0.1:{proxy_port}").parse().unwrap())];
+        let reported = differences(&site, &DriftOptions { via: via.into(), ..DriftOptions::default() });
+        assert!(
+            reported.len() == 1 && reported[0].contains("it refuses the login: WRONGPASS"),
+            "{server}: {reported:?}"
+        );
         let commands = commands(&recorded.lock().unwrap());
         let logins: Vec<&Vec<String>> = commands.iter().filter(|words| words[0] == "AUTH").collect();
         assert_eq!(logins, [&["AUTH", "cachewright", "secret-of-env:OBSERVER"]], "{server}");

@@ -12,14 +12,14 @@ use cachewright::render::{Artifact, RenderOptions, emit};
 use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
 use cachewright::servers::value::observed;
 
+use super::fixture::{DriftOptions, differences, render, standalone};
 use super::mutate::candidates;
-use super::observed::{How, differences, render, standalone};
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 
-/// Settings that send signals, the port that these tests use, and the data folder, whose files must move first.
-const LEFT_OUT: [&str; 3] = ["dir", "port", "watchdog-period"];
+/// Settings that send signals, the port that these tests use, and the data directory, whose files must move first.
+const EXCLUDED: [&str; 3] = ["dir", "port", "watchdog-period"];
 
 /// Settings that need a certificate, or a build without a package.
 const UNAVAILABLE: [&str; 6] =
@@ -32,7 +32,7 @@ struct Spec {
 }
 
 impl Spec {
-    fn of(model: Model) -> Self {
+    fn new(model: Model) -> Self {
         let model = Checked::new(model, &Diagnostics::default()).unwrap();
         let files = emit(&model, &RenderOptions::default()).unwrap();
         Spec { model, files }
@@ -46,7 +46,7 @@ impl Spec {
             deployment.nodes[0].own.remove(&setting.name);
             Arc::make_mut(&mut deployment.shared).set(setting.clone());
         }
-        Spec::of(model)
+        Spec::new(model)
     }
 
     /// The changes on the server, without files.
@@ -61,7 +61,7 @@ impl Spec {
 }
 
 /// Runs the commands of a change, if it is a live one.
-fn run(running: &Running, change: &Change) -> Option<Result<(), String>> {
+fn run(running: &RunningServer, change: &Change) -> Option<Result<(), String>> {
     let commands = match &change.action {
         Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) if !commands.is_empty() => {
             commands
@@ -83,7 +83,7 @@ fn diffs_are_correct() {
             render(&standalone(server, port.number(), "config = { maxmemory = \"1gb\", maxclients = 500 }"));
         let node = &site.model.deployments[0].nodes[0];
         let running = site.launch(server, &site.model.deployments[0], node).start();
-        let old = Spec::of((*site.model).clone());
+        let old = Spec::new((*site.model).clone());
         let engine = old.model.deployments[0].target.engine;
         let (mut live, mut restarts, mut wrong) = (Vec::new(), 0, Vec::new());
         for directive in directives(engine) {
@@ -91,7 +91,7 @@ fn diffs_are_correct() {
                 None => {}
                 Some(Ok(Some(setting))) => live.push(setting),
                 Some(Ok(None)) => restarts += 1,
-                Some(Err(why)) => wrong.push(why),
+                Some(Err(reason)) => wrong.push(reason),
             }
         }
         println!("{server}: {} settings change live, {restarts} take a restart", live.len());
@@ -102,12 +102,12 @@ fn diffs_are_correct() {
         live.retain(|setting| setting.name != "min-replicas-to-write");
         let new = old.with(&live);
         for change in old.changes(&new) {
-            if let Some(Err(why)) = run(&running, &change) {
-                panic!("{server}, all at once: {why}");
+            if let Some(Err(reason)) = run(&running, &change) {
+                panic!("{server}, all at once: {reason}");
             }
         }
         site.model = Checked::new((*new.model).clone(), &Diagnostics::default()).unwrap();
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, all at once");
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, all at once");
         let changed = running.config_get_all();
         drop(running);
         let file = format!("{}.conf", engine.name());
@@ -124,14 +124,14 @@ fn diffs_are_correct() {
 /// here are skipped.
 fn try_one(
     server: &Server,
-    running: &Running,
+    running: &RunningServer,
     old: &Spec,
     directive: &'static Directive,
 ) -> Option<Result<Option<Setting>, String>> {
     let version = server.catalog_version();
     let facts = directive.at(version)?;
     let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
-    if !shown || directive.owner == Owner::Server || directive.secret || LEFT_OUT.contains(&directive.name) {
+    if !shown || directive.owner == Owner::Server || directive.secret || EXCLUDED.contains(&directive.name) {
         return None;
     }
     let rows: Vec<String> = redis::from_redis_value(running.command(&["CONFIG", "GET", facts.name])).unwrap();
@@ -163,7 +163,7 @@ fn try_one(
                 return Some(Ok(Some(setting)));
             }
             // Another value may work: the valid range of this one depends on the machine.
-            Some(Err(why)) => refused = Some(why),
+            Some(Err(reason)) => refused = Some(reason),
             None if set(&candidate).is_err() => return Some(Ok(None)),
             None => {
                 let _ = set(&before);

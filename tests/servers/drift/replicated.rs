@@ -2,10 +2,10 @@
 
 use cachewright::change::{Action, Class};
 
-use super::observed::{How, declared, differences, drift, render};
+use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
@@ -18,24 +18,30 @@ fn spec(server: &Server, port: u16) -> String {
          [{engine}.set]\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
          port = {port}\n{}\
          [{engine}.set.config]\nrepl-diskless-sync-delay = 0\n",
-        declared(server)
+        version_and_build(server)
     )
 }
 
 /// The differences that count as drift, one per line.
-fn counted(site: &Site) -> Vec<String> {
+fn counted_drift(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
-    for (node, outcome) in drift(site, &How::default()) {
+    for (node, outcome) in drift(site, &DriftOptions::default()) {
         let list = outcome.unwrap_or_else(|error| panic!("{node}: {error}"));
-        let counted = list.iter().filter(|one| one.class != Class::Moved);
-        lines.extend(counted.map(|one| {
-            format!("{node}: {} {}: {} -> {}", one.class.name(), one.subject, one.wanted, one.live)
+        let counted = list.iter().filter(|change| change.class != Class::Moved);
+        lines.extend(counted.map(|change| {
+            format!(
+                "{node}: {} {}: {} -> {}",
+                change.class.name(),
+                change.subject,
+                change.wanted,
+                change.live
+            )
         }));
     }
     lines
 }
 
-fn follow(replica: &Running, primary: &Running) {
+fn replicate_from(replica: &RunningServer, primary: &RunningServer) {
     let (host, port) = (primary.socket().ip().to_string(), primary.port().to_string());
     replica.command(&["REPLICAOF", &host, &port]);
     wait_for_replica(replica);
@@ -45,41 +51,45 @@ fn follow(replica: &Running, primary: &Running) {
 #[ignore = "needs servers: run scripts/test"]
 fn failovers_are_not_drift_but_lost_replicas_are() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let port = Port::reserve_row(3, false);
+        let port = Port::reserve_range(3, false);
         let site = render(&spec(server, port[0].number()));
         let mut fleet = start_all(&site, server, &site.model.deployments[0]);
-        let (code, said) = site.bootstrap(server, "set", None);
-        assert_eq!(code, Some(0), "{server}: {said}");
+        let (code, reported) = site.bootstrap(server, "set", None);
+        assert_eq!(code, Some(0), "{server}: {reported}");
         fleet[1..].iter().for_each(wait_for_replica);
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, fresh");
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         // After a manual failover, b is the primary.
         fleet[1].command(&["REPLICAOF", "NO", "ONE"]);
-        follow(&fleet[0], &fleet[1]);
-        follow(&fleet[2], &fleet[1]);
-        assert_eq!(counted(&site), [""; 0], "{server}, moved");
-        let moved = differences(&site, &How::default());
+        replicate_from(&fleet[0], &fleet[1]);
+        replicate_from(&fleet[2], &fleet[1]);
+        assert_eq!(counted_drift(&site), [""; 0], "{server}, moved");
+        let moved = differences(&site, &DriftOptions::default());
         assert_eq!(moved.len(), 2, "{server}: {moved:?}");
         assert!(moved[0].contains("set/a: moved role: primary -> replica of 127.0.0.3"), "{moved:?}");
         assert!(moved[1].contains("set/b: moved role: replica of 127.0.0.2"), "{moved:?}");
 
         // Two primaries.
         fleet[2].command(&["REPLICAOF", "NO", "ONE"]);
-        let said = counted(&site);
-        assert_eq!(said.len(), 1, "{server}: {said:?}");
+        let reported = counted_drift(&site);
+        assert_eq!(reported.len(), 1, "{server}: {reported:?}");
         assert!(
-            said[0].contains("set/c: changed role: replica of 127.0.0.3") && said[0].ends_with("-> primary"),
-            "{said:?}"
+            reported[0].contains("set/c: changed role: replica of 127.0.0.3")
+                && reported[0].ends_with("-> primary"),
+            "{reported:?}"
         );
 
         // A replica of a replica.
-        follow(&fleet[2], &fleet[0]);
-        let said = counted(&site);
-        assert!(said.len() == 1 && said[0].contains("set/c: changed role: replica of 127.0.0.3"), "{said:?}");
+        replicate_from(&fleet[2], &fleet[0]);
+        let reported = counted_drift(&site);
+        assert!(
+            reported.len() == 1 && reported[0].contains("set/c: changed role: replica of 127.0.0.3"),
+            "{reported:?}"
+        );
 
         // A broken connection.
-        follow(&fleet[2], &fleet[1]);
-        assert_eq!(counted(&site), [""; 0], "{server}, back");
+        replicate_from(&fleet[2], &fleet[1]);
+        assert_eq!(counted_drift(&site), [""; 0], "{server}, back");
         fleet[2].command(&["CONFIG", "SET", "masteruser", "missing"]);
         fleet[2].command(&["CONFIG", "SET", "masterauth", "nothing"]);
         fleet[1].command(&["CLIENT", "KILL", "TYPE", "slave"]);
@@ -87,15 +97,15 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
             fleet[2].info("master_link_status").as_deref() == Some("down")
         });
         wait_for_replica(&fleet[0]);
-        let said = counted(&site);
-        assert_eq!(said.len(), 3, "{server}: {said:?}");
+        let reported = counted_drift(&site);
+        assert_eq!(reported.len(), 3, "{server}: {reported:?}");
         assert!(
-            said[0].starts_with("set/c: changed role: replica of 127.0.0.3")
-                && said[0].ends_with("link down"),
-            "{said:?}"
+            reported[0].starts_with("set/c: changed role: replica of 127.0.0.3")
+                && reported[0].ends_with("link down"),
+            "{reported:?}"
         );
-        assert!(said[1].contains("auth: (none) -> (secret)"), "{said:?}");
-        let link = drift(&site, &How::default()).remove("set/c").unwrap().unwrap().remove(0);
+        assert!(reported[1].contains("auth: (none) -> (secret)"), "{reported:?}");
+        let link = drift(&site, &DriftOptions::default()).remove("set/c").unwrap().unwrap().remove(0);
         let cause = matches!(&link.action, Some(Action::ByHand(text)) if text.contains("auth` on c and `"));
         assert!(cause, "{link:?}");
 
@@ -103,19 +113,19 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         fleet[2].command(&["CONFIG", "SET", "masterauth", ""]);
         fleet[2].command(&["CONFIG", "SET", "masteruser", ""]);
         fleet.remove(1).stop();
-        let lost = drift(&site, &How::default());
-        assert!(lost["set/b"].as_ref().is_err_and(|why| why.contains("no connection")), "{lost:?}");
+        let lost = drift(&site, &DriftOptions::default());
+        assert!(lost["set/b"].as_ref().is_err_and(|reason| reason.contains("no connection")), "{lost:?}");
         let others = ["set/a", "set/c"]
-            .map(|node| lost[node].as_ref().unwrap().iter().filter(|one| one.class.is_drift()).count());
+            .map(|node| lost[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift()).count());
         assert_eq!(others, [0, 0], "{server}: {lost:?}");
 
         // A primary without replicas may have been restarted empty. The replica of the missing primary has the data,
         // so it must not be changed.
         fleet[0].command(&["REPLICAOF", "NO", "ONE"]);
-        let lost = drift(&site, &How::default());
+        let lost = drift(&site, &DriftOptions::default());
         let roles = ["set/a", "set/c"].map(|node| {
-            let counted = lost[node].as_ref().unwrap().iter().filter(|one| one.class.is_drift());
-            counted.map(|one| one.wanted.to_string()).collect::<Vec<_>>()
+            let counted = lost[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift());
+            counted.map(|change| change.wanted.to_string()).collect::<Vec<_>>()
         });
         assert!(
             roles[0].len() == 1 && roles[0][0].starts_with("replica of 127.0.0.3"),

@@ -3,10 +3,10 @@
 use cachewright::servers::catalog::sentinel::{Scope, directives};
 
 use super::fixes;
-use super::observed::{How, declared, differences, render};
+use super::fixture::{DriftOptions, differences, render, version_and_build};
 use crate::support::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::wait;
@@ -16,9 +16,9 @@ pub(crate) const NAME: &str = "mymaster";
 
 pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
     let engine = server.engine.name();
-    let built = declared(server);
+    let version_keys = version_and_build(server);
     // Their login for each other is known from 6.2 on.
-    let asks = if server.catalog_version()
+    let passwords = if server.catalog_version()
         >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first
     {
         "requirepass = { env = \"WATCH\" }\nsentinel-pass = { env = \"WATCH\" }\n"
@@ -27,10 +27,10 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
     };
     format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-         [sentinels.main]\nengine = \"{engine}\"\n{built}hosts = [\"a\", \"a\", \"a\"]\nport = {}\n\
+         [sentinels.main]\nengine = \"{engine}\"\n{version_keys}hosts = [\"a\", \"a\", \"a\"]\nport = {}\n\
          auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL\" }} }}\n\
-         [sentinels.main.config]\ndeny-scripts-reconfig = false\n{asks}\
-         [{engine}.one]\n{built}topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"a\", \"a\"]\n\
+         [sentinels.main.config]\ndeny-scripts-reconfig = false\n{passwords}\
+         [{engine}.one]\n{version_keys}topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"a\", \"a\"]\n\
          port = {}\nsurvives = \"nothing\"\n\
          replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}\n\
          [{engine}.one.sentinel]\nset = \"main\"\nquorum = 2\nmaster-name = \"{NAME}\"\n\
@@ -46,21 +46,21 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
 }
 
 /// Servers and their sentinels, all running and in sync.
-struct Stage {
+struct Fixture {
     site: Site,
-    servers: Vec<Running>,
-    sentinels: Vec<Running>,
-    how: How,
+    servers: Vec<RunningServer>,
+    sentinels: Vec<RunningServer>,
+    options: DriftOptions,
     _ports: Vec<Port>,
 }
 
-fn start(server: &'static Server, ports: Vec<Port>) -> Stage {
+fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
     let site = render(&spec(server, (ports[0].number(), ports[3].number())));
     let deployment = &site.model.deployments[0];
     let servers = start_all(&site, server, deployment);
     let password = "secret-of-env:ADMIN";
-    let (code, said) = site.bootstrap(server, "one", Some((ADMIN, password)));
-    assert_eq!(code, Some(0), "{server}: {said}");
+    let (code, reported) = site.bootstrap(server, "one", Some((ADMIN, password)));
+    assert_eq!(code, Some(0), "{server}: {reported}");
     servers[1..].iter().for_each(wait_for_replica);
     let set = &site.model.sentinels[0];
     let sentinels = set.nodes.iter().map(|node| {
@@ -70,14 +70,17 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Stage {
             None => launch.start(),
         }
     });
-    let sentinels: Vec<Running> = sentinels.collect();
-    let how = How { login: Some((Some(ADMIN.to_owned()), password.to_owned())), ..How::default() };
-    let stage = Stage { site, servers, sentinels, how, _ports: ports };
-    stage.wait_until_known();
-    stage
+    let sentinels: Vec<RunningServer> = sentinels.collect();
+    let options = DriftOptions {
+        login: Some((Some(ADMIN.to_owned()), password.to_owned())),
+        ..DriftOptions::default()
+    };
+    let fixture = Fixture { site, servers, sentinels, options, _ports: ports };
+    fixture.wait_until_known();
+    fixture
 }
 
-impl Stage {
+impl Fixture {
     fn wait_until_known(&self) {
         for sentinel in &self.sentinels {
             wait_for_sentinel(sentinel, NAME, 2, 2);
@@ -85,7 +88,7 @@ impl Stage {
     }
 
     fn differences(&self) -> Vec<String> {
-        differences(&self.site, &self.how)
+        differences(&self.site, &self.options)
     }
 
     /// Runs all suggested commands.
@@ -97,11 +100,12 @@ impl Stage {
 
     /// The reported differences, after temporary ones have disappeared.
     #[track_caller]
-    fn settles(&self, expected: &[&str]) {
-        let fits = |said: &[String]| {
-            said.len() == expected.len() && said.iter().zip(expected).all(|(said, part)| said.contains(part))
+    fn wait_for_differences(&self, expected: &[&str]) {
+        let fits = |reported: &[String]| {
+            reported.len() == expected.len()
+                && reported.iter().zip(expected).all(|(reported, part)| reported.contains(part))
         };
-        let settled = wait::try_until(wait::LIMIT * 2, || fits(&self.differences()).then_some(()));
+        let settled = wait::try_until(wait::TIMEOUT * 2, || fits(&self.differences()).then_some(()));
         assert!(
             settled.is_some(),
             "{}: wanted {expected:?}, found {:#?}",
@@ -116,26 +120,26 @@ impl Stage {
 fn sentinels_are_compared() {
     std::thread::scope(|scope| {
         for server in Servers::redis_and_valkey() {
-            let ports = [Port::reserve_row(3, false), Port::reserve_row(3, false)].into_iter().flatten();
+            let ports = [Port::reserve_range(3, false), Port::reserve_range(3, false)].into_iter().flatten();
             let ports: Vec<Port> = ports.collect();
             scope.spawn(move || {
-                let stage = start(server, ports);
-                stage.settles(&[]);
-                let tried = options(&stage, server) + globals(&stage);
+                let fixture = start(server, ports);
+                fixture.wait_for_differences(&[]);
+                let tried = change_primary_options(&fixture, server) + change_global_settings(&fixture);
                 println!("{server}: {tried} changes on one sentinel, each reported alone");
-                watches(&stage);
-                fails_over(&stage);
+                change_monitored_primaries(&fixture);
+                fails_over(&fixture);
             });
         }
     });
 }
 
 /// Changes every visible option of a watched primary on one sentinel.
-fn options(stage: &Stage, server: &Server) -> usize {
-    let sentinel = &stage.sentinels[1];
-    let node = format!("sentinels-main/{}", stage.site.model.sentinels[0].nodes[1].id);
+fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
+    let sentinel = &fixture.sentinels[1];
+    let node = format!("sentinels-main/{}", fixture.site.model.sentinels[0].nodes[1].id);
     let mut tried = 0;
-    for directive in directives(stage.site.model.deployments[0].target.engine) {
+    for directive in directives(fixture.site.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
         let (true, Some(option), Scope::Primary) = (facts.shown, facts.sentinel_set, directive.scope) else {
             continue;
@@ -148,21 +152,21 @@ fn options(stage: &Stage, server: &Server) -> usize {
             _ => "3",
         };
         sentinel.command(&["SENTINEL", "SET", NAME, option, value]);
-        let said = stage.differences();
-        assert_eq!(said.len(), 1, "{server}: {option}: {said:?}");
-        assert!(said[0].starts_with(&node), "{server}: {said:?}");
-        assert!(said[0].contains(&format!(" watch {NAME} {option}: ")), "{server}: {said:?}");
-        stage.fix();
+        let reported = fixture.differences();
+        assert_eq!(reported.len(), 1, "{server}: {option}: {reported:?}");
+        assert!(reported[0].starts_with(&node), "{server}: {reported:?}");
+        assert!(reported[0].contains(&format!(" watch {NAME} {option}: ")), "{server}: {reported:?}");
+        fixture.fix();
         assert_eq!(sentinel_field(sentinel, NAME, option).unwrap_or_default(), before, "{server}: {option}");
-        assert_eq!(stage.differences(), [""; 0], "{server}: {option}, and back");
+        assert_eq!(fixture.differences(), [""; 0], "{server}: {option}, and back");
         tried += 1;
     }
     tried
 }
 
 /// Every visible setting of the whole sentinel.
-fn globals(stage: &Stage) -> usize {
-    let sentinel = &stage.sentinels[2];
+fn change_global_settings(fixture: &Fixture) -> usize {
+    let sentinel = &fixture.sentinels[2];
     let server = sentinel.server();
     let rows: Vec<(String, String)> =
         match sentinel.try_command(&["SENTINEL", "CONFIG", "GET", "*"]).map(redis::from_redis_value) {
@@ -181,65 +185,68 @@ fn globals(stage: &Stage) -> usize {
             _ => "other",
         };
         sentinel.command(&["SENTINEL", "CONFIG", "SET", name, value]);
-        let said = stage.differences();
+        let reported = fixture.differences();
         // The announced address reaches the others within seconds.
-        let own: Vec<&String> = said.iter().filter(|line| !line.contains(" watch ")).collect();
-        assert_eq!(own.len(), 1, "{server}: {name}: {said:?}");
-        assert!(own[0].contains(&format!(" {name}: ")), "{server}: {said:?}");
-        assert!(!said.concat().contains("not-to-be-shown"), "{server}: {said:?}");
+        let own: Vec<&String> = reported.iter().filter(|line| !line.contains(" watch ")).collect();
+        assert_eq!(own.len(), 1, "{server}: {name}: {reported:?}");
+        assert!(own[0].contains(&format!(" {name}: ")), "{server}: {reported:?}");
+        assert!(!reported.concat().contains("not-to-be-shown"), "{server}: {reported:?}");
         sentinel.command(&["SENTINEL", "CONFIG", "SET", name, before]);
         let own: Vec<String> =
-            stage.differences().into_iter().filter(|line| !line.contains(" watch ")).collect();
+            fixture.differences().into_iter().filter(|line| !line.contains(" watch ")).collect();
         assert_eq!(own, [""; 0], "{server}: {name}, and back");
     }
-    stage.settles(&[]);
+    fixture.wait_for_differences(&[]);
     rows.len()
 }
 
 /// A primary that should not be watched, and a missing one.
-fn watches(stage: &Stage) {
-    let sentinel = &stage.sentinels[0];
-    let port = stage.servers[0].port().to_string();
+fn change_monitored_primaries(fixture: &Fixture) {
+    let sentinel = &fixture.sentinels[0];
+    let port = fixture.servers[0].port().to_string();
     sentinel.command(&["SENTINEL", "MONITOR", "more", "127.0.0.1", &port, "1"]);
-    let said = stage.differences();
-    assert!(said.len() == 1 && said[0].contains("not-in-spec watch more: (none) -> 127.0.0.1"), "{said:?}");
+    let reported = fixture.differences();
+    assert!(
+        reported.len() == 1 && reported[0].contains("not-in-spec watch more: (none) -> 127.0.0.1"),
+        "{reported:?}"
+    );
     sentinel.command(&["SENTINEL", "REMOVE", "more"]);
-    stage.settles(&[]);
+    fixture.wait_for_differences(&[]);
     sentinel.command(&["SENTINEL", "REMOVE", NAME]);
-    let said = stage.differences();
-    assert!(said.len() == 1, "{said:?}");
-    assert!(said[0].contains(&format!("changed watch {NAME}: watched -> (none)")), "{said:?}");
-    stage.fix();
+    let reported = fixture.differences();
+    assert!(reported.len() == 1, "{reported:?}");
+    assert!(reported[0].contains(&format!("changed watch {NAME}: watched -> (none)")), "{reported:?}");
+    fixture.fix();
     // 6.x keeps using the connection that it opened before it got the password.
-    let _ = stage.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
-    stage.wait_until_known();
-    stage.settles(&[]);
+    let _ = fixture.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
+    fixture.wait_until_known();
+    fixture.wait_for_differences(&[]);
 
     // A sentinel that considers a replica the primary. Without a login, it gets no other information.
     sentinel.command(&["SENTINEL", "REMOVE", NAME]);
-    let replica = stage.servers[1].port().to_string();
+    let replica = fixture.servers[1].port().to_string();
     sentinel.command(&["SENTINEL", "MONITOR", NAME, "127.0.0.1", &replica, "2"]);
     assert!(
-        stage.differences().concat().contains("is the primary, and this sentinel does not know it"),
+        fixture.differences().concat().contains("is the primary, and this sentinel does not know it"),
         "{:?}",
-        stage.differences()
+        fixture.differences()
     );
-    stage.fix();
-    let _ = stage.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
-    stage.wait_until_known();
-    stage.settles(&[]);
+    fixture.fix();
+    let _ = fixture.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
+    fixture.wait_until_known();
+    fixture.wait_for_differences(&[]);
 }
 
 /// The primary is not the initial one: this is shown, but is not drift.
-fn fails_over(stage: &Stage) {
-    let server = stage.servers[0].server();
+fn fails_over(fixture: &Fixture) {
+    let server = fixture.servers[0].server();
     wait::until("the sentinel begins a failover", || {
-        stage.sentinels[0].try_command(&["SENTINEL", "FAILOVER", NAME]).is_ok()
+        fixture.sentinels[0].try_command(&["SENTINEL", "FAILOVER", NAME]).is_ok()
     });
     let address = format!(" moved watch {NAME} address: ");
     let role = " moved role: ";
-    stage.settles(&[role, role, &address, &address, &address]);
-    let said = stage.differences();
-    assert!(said.iter().all(|line| line.contains(": moved ")), "{server}: {said:?}");
+    fixture.wait_for_differences(&[role, role, &address, &address, &address]);
+    let reported = fixture.differences();
+    assert!(reported.iter().all(|line| line.contains(": moved ")), "{server}: {reported:?}");
     println!("{server}: after a failover, the move is shown and nothing counts");
 }

@@ -6,19 +6,19 @@ use cachewright::change::Subject;
 use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
 
 use super::fixes;
+use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use super::mutate::candidates;
-use super::observed::{How, declared, differences, drift, render};
 use crate::support::site::Site;
 
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers};
 
 const NODE: &str = "one/a";
 
 /// The results for one server.
 #[derive(Debug, Default)]
-struct Tally {
+struct Stats {
     tried: usize,
     /// Reverted by suggested commands.
     fixed: usize,
@@ -33,21 +33,21 @@ struct Tally {
 fn every_changed_setting_is_reported_alone() {
     let mut wrong = 0;
     for server in Servers::redis_and_valkey() {
-        let tally = try_all(server);
+        let stats = try_all(server);
         println!(
             "{server}: {} settings changed alone, {} fixed by suggested commands, {} missed, {} extra, {} not to be changed",
-            tally.tried,
-            tally.fixed,
-            tally.missed.len(),
-            tally.extra.len(),
-            tally.refused.len()
+            stats.tried,
+            stats.fixed,
+            stats.missed.len(),
+            stats.extra.len(),
+            stats.refused.len()
         );
-        tally.missed.iter().for_each(|story| println!("    missed: {story}"));
-        tally.extra.iter().for_each(|story| println!("    extra: {story}"));
-        println!("    not to be changed: {}", tally.refused.join(", "));
-        wrong += tally.missed.len() + tally.extra.len();
+        stats.missed.iter().for_each(|details| println!("    missed: {details}"));
+        stats.extra.iter().for_each(|details| println!("    extra: {details}"));
+        println!("    not to be changed: {}", stats.refused.join(", "));
+        wrong += stats.missed.len() + stats.extra.len();
 
-        assert!(tally.fixed * 2 > tally.tried, "{server}: few commands are suggested");
+        assert!(stats.fixed * 2 > stats.tried, "{server}: few commands are suggested");
     }
     assert_eq!(wrong, 0);
 }
@@ -61,33 +61,33 @@ fn spec(server: &Server, port: u16) -> String {
          [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
          [{engine}.one.config]\nmaxmemory = \"1gb\"\nmaxclients = 500\nrequirepass = {{ env = \"P\" }}\n\
          masterauth = {{ env = \"M\" }}\n{protected}",
-        declared(server)
+        version_and_build(server)
     )
 }
 
 /// A server and its site.
-struct Stage {
+struct Fixture {
     site: Site,
-    running: Running,
+    running: RunningServer,
     port: Port,
 }
 
-fn start(server: &'static Server) -> Stage {
+fn start(server: &'static Server) -> Fixture {
     let port = Port::reserve();
     let site = render(&spec(server, port.number()));
     let deployment = &site.model.deployments[0];
     let launch = site.launch(server, deployment, &deployment.nodes[0]).login(None, "secret-of-env:P");
     let running = launch.start();
-    Stage { site, running, port }
+    Fixture { site, running, port }
 }
 
-fn try_all(server: &'static Server) -> Tally {
-    let stage = start(server);
-    assert_eq!(differences(&stage.site, &How::default()), [""; 0], "{server}, fresh");
-    let mut tally = Tally::default();
+fn try_all(server: &'static Server) -> Stats {
+    let fixture = start(server);
+    assert_eq!(differences(&fixture.site, &DriftOptions::default()), [""; 0], "{server}, fresh");
+    let mut stats = Stats::default();
     let mut all = Vec::new();
-    let mut connection = stage.running.connect().unwrap();
-    for directive in directives(stage.site.model.deployments[0].target.engine) {
+    let mut connection = fixture.running.connect().unwrap();
+    for directive in directives(fixture.site.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
         let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
         if !facts.runtime || !shown || directive.owner == Owner::Server {
@@ -99,7 +99,7 @@ fn try_all(server: &'static Server) -> Tally {
         };
         let mut changed = None;
         let mut words = Vec::new();
-        for candidate in others(directive, facts, &before) {
+        for candidate in other_values(directive, facts, &before) {
             match set(facts.name, &candidate) {
                 Err(error) => words.push(error.to_string()),
                 Ok(()) => {
@@ -109,12 +109,12 @@ fn try_all(server: &'static Server) -> Tally {
             }
         }
         let Some(changed) = changed else {
-            tally.refused.push(format!("{} ({})", facts.name, words.first().map_or("", String::as_str)));
+            stats.refused.push(format!("{} ({})", facts.name, words.first().map_or("", String::as_str)));
             continue;
         };
-        tally.tried += 1;
-        let story = format!("{} {before:?} -> {changed:?}", facts.name);
-        check(&stage, facts.name, &changed, &story, &mut tally);
+        stats.tried += 1;
+        let details = format!("{} {before:?} -> {changed:?}", facts.name);
+        check(&fixture, facts.name, &changed, &details, &mut stats);
         if facts.name == "port" {
             drop(connection);
             let moved = format!("127.0.0.1:{changed}");
@@ -122,30 +122,31 @@ fn try_all(server: &'static Server) -> Tally {
             connection = client.get_connection().unwrap();
             redis::cmd("CONFIG").arg("SET").arg("port").arg(&before).query::<()>(&mut connection).unwrap();
             drop(connection);
-            connection = stage.running.connect().unwrap();
+            connection = fixture.running.connect().unwrap();
         } else {
-            set(facts.name, &before).unwrap_or_else(|error| panic!("{story}, and back: {error}"));
+            set(facts.name, &before).unwrap_or_else(|error| panic!("{details}, and back: {error}"));
         }
-        for extra in differences(&stage.site, &How::default()) {
-            tally.extra.push(format!("{story}, and back: {extra}"));
+        for extra in differences(&fixture.site, &DriftOptions::default()) {
+            stats.extra.push(format!("{details}, and back: {extra}"));
         }
         all.push((facts.name, changed));
     }
-    tally.fixed = fix_all(&stage, &all);
-    tally
+    stats.fixed = fix_all(&fixture, &all);
+    stats
 }
 
-/// Settings that would make the server unreachable, or affect things outside its folder.
-const ALONE: [&str; 6] = ["bind", "dbfilename", "dir", "port", "requirepass", "watchdog-period"];
+/// Settings that would make the server unreachable, or affect things outside its directory.
+const DISRUPTIVE: [&str; 6] = ["bind", "dbfilename", "dir", "port", "requirepass", "watchdog-period"];
 
 /// Changes all settings at once and runs every suggested command: each fixes one. Returns their number.
-fn fix_all(stage: &Stage, all: &[(&str, String)]) -> usize {
-    let (server, differences) = (stage.running.server(), || differences(&stage.site, &How::default()));
-    for (name, value) in all.iter().filter(|(name, _)| !ALONE.contains(name)) {
-        stage.running.command(&["CONFIG", "SET", name, value]);
+fn fix_all(fixture: &Fixture, all: &[(&str, String)]) -> usize {
+    let (server, differences) =
+        (fixture.running.server(), || differences(&fixture.site, &DriftOptions::default()));
+    for (name, value) in all.iter().filter(|(name, _)| !DISRUPTIVE.contains(name)) {
+        fixture.running.command(&["CONFIG", "SET", name, value]);
     }
     let before = differences();
-    let lines = fixes::suggested(&stage.site, &[]);
+    let lines = fixes::suggested(&fixture.site, &[]);
     fixes::run(server, &lines.join("\n"));
     let after = differences();
     assert_eq!(after.len() + lines.len(), before.len(), "{server}: {after:#?}\n{lines:#?}");
@@ -159,7 +160,11 @@ fn get(connection: &mut redis::Connection, name: &str) -> Option<String> {
 }
 
 /// Values other than the current one.
-fn others(directive: &Directive, facts: &cachewright::servers::catalog::Facts, now: &str) -> Vec<String> {
+fn other_values(
+    directive: &Directive,
+    facts: &cachewright::servers::catalog::Facts,
+    now: &str,
+) -> Vec<String> {
     if directive.name == "port" {
         return vec![Port::reserve().number().to_string()];
     }
@@ -167,35 +172,37 @@ fn others(directive: &Directive, facts: &cachewright::servers::catalog::Facts, n
 }
 
 /// Whether exactly this setting is reported.
-fn check(stage: &Stage, name: &str, value: &str, story: &str, tally: &mut Tally) {
-    let mut how = How::default();
+fn check(fixture: &Fixture, name: &str, value: &str, details: &str, stats: &mut Stats) {
+    let mut options = DriftOptions::default();
     match name {
-        "requirepass" => how.login = Some((None, value.to_owned())),
+        "requirepass" => options.login = Some((None, value.to_owned())),
         "port" => {
-            let at = format!("127.0.0.1:{}", stage.port.number());
-            how.via = BTreeMap::from([(at, format!("127.0.0.1:{value}").parse().unwrap())]);
+            let at = format!("127.0.0.1:{}", fixture.port.number());
+            options.via = BTreeMap::from([(at, format!("127.0.0.1:{value}").parse().unwrap())]);
         }
         _ => {}
     }
-    let outcome = drift(&stage.site, &how).remove(NODE).unwrap();
+    let outcome = drift(&fixture.site, &options).remove(NODE).unwrap();
     let differences = match outcome {
         Ok(differences) => differences,
         Err(error) => {
-            tally.missed.push(format!("{story}: {error}"));
+            stats.missed.push(format!("{details}: {error}"));
             return;
         }
     };
-    let is_it = |subject: &Subject| *subject == Subject::Setting(name.to_owned());
-    if !differences.iter().any(|one| is_it(&one.subject) && one.class.is_drift()) {
-        tally.missed.push(story.to_owned());
+    let matches = |subject: &Subject| *subject == Subject::Setting(name.to_owned());
+    if !differences.iter().any(|change| matches(&change.subject) && change.class.is_drift()) {
+        stats.missed.push(details.to_owned());
     }
     // A server without replicas that waits for some refuses all writes, and only this setting causes that.
     let refuses = name == "min-replicas-to-write";
-    if refuses && !differences.iter().any(|one| one.subject == Subject::State) {
-        tally.missed.push(format!("{story}: it refuses writes"));
+    if refuses && !differences.iter().any(|change| change.subject == Subject::State) {
+        stats.missed.push(format!("{details}: it refuses writes"));
     }
-    let follows = |subject: &Subject| refuses && *subject == Subject::State;
-    for extra in differences.iter().filter(|one| !is_it(&one.subject) && !follows(&one.subject)) {
-        tally.extra.push(format!("{story}: {} {} -> {}", extra.subject, extra.wanted, extra.live));
+    let is_side_effect = |subject: &Subject| refuses && *subject == Subject::State;
+    for extra in
+        differences.iter().filter(|change| !matches(&change.subject) && !is_side_effect(&change.subject))
+    {
+        stats.extra.push(format!("{details}: {} {} -> {}", extra.subject, extra.wanted, extra.live));
     }
 }

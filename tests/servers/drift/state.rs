@@ -3,7 +3,7 @@
 
 use std::thread;
 
-use super::observed::{How, declared, differences, render, standalone};
+use super::fixture::{DriftOptions, differences, render, standalone, version_and_build};
 use crate::support::port::Port;
 use crate::support::servers::Servers;
 use crate::support::site::start_all;
@@ -18,19 +18,22 @@ fn a_server_that_refuses_writes_is_reported() {
         let deployment = &site.model.deployments[0];
         let running = site.launch(server, deployment, &deployment.nodes[0]).start();
         let state = || -> Vec<String> {
-            differences(&site, &How::default()).into_iter().filter(|line| line.contains(" state: ")).collect()
+            differences(&site, &DriftOptions::default())
+                .into_iter()
+                .filter(|line| line.contains(" state: "))
+                .collect()
         };
         let refuses = |error: &str| {
-            let said = state();
+            let reported = state();
             let write = running.try_command(&["SET", "key", "value"]).unwrap_err();
             assert_eq!(write.code(), Some(error), "{server}: {write}");
             let wanted = format!("one/a: changed state: accepts writes -> refuses writes ({error})");
-            assert!(said.len() == 1 && said[0].starts_with(&wanted), "{server}: {said:?}");
+            assert!(reported.len() == 1 && reported[0].starts_with(&wanted), "{server}: {reported:?}");
         };
         running.command(&["SET", "key", "value"]);
         assert_eq!(state(), [""; 0], "{server}");
 
-        // There is a folder in the place of the snapshot.
+        // There is a directory in the place of the snapshot.
         let dump = std::path::Path::new(&running.config_get_all()["dir"]).join("dump.rdb");
         let _ = std::fs::remove_file(&dump);
         std::fs::create_dir(&dump).unwrap();
@@ -74,12 +77,12 @@ fn a_server_that_loads_its_data_is_not_called_clean() {
         let mut connection = running.connect().unwrap();
         let loading = thread::spawn(move || redis::cmd("DEBUG").arg("RELOAD").query::<()>(&mut connection));
         wait::until("it loads", || running.info("loading").as_deref() == Some("1"));
-        let said = differences(&site, &How::default());
+        let reported = differences(&site, &DriftOptions::default());
         assert!(
-            said.iter().any(
+            reported.iter().any(
                 |line| line.contains("unreadable state") && line.contains("it is still loading its data")
             ),
-            "{server}: {said:?}"
+            "{server}: {reported:?}"
         );
         loading.join().unwrap().unwrap();
     }
@@ -90,14 +93,14 @@ fn a_server_that_loads_its_data_is_not_called_clean() {
 fn the_first_sync_of_a_replica_is_not_an_error() {
     for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
-        let port = Port::reserve_row(2, false);
+        let port = Port::reserve_range(2, false);
         let site = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.2\" }}\n\
              b = {{ address = \"127.0.0.3\" }}\n[{engine}.set]\ntopology = \"replicated\"\n\
              initial-primary = \"a\"\nreplicas = [\"b\"]\nport = {}\n{}\
              [{engine}.set.config]\nrepl-diskless-sync = true\nrepl-diskless-sync-delay = 3600\n",
             port[0].number(),
-            declared(server)
+            version_and_build(server)
         ));
         let fleet = start_all(&site, server, &site.model.deployments[0]);
         let (host, number) = (fleet[0].socket().ip().to_string(), fleet[0].port().to_string());
@@ -106,13 +109,13 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
             fleet[0].info("slave0").is_some_and(|line| line.contains("state=wait_bgsave"))
         });
         assert_eq!(fleet[1].info("master_sync_in_progress").as_deref(), Some("0"), "{server}");
-        let said = differences(&site, &How::default());
-        let role: Vec<&String> = said.iter().filter(|line| line.contains(" role: ")).collect();
+        let reported = differences(&site, &DriftOptions::default());
+        let role: Vec<&String> = reported.iter().filter(|line| line.contains(" role: ")).collect();
         assert!(
             role.len() == 1
                 && role[0].starts_with("set/b: moved role")
                 && role[0].contains("sync in progress"),
-            "{server}: {said:?}"
+            "{server}: {reported:?}"
         );
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cachewright::live::TlsSettings;
 
-use super::observed::{How, declared, differences, drift_with, render};
+use super::fixture::{DriftOptions, differences, drift_with, render, version_and_build};
 
 use crate::support::port::Port;
 use crate::support::servers::Servers;
@@ -14,8 +14,8 @@ use crate::support::tls::Certificates;
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn certificates_are_checked() {
-    let certificates = Arc::new(Certificates::make());
-    let others = Certificates::make();
+    let certificates = Arc::new(Certificates::generate());
+    let others = Certificates::generate();
 
     for server in Servers::with_tls() {
         let engine = server.engine.name();
@@ -25,26 +25,29 @@ fn certificates_are_checked() {
              [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\
              tls = {{ cert-file = \"{}\", key-file = \"{}\", ca-cert-file = \"{}\" }}\n",
             port.number(),
-            declared(server),
+            version_and_build(server),
             certificates.cert(),
             certificates.key(),
-            certificates.authority()
+            certificates.ca_cert()
         ))
         .with_certificates(&certificates);
         let deployment = &site.model.deployments[0];
         let running = site.launch(server, deployment, &deployment.nodes[0]).start();
         // The files in the spec are on this machine; the certificate is valid for two days.
-        let soon = differences(&site, &How::default());
+        let soon = differences(&site, &DriftOptions::default());
         assert_eq!(soon.len(), 1, "{server}: {soon:?}");
         assert!(soon[0].contains("one/a: moved certificate") && soon[0].contains("it expires"), "{soon:?}");
         let now = time::OffsetDateTime::now_utc();
-        let young = How { now: Some(now - Duration::from_hours(24 * 30)), ..How::default() };
+        let young =
+            DriftOptions { now: Some(now - Duration::from_hours(24 * 30)), ..DriftOptions::default() };
         assert_eq!(differences(&site, &young), [""; 0], "{server}");
-        let old = How { now: Some(now + Duration::from_hours(24 * 30)), ..How::default() };
-        let said = differences(&site, &old);
+        let old = DriftOptions { now: Some(now + Duration::from_hours(24 * 30)), ..DriftOptions::default() };
+        let reported = differences(&site, &old);
         assert!(
-            said.len() == 1 && said[0].contains("changed certificate") && said[0].contains("it has expired"),
-            "{said:?}"
+            reported.len() == 1
+                && reported[0].contains("changed certificate")
+                && reported[0].contains("it has expired"),
+            "{reported:?}"
         );
 
         // The file has another certificate than the server uses.
@@ -52,29 +55,35 @@ fn certificates_are_checked() {
             (path == certificates.cert()).then(|| std::fs::read(others.cert()).unwrap())
         };
         let outcome = drift_with(&site, &young, Some(&copies)).remove("one/a").unwrap().unwrap();
-        let text: Vec<String> = outcome.iter().filter_map(|one| one.note.clone()).collect();
+        let text: Vec<String> = outcome.iter().filter_map(|change| change.note.clone()).collect();
         assert!(text.iter().any(|note| note.contains("it has not reloaded the file")), "{server}: {text:?}");
 
         // The wrong authority, no client certificate, and no check.
         let read = |path: String| Some(std::fs::read(path).unwrap());
-        let wrong = How {
-            tls: TlsSettings { authorities: read(others.authority()), ..TlsSettings::default() },
-            ..How::default()
+        let wrong = DriftOptions {
+            tls: TlsSettings { authorities: read(others.ca_cert()), ..TlsSettings::default() },
+            ..DriftOptions::default()
         };
-        let said = differences(&site, &wrong);
-        assert!(said.len() == 1 && said[0].contains("its certificate authority is not trusted"), "{said:?}");
-        let insecure = How {
+        let reported = differences(&site, &wrong);
+        assert!(
+            reported.len() == 1 && reported[0].contains("its certificate authority is not trusted"),
+            "{reported:?}"
+        );
+        let insecure = DriftOptions {
             tls: TlsSettings { insecure: true, ..TlsSettings::default() },
             now: young.now,
-            ..How::default()
+            ..DriftOptions::default()
         };
         assert_eq!(differences(&site, &insecure), [""; 0], "{server}");
-        let named = How {
+        let named = DriftOptions {
             tls: TlsSettings { name: Some("cache.example.org".to_owned()), ..TlsSettings::default() },
-            ..How::default()
+            ..DriftOptions::default()
         };
-        let said = differences(&site, &named);
-        assert!(said.len() == 1 && said[0].contains("is not valid for cache.example.org"), "{said:?}");
+        let reported = differences(&site, &named);
+        assert!(
+            reported.len() == 1 && reported[0].contains("is not valid for cache.example.org"),
+            "{reported:?}"
+        );
         drop(running);
     }
 }

@@ -1,7 +1,7 @@
 //! ACL rules on running servers.
 
 use super::fixes;
-use super::observed::{How, declared, differences, render, standalone};
+use super::fixture::{DriftOptions, differences, render, standalone, version_and_build};
 use crate::support::port::Port;
 use crate::support::servers::{Server, Servers};
 
@@ -20,7 +20,7 @@ fn spec(server: &Server, port: u16) -> String {
          [{engine}.one.users.app]\npasswords = [{{ env = \"OLD\" }}, {{ env = \"NEW\" }}]\n\
          rules = \"~app:* ~session:* +@read +@write -@dangerous +client|setname -keys\"\n\
          [{engine}.one.users.gone]\nenabled = false\nrules = \"~* +get\"\n{new}",
-        declared(server)
+        version_and_build(server)
     )
 }
 
@@ -34,11 +34,11 @@ fn every_changed_user_is_reported_alone() {
         let deployment = &site.model.deployments[0];
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
         let running = launch.login(Some("harness"), "secret-of-env:ADMIN").start();
-        let how = How {
+        let options = DriftOptions {
             login: Some((Some("harness".to_owned()), "secret-of-env:ADMIN".to_owned())),
-            ..How::default()
+            ..DriftOptions::default()
         };
-        assert_eq!(differences(&site, &how), [""; 0], "{server}, fresh");
+        assert_eq!(differences(&site, &options), [""; 0], "{server}, fresh");
         let with_channels = server.catalog_version()
             >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first;
         // The last field is whether it can be reverted without affecting clients. Otherwise, they must be checked
@@ -80,10 +80,13 @@ fn every_changed_user_is_reported_alone() {
             let mut command = vec!["ACL", "SETUSER", user];
             command.extend(rules);
             running.command(&command);
-            let said = differences(&site, &how);
-            assert_eq!(said.len(), 1, "{server}: {user} {rules:?}: {said:?}");
-            assert!(said[0].contains(&format!("user {user}:")), "{server}: {user} {rules:?}: {said:?}");
-            assert!(said[0].contains(note), "{server}: {user} {rules:?}: {said:?}");
+            let reported = differences(&site, &options);
+            assert_eq!(reported.len(), 1, "{server}: {user} {rules:?}: {reported:?}");
+            assert!(
+                reported[0].contains(&format!("user {user}:")),
+                "{server}: {user} {rules:?}: {reported:?}"
+            );
+            assert!(reported[0].contains(note), "{server}: {user} {rules:?}: {reported:?}");
             let mut lines = suggested();
             assert_eq!(!lines.is_empty(), is_harmless, "{server}: {user} {rules:?}: {lines:?}");
             if !is_harmless {
@@ -91,7 +94,7 @@ fn every_changed_user_is_reported_alone() {
                 assert!(lines[0].ends_with(&format!("CLIENT LIST | grep -F 'user={user}'")), "{lines:?}");
             }
             fixes::run(server, &lines.join("\n"));
-            assert_eq!(differences(&site, &how), [""; 0], "{server}: {lines:?}");
+            assert_eq!(differences(&site, &options), [""; 0], "{server}: {lines:?}");
             match line {
                 None => drop(running.command(&["ACL", "DELUSER", user])),
                 Some(line) => {
@@ -101,35 +104,38 @@ fn every_changed_user_is_reported_alone() {
                     running.command(&command);
                 }
             }
-            assert_eq!(differences(&site, &how), [""; 0], "{server}: {user} {rules:?}, and back");
+            assert_eq!(differences(&site, &options), [""; 0], "{server}: {user} {rules:?}, and back");
             tried += 1;
         }
-        // Adding a password disconnects no one, but removing passwords or rights may.
-        for (more, left) in
+        // Adding a password disconnects no one, but removing passwords or permissions may.
+        for (extra, left) in
             [(">another", "(none) -> 1 other password"), ("+flushall", "[it may also run flushall]")]
         {
-            running.command(&["ACL", "SETUSER", "app", "<secret-of-env:OLD", more]);
-            assert_eq!(differences(&site, &how).len(), 2, "{server}");
+            running.command(&["ACL", "SETUSER", "app", "<secret-of-env:OLD", extra]);
+            assert_eq!(differences(&site, &options).len(), 2, "{server}");
             fixes::run(server, &suggested().join("\n"));
-            let said = differences(&site, &how);
-            assert!(said.len() == 1 && said[0].contains(left), "{server}: {said:?}");
+            let reported = differences(&site, &options);
+            assert!(reported.len() == 1 && reported[0].contains(left), "{server}: {reported:?}");
             fixes::run(server, &checked().join("\n"));
-            assert_eq!(differences(&site, &how), [""; 0], "{server}");
+            assert_eq!(differences(&site, &options), [""; 0], "{server}");
         }
 
         running.command(&["ACL", "DELUSER", "gone"]);
-        let said = differences(&site, &how);
-        assert_eq!(said.len(), 1, "{server}: {said:?}");
-        assert!(said[0].contains("user gone: ") && said[0].ends_with("(none)"), "{server}: {said:?}");
+        let reported = differences(&site, &options);
+        assert_eq!(reported.len(), 1, "{server}: {reported:?}");
+        assert!(
+            reported[0].contains("user gone: ") && reported[0].ends_with("(none)"),
+            "{server}: {reported:?}"
+        );
         fixes::run(server, &suggested().join("\n"));
-        assert_eq!(differences(&site, &how), [""; 0], "{server}, created again");
+        assert_eq!(differences(&site, &options), [""; 0], "{server}, created again");
         tried += 1;
     }
     println!("{tried} changes of users, each reported alone and fixed by suggested commands");
 }
 
 /// The rules that ACL LIST prints for a user.
-fn acl_line(running: &crate::support::running::Running, user: &str) -> Option<String> {
+fn acl_line(running: &crate::support::running::RunningServer, user: &str) -> Option<String> {
     let mut connection = running.connect().unwrap();
     let lines: Vec<String> = redis::cmd("ACL").arg("LIST").query(&mut connection).unwrap();
     let start = format!("user {user} ");
@@ -160,25 +166,28 @@ fn missing_and_changed_passwords_are_reported() {
         let deployment = &site.model.deployments[0];
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
         let running = launch.login(None, "secret-of-env:P").start();
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, fresh");
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         running.command(&["CONFIG", "SET", "hz", "20"]);
         running.command(&["CONFIG", "SET", "requirepass", ""]);
-        let said = differences(&site, &How::default());
+        let reported = differences(&site, &DriftOptions::default());
         let open = "requirepass: (secret) -> (none) [anyone who reaches the port can use the server]";
-        assert!(said.len() == 2 && said[0].ends_with(open), "{server}: {said:?}");
+        assert!(reported.len() == 2 && reported[0].ends_with(open), "{server}: {reported:?}");
         fixes::run(server, &fixes::after_check(&site, &[]).join("\n"));
         fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
-        assert_eq!(differences(&site, &How::default()), [""; 0], "{server}, closed again");
+        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, closed again");
 
         running.command(&["ACL", "SETUSER", "default", "resetpass", ">other"]);
-        let how = How { login: Some((None, "other".to_owned())), ..How::default() };
-        let said = differences(&site, &how);
+        let options = DriftOptions { login: Some((None, "other".to_owned())), ..DriftOptions::default() };
+        let reported = differences(&site, &options);
         assert!(
-            said.len() == 2 && said[0].contains("user default: (secret) -> (secret)"),
-            "{server}: {said:?}"
+            reported.len() == 2 && reported[0].contains("user default: (secret) -> (secret)"),
+            "{server}: {reported:?}"
         );
-        let said = differences(&site, &How::default());
-        assert!(said.len() == 1 && said[0].contains("it refuses the login"), "{server}: {said:?}");
+        let reported = differences(&site, &DriftOptions::default());
+        assert!(
+            reported.len() == 1 && reported[0].contains("it refuses the login"),
+            "{server}: {reported:?}"
+        );
     }
 }

@@ -6,13 +6,13 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use crate::support::cli::{BINARY, program};
+use crate::support::cli::{BINARY, cachewright};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::{Engine, Servers};
 use crate::support::site::{ADMIN, Site, start_all};
-use crate::support::texts::{Texts, findings};
+use crate::support::spec_files::{SpecFiles, findings};
 use crate::support::tls::Certificates;
 use crate::support::tools::{python, succeed, tool_path};
 use cachewright::pipeline::example::compile_example;
@@ -23,41 +23,43 @@ const MAIN: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
                     [redis.main]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
 
 /// Renders `shop.toml` for a topology.
-fn site(engine: Engine, version: &str, topology: &str, port: u16, more: &str, password_file: &Path) -> Site {
+fn site(engine: Engine, version: &str, topology: &str, port: u16, extra: &str, password_file: &Path) -> Site {
     let table = format!("[{}.main", engine.name());
     let mut top = format!(
         "extends = [\"shop.toml\"]\nkeyspaces.settings.wait-for-replica = {}\n",
         topology != "standalone"
     );
-    writeln!(top, "{table}]\nversion = \"{version}\"\ntopology = \"{topology}\"\nport = {port}\nsurvives = \"nothing\"\n{more}").unwrap();
+    writeln!(top, "{table}]\nversion = \"{version}\"\ntopology = \"{topology}\"\nport = {port}\nsurvives = \"nothing\"\n{extra}").unwrap();
     let rest = match topology {
         "standalone" => "hosts = [\"a\"]\nunset = [\"replication\"]".to_owned(),
         "cluster" => "hosts = [\"a\"]\nshards = 3\nreplicas = 1".to_owned(),
         _ => format!(
             "initial-primary = \"a\"\nreplicas = [\"a\"]\nsentinel = {{ set = \"s\", quorum = 1 }}\n\
              [sentinels.s]\nversion = \"{version}\"\nhosts = [\"a\"]\nport = {}\nconfig.requirepass.env = \"PASSWORD\"\n\
-             auth = {{ user = \"sentinel\", password.env = \"PASSWORD\" }}\n{more}",
+             auth = {{ user = \"sentinel\", password.env = \"PASSWORD\" }}\n{extra}",
             port + 2
         ),
     };
     let shop = include_str!("shop.toml")
         .replace("[redis.main", &table)
         .replace("PASSWORD_FILE", password_file.to_str().unwrap());
-    let texts =
-        Texts::default().with(Path::new("/k/shop.toml"), shop).with(Path::new("/k/top.toml"), top + &rest);
+    let texts = SpecFiles::default()
+        .with(Path::new("/k/shop.toml"), shop)
+        .with(Path::new("/k/top.toml"), top + &rest);
     let passwords = Passwords { all: Some(PASSWORD.to_owned()) };
-    Site::render(&texts, Path::new("/k/top.toml"), Some(passwords)).unwrap_or_else(|why| panic!("{why}"))
+    Site::render(&texts, Path::new("/k/top.toml"), Some(passwords))
+        .unwrap_or_else(|reason| panic!("{reason}"))
 }
 
 fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
     let (mut python, server) = (python(), Servers::get(engine, minor));
-    let (ports, file) = (Port::reserve_row(6, true), tempfile::NamedTempFile::new().unwrap());
+    let (ports, file) = (Port::reserve_range(6, true), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, format!("{PASSWORD}\n")).unwrap();
-    let (files, mut tls) = (Arc::new(Certificates::make()), String::new());
+    let (files, mut tls) = (Arc::new(Certificates::generate()), String::new());
     if with_tls {
-        let (cert, key, authority) = (files.cert(), files.key(), files.authority());
+        let (cert, key, ca_cert) = (files.cert(), files.key(), files.ca_cert());
         tls = format!(
-            "tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {authority:?}, server-name = \"127.0.0.2\" }}"
+            "tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca_cert:?}, server-name = \"127.0.0.2\" }}"
         );
         python.env("CACHE_TLS_CERT", cert).env("CACHE_TLS_KEY", key);
     }
@@ -65,19 +67,19 @@ fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
     let site = if with_tls { site.with_certificates(&files) } else { site };
     let mut running = start_all(&site, server, &site.model.deployments[0]);
     if topology != "standalone" {
-        let (code, said) = site.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
-        assert_eq!(code, Some(0), "{said}");
+        let (code, printed) = site.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
+        assert_eq!(code, Some(0), "{printed}");
         running.iter().skip(1).step_by(2).for_each(wait_for_replica);
     }
     for set in &site.model.sentinels {
         running.push(site.launch_sentinel(server, set, &set.nodes[0]).login(None, PASSWORD).start());
         wait_for_sentinel(&running[2], "main", 1, 0);
     }
-    let folder = site.root().join("out/clients/python");
-    fs::write(folder.join("scenarios.py"), include_str!("scenarios.py")).unwrap();
+    let dir = site.root().join("out/clients/python");
+    fs::write(dir.join("scenarios.py"), include_str!("scenarios.py")).unwrap();
     eprint!(
         "{server}, {topology}\n{}",
-        succeed(python.arg("scenarios.py").current_dir(folder).env("PASSWORD", PASSWORD))
+        succeed(python.arg("scenarios.py").current_dir(dir).env("PASSWORD", PASSWORD))
     );
 }
 
@@ -122,12 +124,12 @@ fn valkey_cluster_with_tls() {
 fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
     let ruff = tool_path("python/bin/ruff");
     let site = site(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
-    let folder = site.root().join("out/clients/python");
-    let client = fs::read_to_string(folder.join("app.py")).unwrap();
+    let dir = site.root().join("out/clients/python");
+    let client = fs::read_to_string(dir.join("app.py")).unwrap();
     insta::assert_snapshot!("declarations", client[client.find("deployments[\"main\"] =").unwrap()..]);
-    succeed(Command::new(ruff).arg("check").current_dir(&folder));
-    fs::write(folder.join("typed.py"), include_str!("typed.py")).unwrap();
-    succeed(python().args(["-m", "mypy", "--strict", "."]).current_dir(&folder));
+    succeed(Command::new(ruff).arg("check").current_dir(&dir));
+    fs::write(dir.join("typed.py"), include_str!("typed.py")).unwrap();
+    succeed(python().args(["-m", "mypy", "--strict", "."]).current_dir(&dir));
     let script = "import symtable\n\
         names = lambda t: {s.get_name() for s in t.get_symbols() if s.is_global()}.union(*map(names, t.get_children()))\n\
         print(*names(symtable.symtable(open('templates/clients/runtime.py').read(), '', 'exec')))";
@@ -140,16 +142,16 @@ fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
 
 #[test]
 fn every_design_passes_check_and_its_user_may_run_its_commands() {
-    let list = succeed(program().arg("design"));
+    let list = succeed(cachewright().arg("design"));
     assert_eq!(list.lines().count(), 13);
     for name in list.lines().skip(1).filter_map(|line| line.split(' ').next()) {
-        let text = succeed(program().args(["design", name, "--entries", "2M"]));
+        let text = succeed(cachewright().args(["design", name, "--entries", "2M"]));
         let line = |start| text.lines().find_map(|line| line.strip_prefix(start)).unwrap().trim();
         let policy = line("# Policy:").split(',').next().unwrap();
-        let more = format!(
+        let extra = format!(
             "config = {{ maxmemory = \"64gb\", maxmemory-policy = {policy:?} }}\nusers.app = {{ passwords.env = \"P\", keyspaces = [{name:?}] }}"
         );
-        let compiled = compile_example(&format!("{MAIN}{more}\n{text}"), &[]);
+        let compiled = compile_example(&format!("{MAIN}{extra}\n{text}"), &[]);
         assert!(compiled.findings.is_empty(), "{}", findings(&compiled));
         let main = &compiled.model.unwrap().deployments[0];
         for command in line("# Commands:").split(", ").filter(|part| part.starts_with(char::is_uppercase)) {
@@ -180,7 +182,7 @@ fn another_language_is_another_template() {
 fn the_example_shows_a_miss_a_hit_an_invalidation_and_an_outage() {
     let (packages, server) = (tool_path("python"), Servers::get(Engine::Redis, "7.0"));
     let (port, mut demo) = (Port::reserve(), Command::new("examples/local/demo.sh"));
-    demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", BINARY).env("SERVER", &server.program);
+    demo.env("PYTHONPATH", packages).env("CACHEWRIGHT", BINARY).env("SERVER", &server.binary);
     let text = succeed(demo.env("PORT", port.number().to_string()));
     insta::with_settings!({ filters => vec![(r" +\d+ ms", " N ms")] }, { insta::assert_snapshot!("demo", text) });
 }

@@ -10,29 +10,29 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tempfile::TempDir;
 
-use super::links::field;
+use super::replication::field;
 use super::restart::{block, run_with};
-use super::writer::Writer;
-use crate::support::cli::{combined, program};
+use super::writer::ClusterWriter;
+use crate::support::cli::{cachewright, combined};
 use crate::support::files::write;
 use crate::support::interrupt;
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
 
-/// The spec, its output folder, and the running servers by name.
-struct Site {
+/// The spec, its output directory, and the running servers by name.
+struct Cluster {
     server: &'static Server,
-    /// Of each shard.
+    /// Replicas per shard.
     replicas: usize,
     root: TempDir,
     ports: Vec<Port>,
-    running: BTreeMap<String, Running>,
+    running: BTreeMap<String, RunningServer>,
 }
 
-impl Site {
+impl Cluster {
     /// Writes the spec, updates its pins and renders it.
     #[track_caller]
     fn change(&self, hosts: &[&str], shards: usize) {
@@ -67,7 +67,7 @@ impl Site {
 
     #[track_caller]
     fn cachewright(&self, arguments: &[&str]) {
-        let mut program = program();
+        let mut program = cachewright();
         program.args(arguments).current_dir(self.root.path()).env("ADMIN", PASSWORD).env("REPLICA", "r");
         let output = program.output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", combined(&output));
@@ -76,15 +76,15 @@ impl Site {
     /// Starts the nodes that are not running yet.
     fn start_new(&mut self) {
         for entry in std::fs::read_dir(self.path("out/catalog")).unwrap() {
-            let folder = entry.unwrap().path();
-            let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
-            if !folder.is_dir() || self.running.contains_key(&name) {
+            let dir = entry.unwrap().path();
+            let name = dir.file_name().unwrap().to_str().unwrap().to_owned();
+            if !dir.is_dir() || self.running.contains_key(&name) {
                 continue;
             }
             let (host, port) = name.split_once('-').unwrap();
             let last = host.as_bytes()[0] - b'a' + 1;
             let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, last), port.parse().unwrap());
-            let launch = self.server.launch().through(folder.join("start.sh")).at(socket);
+            let launch = self.server.launch().via_script(dir.join("start.sh")).at(socket);
             let launch = launch.env("ADMIN", PASSWORD).env("REPLICA", "r");
             self.running.insert(name, launch.login(Some("admin"), PASSWORD).start());
         }
@@ -147,70 +147,71 @@ impl Drop for StopOnDrop<'_> {
 }
 
 /// Starts with three shards on three hosts, adds a fourth of both, and then removes the third host.
-fn grow_and_shrink(site: &mut Site, writer: Writer) {
+fn grow_and_shrink(cluster: &mut Cluster, writer: ClusterWriter) {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let writer = scope.spawn(|| writer.write(&stop));
         let stopped = StopOnDrop(&stop);
-        site.change(&["a", "b", "c", "d"], 4);
-        site.start_new();
-        site.converge(0);
-        // Neither killed runs nor the last one left temporary rights behind.
-        site.cachewright(&["drift", "spec.toml", "--user", "admin"]);
+        cluster.change(&["a", "b", "c", "d"], 4);
+        cluster.start_new();
+        cluster.converge(0);
+        // Neither killed runs nor the last one left temporary permissions behind.
+        cluster.cachewright(&["drift", "spec.toml", "--user", "admin"]);
 
-        site.change(&["a", "b", "d"], 3);
-        site.start_new();
-        let printed = site.converge(1);
+        cluster.change(&["a", "b", "d"], 3);
+        cluster.start_new();
+        let printed = cluster.converge(1);
         // First stop the servers that it lists, then run its commands.
-        let is_named = |running: &Running| printed.contains(&format!("  {} (", running.socket()));
-        site.running.retain(|_, running| !is_named(running));
-        assert_eq!(site.running.len(), 6, "{printed}");
+        let is_named = |running: &RunningServer| printed.contains(&format!("  {} (", running.socket()));
+        cluster.running.retain(|_, running| !is_named(running));
+        assert_eq!(cluster.running.len(), 6, "{printed}");
         for line in printed.lines().filter(|line| line.contains("CLUSTER FORGET")) {
-            drop(site.run(line));
+            drop(cluster.run(line));
         }
-        let output = site.run("out/catalog/bootstrap.sh --user admin");
-        assert!(output.status.success(), "{}: {}", site.server, combined(&output));
+        let output = cluster.run("out/catalog/bootstrap.sh --user admin");
+        assert!(output.status.success(), "{}: {}", cluster.server, combined(&output));
         drop(stopped);
         let written = writer.join().unwrap().verify();
-        println!("{}: grown and shrunk, {written} keys kept", site.server);
+        println!("{}: grown and shrunk, {written} keys kept", cluster.server);
     });
 }
 
 /// Restarts all servers as described in docs/rollout.md: first the replicas, then each primary after a failover.
-fn restart_all(site: &mut Site) {
-    let role = |running: &Running| field(running, "role").unwrap();
+fn restart_all(cluster: &mut Cluster) {
+    let role = |running: &RunningServer| field(running, "role").unwrap();
     let (primaries, replicas): (Vec<_>, Vec<_>) =
-        site.running.keys().cloned().partition(|name| role(&site.running[name]) == "master");
-    assert_eq!((primaries.len(), replicas.len()), (3, 3), "{}", site.server);
+        cluster.running.keys().cloned().partition(|name| role(&cluster.running[name]) == "master");
+    assert_eq!((primaries.len(), replicas.len()), (3, 3), "{}", cluster.server);
     // The primary of each of them.
-    let followed = |replica: &String| {
-        let of =
-            ["master_host", "master_port"].map(|name| field(&site.running[replica], name).unwrap()).join(":");
-        primaries.iter().find(|name| site.running[*name].socket().to_string() == of).unwrap().clone()
+    let primary_of = |replica: &String| {
+        let of = ["master_host", "master_port"]
+            .map(|name| field(&cluster.running[replica], name).unwrap())
+            .join(":");
+        primaries.iter().find(|name| cluster.running[*name].socket().to_string() == of).unwrap().clone()
     };
-    let shards: Vec<_> = replicas.iter().map(|replica| (followed(replica), replica.clone())).collect();
+    let shards: Vec<_> = replicas.iter().map(|replica| (primary_of(replica), replica.clone())).collect();
     for replica in &replicas {
-        site.restart(replica);
+        cluster.restart(replica);
     }
     for (old, new) in &shards {
-        site.run_at(new, &block("### Failing over in a cluster"));
-        site.restart(old);
-        assert_eq!(role(&site.running[new]), "master", "{}", site.server);
+        cluster.run_at(new, &block("### Failing over in a cluster"));
+        cluster.restart(old);
+        assert_eq!(role(&cluster.running[new]), "master", "{}", cluster.server);
     }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_is_restarted_under_writes() {
-    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 1, |site, writer| {
+    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 1, |cluster, writer| {
         let stop = AtomicBool::new(false);
         std::thread::scope(|scope| {
             let writer = scope.spawn(|| writer.write(&stop));
             let stopped = StopOnDrop(&stop);
-            restart_all(site);
+            restart_all(cluster);
             drop(stopped);
             let written = writer.join().unwrap().verify();
-            println!("{}: restarted, {written} keys kept", site.server);
+            println!("{}: restarted, {written} keys kept", cluster.server);
         });
     });
 }
@@ -222,37 +223,37 @@ fn a_cluster_grows_and_shrinks_under_writes() {
     check(&[(Engine::Redis, "6.0"), (Engine::Redis, "8"), (Engine::Valkey, "9.1")], 1, grow_and_shrink);
 }
 
-/// Its only server, with all data of the shard, is no longer in the spec.
+/// The shard's only server is no longer in the spec.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_shard_without_replicas_leaves() {
-    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |site, _| {
-        let run = |site: &Site, script: &str| {
-            let output = site.run(&format!("out/catalog/{script} --user admin"));
+    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |cluster, _| {
+        let run = |cluster: &Cluster, script: &str| {
+            let output = cluster.run(&format!("out/catalog/{script} --user admin"));
             (output.status.code(), combined(&output))
         };
-        site.change(&["a", "b", "c", "d"], 4);
-        site.start_new();
-        run(site, "bootstrap.sh");
-        let (code, printed) = run(site, "move-slots.sh");
-        assert_eq!(code, Some(0), "{}: {printed}", site.server);
-        site.change(&["a", "b", "c"], 3);
-        let (code, printed) = run(site, "move-slots.sh");
-        assert!(code == Some(1) && printed.contains("CLUSTER FORGET"), "{}: {printed}", site.server);
+        cluster.change(&["a", "b", "c", "d"], 4);
+        cluster.start_new();
+        run(cluster, "bootstrap.sh");
+        let (code, printed) = run(cluster, "move-slots.sh");
+        assert_eq!(code, Some(0), "{}: {printed}", cluster.server);
+        cluster.change(&["a", "b", "c"], 3);
+        let (code, printed) = run(cluster, "move-slots.sh");
+        assert!(code == Some(1) && printed.contains("CLUSTER FORGET"), "{}: {printed}", cluster.server);
     });
 }
 
 /// Runs a test with each of these servers, on a cluster with three shards on three hosts.
-fn check(wanted: &[(Engine, &str)], replicas: usize, test: impl Fn(&mut Site, Writer) + Sync) {
-    in_parallel(Servers::wanted(wanted), |server| {
+fn check(wanted: &[(Engine, &str)], replicas: usize, test: impl Fn(&mut Cluster, ClusterWriter) + Sync) {
+    in_parallel(Servers::get_each(wanted), |server| {
         let root = TempDir::with_prefix("cachewright-cluster-").unwrap();
-        let ports = Port::reserve_row(4, true);
-        let home = format!("127.0.0.1:{}", ports[0].number());
-        let mut site = Site { server, replicas, root, ports, running: BTreeMap::new() };
-        site.change(&["a", "b", "c"], 3);
-        site.start_new();
-        let output = site.run("out/catalog/bootstrap.sh --user admin");
+        let ports = Port::reserve_range(4, true);
+        let seed_node = format!("127.0.0.1:{}", ports[0].number());
+        let mut cluster = Cluster { server, replicas, root, ports, running: BTreeMap::new() };
+        cluster.change(&["a", "b", "c"], 3);
+        cluster.start_new();
+        let output = cluster.run("out/catalog/bootstrap.sh --user admin");
         assert!(output.status.success(), "{server}: {}", combined(&output));
-        test(&mut site, Writer::new(home, "admin", PASSWORD));
+        test(&mut cluster, ClusterWriter::new(seed_node, "admin", PASSWORD));
     });
 }

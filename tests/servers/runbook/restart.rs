@@ -1,5 +1,5 @@
 //! "Restarting a set" in docs/rollout.md, with exactly these commands, while a client writes. Then the primary is
-//! lost, and its empty folder must not make the replicas lose their keys.
+//! lost, and its empty directory must not make the replicas lose their keys.
 
 use std::io::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -8,12 +8,12 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use super::ground::{Ground, HOSTS, Login, SENTINELS, SERVERS};
-use super::links;
-use super::links::field;
-use super::sentinels::{SECRETS, with};
+use super::replication;
+use super::replication::field;
+use super::sentinels::{SECRETS, sentinel_spec};
+use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
 use crate::support::fleet::wait_for_sentinel;
-use crate::support::running::{Running, command};
+use crate::support::running::{RunningServer, command};
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::wait;
 
@@ -28,7 +28,7 @@ enum Topology {
 impl Topology {
     fn spec(self, saves: bool) -> String {
         // Longer than the pause of clients.
-        let sentinel = with("", "").replace("= 3000", "= 5000");
+        let sentinel = sentinel_spec("", "").replace("= 3000", "= 5000");
         let spec = match self {
             Topology::Sentinel => sentinel,
             Topology::Replicated => {
@@ -59,16 +59,16 @@ pub(crate) fn block(heading: &str) -> String {
 }
 
 #[track_caller]
-fn run(ground: &Ground, commands: &str) {
+fn run(testbed: &Testbed, commands: &str) {
     let mut words = vec![
-        ("port=6379", format!("port={}", ground.port())),
-        ("26379", ground.sentinel_port().to_string()),
+        ("port=6379", format!("port={}", testbed.port())),
+        ("26379", testbed.sentinel_port().to_string()),
         ("sessions", SERVERS.to_owned()),
     ];
     for (host, address) in HOSTS.into_iter().zip(["10.0.1.11", "10.0.2.11", "10.0.3.11"]) {
-        words.push((address, Ground::address(host).to_string()));
+        words.push((address, Testbed::address(host).to_string()));
     }
-    run_with(ground.server, "hunter2", &words, commands);
+    run_with(testbed.server, "hunter2", &words, commands);
 }
 
 /// Runs commands of the page, after those at its beginning, with replaced example values.
@@ -93,10 +93,10 @@ fn write(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
     let mut hosts = HOSTS.iter().cycle();
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
-        let address = Ground::address(hosts.next().unwrap());
+        let address = Testbed::address(hosts.next().unwrap());
         let client = redis::Client::open(format!("redis://admin:hunter2@{address}:{port}")).unwrap();
         let Ok(mut connection) = client.get_connection_with_timeout(Duration::from_secs(1)) else { continue };
-        connection.set_read_timeout(Some(wait::LIMIT)).unwrap();
+        connection.set_read_timeout(Some(wait::TIMEOUT)).unwrap();
         while !stop.load(Ordering::Relaxed) {
             number += 1;
             let key = format!("key-{number}");
@@ -109,18 +109,19 @@ fn write(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
     }
 }
 
-fn leader(ground: &Ground) -> Option<&'static str> {
-    let leads = |running: &Running| field(running, "role").as_deref() == Some("master");
-    let mut leaders = ground.servers().filter(|(_, running)| leads(running)).map(|(host, _)| host);
-    leaders.next().filter(|_| leaders.next().is_none())
+fn primary(testbed: &Testbed) -> Option<&'static str> {
+    let is_primary = |running: &RunningServer| field(running, "role").as_deref() == Some("master");
+    let mut primaries = testbed.servers().filter(|(_, running)| is_primary(running)).map(|(host, _)| host);
+    primaries.next().filter(|_| primaries.next().is_none())
 }
 
 /// The primary of all others, when all are connected.
 #[track_caller]
-fn settle(ground: &Ground) -> &'static str {
+fn wait_until_stable(testbed: &Testbed) -> &'static str {
     let mut found = None;
     wait::until("all others follow one primary", || {
-        found = leader(ground).filter(|host| links::fed(ground.on(SERVERS, host)) == HOSTS.len() - 1);
+        found = primary(testbed)
+            .filter(|host| replication::online_replicas(testbed.node(SERVERS, host)) == HOSTS.len() - 1);
         found.is_some()
     });
     found.unwrap()
@@ -128,91 +129,91 @@ fn settle(ground: &Ground) -> &'static str {
 
 /// Checks that every acknowledged key exists.
 #[track_caller]
-fn has_all(ground: &Ground, keys: &[String]) {
-    let mut leader = ground.on(SERVERS, settle(ground)).connect().unwrap();
-    let mut exists = |key: &&String| command(&mut leader, &["EXISTS", key]).unwrap() == redis::Value::Int(1);
+fn assert_has_keys(testbed: &Testbed, keys: &[String]) {
+    let mut primary = testbed.node(SERVERS, wait_until_stable(testbed)).connect().unwrap();
+    let mut exists = |key: &&String| command(&mut primary, &["EXISTS", key]).unwrap() == redis::Value::Int(1);
     let lost = keys.iter().filter(|key| !exists(key)).count();
-    assert_eq!(lost, 0, "{}: of {} acknowledged writes", ground.server, keys.len());
+    assert_eq!(lost, 0, "{}: of {} acknowledged writes", testbed.server, keys.len());
 }
 
-fn start(server: &'static Server, topology: Topology, spec: &str) -> Ground {
-    let mut ground = Ground::new(server);
-    ground.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
-    ground.roll_out(spec);
-    ground.give_secrets(&SECRETS);
-    ground.start_all(SERVERS, &HOSTS);
-    let printed = ground.bootstrap("admin", "hunter2");
-    assert_eq!(settle(&ground), "a", "{server}: {printed}");
+fn start(server: &'static Server, topology: Topology, spec: &str) -> Testbed {
+    let mut testbed = Testbed::new(server);
+    testbed.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
+    testbed.roll_out(spec);
+    testbed.write_secrets(&SECRETS);
+    testbed.start_all(SERVERS, &HOSTS);
+    let printed = testbed.bootstrap("admin", "hunter2");
+    assert_eq!(wait_until_stable(&testbed), "a", "{server}: {printed}");
     if topology == Topology::Sentinel {
-        ground.start_all(SENTINELS, &HOSTS);
-        for (_, sentinel) in ground.all(SENTINELS) {
+        testbed.start_all(SENTINELS, &HOSTS);
+        for (_, sentinel) in testbed.all(SENTINELS) {
             wait_for_sentinel(sentinel, SERVERS, HOSTS.len() - 1, HOSTS.len() - 1);
         }
     }
-    ground
+    testbed
 }
 
 /// Restarts all servers as described on the page.
 #[track_caller]
-fn restart_all(ground: &mut Ground, topology: Topology, saves: bool) {
+fn restart_all(testbed: &mut Testbed, topology: Topology, saves: bool) {
     for host in HOSTS {
-        let warns = ground.check(SERVERS, host).contains("after a restart this server would have no data");
-        assert_eq!(warns, !saves && host == "a", "{}: {host}", ground.server);
+        let warns = testbed.check(SERVERS, host).contains("after a restart this server would have no data");
+        assert_eq!(warns, !saves && host == "a", "{}: {host}", testbed.server);
     }
     for host in ["b", "c"] {
-        ground.start(SERVERS, host);
-        run(ground, &format!("linked {}", Ground::address(host)));
+        testbed.start(SERVERS, host);
+        run(testbed, &format!("linked {}", Testbed::address(host)));
     }
-    run(ground, &block(topology.heading()));
-    ground.start(SERVERS, "a");
-    run(ground, &format!("linked {}", Ground::address("a")));
+    run(testbed, &block(topology.heading()));
+    testbed.start(SERVERS, "a");
+    run(testbed, &format!("linked {}", Testbed::address("a")));
 }
 
 /// The primary comes back without data: it waits until another server is primary, and follows it.
 #[track_caller]
-fn lose_primary(ground: &mut Ground, topology: Topology) {
-    let old = settle(ground);
+fn lose_primary(testbed: &mut Testbed, topology: Topology) {
+    let old = wait_until_stable(testbed);
     let new = HOSTS.into_iter().find(|host| *host != old).unwrap();
     // No other server may take over before it has tried to start.
-    ground.stop_all(SENTINELS);
-    ground.crash(SERVERS, old);
-    for entry in std::fs::read_dir(ground.data(SERVERS, old)).unwrap() {
+    testbed.stop_all(SENTINELS);
+    testbed.crash(SERVERS, old);
+    for entry in std::fs::read_dir(testbed.data(SERVERS, old)).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if name.starts_with("appendonly") || name == "dump.rdb" {
             let _ = std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path));
         }
     }
-    let refused = ground.try_start(SERVERS, old, &[]).unwrap_err();
-    assert!(refused.contains("would delete their keys to copy it"), "{}: {refused}", ground.server);
+    let refused = testbed.try_start(SERVERS, old, &[]).unwrap_err();
+    assert!(refused.contains("would delete their keys to copy it"), "{}: {refused}", testbed.server);
     match topology {
-        Topology::Sentinel => ground.start_all(SENTINELS, &HOSTS),
+        Topology::Sentinel => testbed.start_all(SENTINELS, &HOSTS),
         Topology::Replicated => {
-            ground.on(SERVERS, new).command(&["REPLICAOF", "NO", "ONE"]);
+            testbed.node(SERVERS, new).command(&["REPLICAOF", "NO", "ONE"]);
         }
     }
-    wait::until("another server is primary", || leader(ground).is_some());
-    ground.start(SERVERS, old);
+    wait::until("another server is primary", || primary(testbed).is_some());
+    testbed.start(SERVERS, old);
     if topology == Topology::Replicated {
-        let port = ground.port().to_string();
+        let port = testbed.port().to_string();
         for host in HOSTS.into_iter().filter(|host| *host != new) {
-            ground.on(SERVERS, host).command(&["REPLICAOF", &Ground::address(new).to_string(), &port]);
+            testbed.node(SERVERS, host).command(&["REPLICAOF", &Testbed::address(new).to_string(), &port]);
         }
     }
 }
 
 fn check(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
-    let servers = Servers::wanted(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")]);
+    let servers = Servers::get_each(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")]);
     in_parallel(servers, |server| {
         let saves = saves(server);
-        let mut ground = start(server, topology, &topology.spec(saves));
-        let (stop, acknowledged, port) = (AtomicBool::new(false), Mutex::new(Vec::new()), ground.port());
+        let mut testbed = start(server, topology, &topology.spec(saves));
+        let (stop, acknowledged, port) = (AtomicBool::new(false), Mutex::new(Vec::new()), testbed.port());
         std::thread::scope(|scope| {
             let writer = scope.spawn(|| write(port, &stop, &acknowledged));
             let written = || acknowledged.lock().unwrap().len();
             wait::until("something is written", || written() > 100);
             let restarted = catch_unwind(AssertUnwindSafe(|| {
-                restart_all(&mut ground, topology, saves);
+                restart_all(&mut testbed, topology, saves);
                 let before = written();
                 wait::until("writes go on", || written() > before + 100);
             }));
@@ -221,9 +222,9 @@ fn check(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
             restarted.unwrap_or_else(|panic| resume_unwind(panic));
         });
         let keys = acknowledged.into_inner().unwrap();
-        has_all(&ground, &keys);
-        lose_primary(&mut ground, topology);
-        has_all(&ground, &keys);
+        assert_has_keys(&testbed, &keys);
+        lose_primary(&mut testbed, topology);
+        assert_has_keys(&testbed, &keys);
         println!("{server}, {topology:?}, saves: {saves}: {} writes, none lost", keys.len());
     });
 }
@@ -246,10 +247,10 @@ fn a_replicated_set_is_restarted() {
 fn redis_6_0_does_not_save_by_default() {
     let server = Servers::get(Engine::Redis, "6.0");
     let spec = Topology::Replicated.spec(false).replace("save = []", "");
-    let ground = start(server, Topology::Replicated, &spec);
-    let primary = ground.on(SERVERS, "a");
+    let testbed = start(server, Topology::Replicated, &spec);
+    let primary = testbed.node(SERVERS, "a");
     primary.command(&["SAVE"]);
     primary.command(&["SET", "new", "1"]);
-    let printed = ground.check(SERVERS, "a");
+    let printed = testbed.check(SERVERS, "a");
     assert!(printed.contains("after a restart this server would have no data"), "{printed}");
 }

@@ -1,9 +1,9 @@
 //! Rotates passwords as described in docs/secrets.md. Clients and replicas that follow the steps are never locked
 //! out.
 
-use super::ground::{Ground, HOSTS, Login, SERVERS};
-use super::links;
-use crate::support::running::{Running, command};
+use super::replication;
+use super::testbed::{HOSTS, Login, SERVERS, Testbed};
+use crate::support::running::{RunningServer, command};
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
 
@@ -23,31 +23,31 @@ const REPLICAS_FIRST: [&str; 3] = ["b", "c", "a"];
 const OLD: &str = "the-old-password";
 const NEW: &str = "the-new-password";
 
-fn with_admin(server: &'static Server) -> Ground {
-    let mut ground = Ground::new(server);
-    ground.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
-    ground
+fn with_admin(server: &'static Server) -> Testbed {
+    let mut testbed = Testbed::new(server);
+    testbed.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
+    testbed
 }
 
 /// Whether somebody can log in.
-fn lets_in(running: &Running, user: &str, password: &str) -> bool {
+fn can_log_in(running: &RunningServer, user: &str, password: &str) -> bool {
     running.try_command(&["AUTH", user, password]).is_ok()
 }
 
 /// Installs secrets on the hosts, including that of the test.
-fn give(ground: &Ground, secrets: &[(&str, &str)]) {
-    ground.give_secrets(&[&[("ADMIN_PASSWORD", "hunter2")], secrets].concat());
+fn install_secrets(testbed: &Testbed, secrets: &[(&str, &str)]) {
+    testbed.write_secrets(&[&[("ADMIN_PASSWORD", "hunter2")], secrets].concat());
 }
 
-/// Restarts one server after the other. After each restart, replicas log in, and `holds` checks each server; it gets
+/// Restarts one server after the other. After each restart, replicas log in, and `verify` checks each server; it gets
 /// whether the server was restarted, and the server.
 #[track_caller]
-fn restart_each(ground: &mut Ground, holds: impl Fn(bool, &Running)) {
-    for (at, host) in REPLICAS_FIRST.into_iter().enumerate() {
-        ground.start(SERVERS, host);
-        links::reconnect(ground, "a");
-        for (of, running) in ground.servers() {
-            holds(REPLICAS_FIRST[..=at].contains(&of), running);
+fn restart_each(testbed: &mut Testbed, verify: impl Fn(bool, &RunningServer)) {
+    for (index, host) in REPLICAS_FIRST.into_iter().enumerate() {
+        testbed.start(SERVERS, host);
+        replication::reconnect(testbed, "a");
+        for (of, running) in testbed.servers() {
+            verify(REPLICAS_FIRST[..=index].contains(&of), running);
         }
     }
 }
@@ -64,33 +64,40 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         };
         let one = spec("{ env = \"APP_PASSWORD\" }");
         let two = spec("{ env = \"APP_PASSWORD\" }, { env = \"APP_PASSWORD_NEXT\" }");
-        let mut ground = with_admin(server);
+        let mut testbed = with_admin(server);
         let replica = ("REPLICA_PASSWORD", "its own");
-        let says = |what: [bool; 2]| {
-            move |running: &Running| {
-                let found = [OLD, NEW].map(|password| lets_in(running, "app", password));
+        let accepts = |what: [bool; 2]| {
+            move |running: &RunningServer| {
+                let found = [OLD, NEW].map(|password| can_log_in(running, "app", password));
                 assert_eq!(found, what, "{server} on {}: the old one, the new one", running.port());
             }
         };
-        let (only_old, both, only_new) = (says([true, false]), says([true, true]), says([false, true]));
+        let (only_old, both, only_new) =
+            (accepts([true, false]), accepts([true, true]), accepts([false, true]));
 
-        ground.roll_out(&one);
-        give(&ground, &[replica, ("APP_PASSWORD", OLD)]);
-        ground.start_all(SERVERS, &HOSTS);
-        ground.servers().for_each(|(_, running)| only_old(running));
+        testbed.roll_out(&one);
+        install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD)]);
+        testbed.start_all(SERVERS, &HOSTS);
+        testbed.servers().for_each(|(_, running)| only_old(running));
 
         // Steps 1 and 2. The old one always works on every server.
-        ground.roll_out(&two);
-        give(&ground, &[replica, ("APP_PASSWORD", OLD), ("APP_PASSWORD_NEXT", NEW)]);
-        ground.servers().for_each(|(_, running)| only_old(running));
-        restart_each(&mut ground, |again, running| if again { both(running) } else { only_old(running) });
-        restart_each(&mut ground, |_, running| both(running));
+        testbed.roll_out(&two);
+        install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD), ("APP_PASSWORD_NEXT", NEW)]);
+        testbed.servers().for_each(|(_, running)| only_old(running));
+        restart_each(
+            &mut testbed,
+            |restarted, running| if restarted { both(running) } else { only_old(running) },
+        );
+        restart_each(&mut testbed, |_, running| both(running));
 
         // Step 3 is for clients. Step 4: the new one always works on every server.
-        ground.roll_out(&one);
-        give(&ground, &[replica, ("APP_PASSWORD", NEW)]);
-        restart_each(&mut ground, |again, running| if again { only_new(running) } else { both(running) });
-        restart_each(&mut ground, |_, running| only_new(running));
+        testbed.roll_out(&one);
+        install_secrets(&testbed, &[replica, ("APP_PASSWORD", NEW)]);
+        restart_each(
+            &mut testbed,
+            |restarted, running| if restarted { only_new(running) } else { both(running) },
+        );
+        restart_each(&mut testbed, |_, running| only_new(running));
         println!("{server}: a user's password rotated, each server restarted four times");
     });
 }
@@ -110,26 +117,26 @@ const TWO: &str = "[ENGINE.cache.users.replica]\n\
 #[ignore = "needs servers: run scripts/test"]
 fn replicas_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut ground = with_admin(server);
+        let mut testbed = with_admin(server);
         let both = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
-        ground.roll_out(&replicas("REPLICA_PASSWORD", ""));
-        give(&ground, &both[..1]);
-        ground.start_all(SERVERS, &HOSTS);
-        links::reconnect(&ground, "a");
+        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+        install_secrets(&testbed, &both[..1]);
+        testbed.start_all(SERVERS, &HOSTS);
+        replication::reconnect(&testbed, "a");
 
-        let sent = |running: &Running, password: &str| {
+        let sent = |running: &RunningServer, password: &str| {
             assert_eq!(masterauth(running), password, "{server}");
         };
-        ground.roll_out(&replicas("REPLICA_PASSWORD", TWO));
-        give(&ground, &both);
-        restart_each(&mut ground, |_, running| sent(running, OLD));
-        ground.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
-        restart_each(&mut ground, |again, running| sent(running, if again { NEW } else { OLD }));
-        ground.roll_out(&replicas("REPLICA_PASSWORD", ""));
-        give(&ground, &[("REPLICA_PASSWORD", NEW)]);
-        restart_each(&mut ground, |again, running| {
+        testbed.roll_out(&replicas("REPLICA_PASSWORD", TWO));
+        install_secrets(&testbed, &both);
+        restart_each(&mut testbed, |_, running| sent(running, OLD));
+        testbed.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
+        restart_each(&mut testbed, |restarted, running| sent(running, if restarted { NEW } else { OLD }));
+        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+        install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
+        restart_each(&mut testbed, |restarted, running| {
             sent(running, NEW);
-            assert_eq!(lets_in(running, "replica", OLD), !again, "{server}");
+            assert_eq!(can_log_in(running, "replica", OLD), !restarted, "{server}");
         });
         println!("{server}: replicas logged in after each of nine restarts");
     });
@@ -140,20 +147,21 @@ fn replicas_can_always_log_in_while_their_password_is_rotated() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut ground = with_admin(server);
+        let mut testbed = with_admin(server);
         // A primary that saves nothing does not start while a replica refuses to report its data.
         let saving = replicas("REPLICA_PASSWORD", "").replace("save = []", "save = [\"3600 1\"]");
-        ground.roll_out(&saving);
-        give(&ground, &[("REPLICA_PASSWORD", OLD)]);
-        ground.start_all(SERVERS, &HOSTS);
-        links::wait_for(ground.on(SERVERS, "a"), 2);
-        give(&ground, &[("REPLICA_PASSWORD", NEW)]);
-        ground.start(SERVERS, "b");
-        let link = |ground: &Ground| links::field(ground.on(SERVERS, "b"), "master_link_status").unwrap();
-        wait::until("its login is refused", || ground.on(SERVERS, "b").log().contains("WRONGPASS"));
-        assert_eq!(link(&ground), "down", "{server}");
-        ground.start(SERVERS, "a");
-        wait::until("it is let in", || link(&ground) == "up");
+        testbed.roll_out(&saving);
+        install_secrets(&testbed, &[("REPLICA_PASSWORD", OLD)]);
+        testbed.start_all(SERVERS, &HOSTS);
+        replication::wait_for(testbed.node(SERVERS, "a"), 2);
+        install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
+        testbed.start(SERVERS, "b");
+        let link =
+            |testbed: &Testbed| replication::field(testbed.node(SERVERS, "b"), "master_link_status").unwrap();
+        wait::until("its login is refused", || testbed.node(SERVERS, "b").log().contains("WRONGPASS"));
+        assert_eq!(link(&testbed), "down", "{server}");
+        testbed.start(SERVERS, "a");
+        wait::until("it is let in", || link(&testbed) == "up");
     });
 }
 
@@ -162,38 +170,38 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
 #[ignore = "needs servers: run scripts/test"]
 fn passwords_are_rotated_without_a_restart() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut ground = with_admin(server);
+        let mut testbed = with_admin(server);
         let both = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
-        ground.roll_out(&replicas("REPLICA_PASSWORD", ""));
-        give(&ground, &both[..1]);
-        ground.start_all(SERVERS, &HOSTS);
-        links::reconnect(&ground, "a");
-        let each = |ground: &Ground, command: &[&str]| {
-            for (_, running) in ground.servers() {
+        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+        install_secrets(&testbed, &both[..1]);
+        testbed.start_all(SERVERS, &HOSTS);
+        replication::reconnect(&testbed, "a");
+        let each = |testbed: &Testbed, command: &[&str]| {
+            for (_, running) in testbed.servers() {
                 running.command(command);
-                links::reconnect(ground, "a");
+                replication::reconnect(testbed, "a");
             }
         };
         let (add, take) = (format!(">{NEW}"), format!("<{OLD}"));
-        ground.roll_out(&replicas("REPLICA_PASSWORD", TWO));
-        give(&ground, &both);
-        each(&ground, &["ACL", "SETUSER", "replica", &add]);
-        ground.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
-        each(&ground, &["CONFIG", "SET", "masterauth", NEW]);
-        ground.roll_out(&replicas("REPLICA_PASSWORD", ""));
-        give(&ground, &[("REPLICA_PASSWORD", NEW)]);
-        let mut logged_in = ground.on(SERVERS, "a").connect().unwrap();
+        testbed.roll_out(&replicas("REPLICA_PASSWORD", TWO));
+        install_secrets(&testbed, &both);
+        each(&testbed, &["ACL", "SETUSER", "replica", &add]);
+        testbed.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
+        each(&testbed, &["CONFIG", "SET", "masterauth", NEW]);
+        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+        install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
+        let mut logged_in = testbed.node(SERVERS, "a").connect().unwrap();
         command(&mut logged_in, &["AUTH", "replica", OLD]).unwrap();
-        each(&ground, &["ACL", "SETUSER", "replica", &take]);
+        each(&testbed, &["ACL", "SETUSER", "replica", &take]);
         // Existing connections stay logged in, but the old password no longer works for new ones.
         assert!(command(&mut logged_in, &["PING"]).is_ok(), "{server}");
         // After a restart, the files give the same result.
-        let rotated = |running: &Running| {
-            assert_eq!([OLD, NEW].map(|one| lets_in(running, "replica", one)), [false, true], "{server}");
+        let rotated = |running: &RunningServer| {
+            assert_eq!([OLD, NEW].map(|one| can_log_in(running, "replica", one)), [false, true], "{server}");
             assert_eq!(masterauth(running), NEW, "{server}");
         };
-        ground.servers().for_each(|(_, running)| rotated(running));
-        restart_each(&mut ground, |_, running| rotated(running));
+        testbed.servers().for_each(|(_, running)| rotated(running));
+        restart_each(&mut testbed, |_, running| rotated(running));
         println!("{server}: the replicas' password rotated without a restart");
     });
 }
@@ -210,35 +218,35 @@ fn one_password_for_all_is_rotated_through_the_default_user() {
         // Redis 6.0 has no rules for channels.
         let channels = if server.version.0 == 6 && server.version.1 == 0 { "" } else { "&* " };
         let two = two.replace("CHANNELS", channels);
-        let mut ground = Ground::new(server);
+        let mut testbed = Testbed::new(server);
         let as_default = |password: &str| Some(Login { user: None, password: password.to_owned() });
-        ground.login = as_default(OLD);
-        ground.roll_out(&spec("SHARED", ""));
-        ground.give_secrets(&[("SHARED", OLD)]);
-        ground.start_all(SERVERS, &HOSTS);
-        links::reconnect(&ground, "a");
-        let passwords = |running: &Running, expected: [bool; 2]| {
-            assert_eq!([OLD, NEW].map(|one| lets_in(running, "default", one)), expected, "{server}");
+        testbed.login = as_default(OLD);
+        testbed.roll_out(&spec("SHARED", ""));
+        testbed.write_secrets(&[("SHARED", OLD)]);
+        testbed.start_all(SERVERS, &HOSTS);
+        replication::reconnect(&testbed, "a");
+        let passwords = |running: &RunningServer, expected: [bool; 2]| {
+            assert_eq!([OLD, NEW].map(|one| can_log_in(running, "default", one)), expected, "{server}");
         };
 
-        ground.roll_out(&spec("SHARED", &two));
-        ground.give_secrets(&[("SHARED", OLD), ("SHARED_NEXT", NEW)]);
-        restart_each(&mut ground, |again, running| passwords(running, [true, again]));
+        testbed.roll_out(&spec("SHARED", &two));
+        testbed.write_secrets(&[("SHARED", OLD), ("SHARED_NEXT", NEW)]);
+        restart_each(&mut testbed, |restarted, running| passwords(running, [true, restarted]));
         // Clients move, and so do replicas.
-        ground.login = as_default(NEW);
-        ground.roll_out(&spec("SHARED_NEXT", &two));
-        restart_each(&mut ground, |_, running| passwords(running, [true, true]));
+        testbed.login = as_default(NEW);
+        testbed.roll_out(&spec("SHARED_NEXT", &two));
+        restart_each(&mut testbed, |_, running| passwords(running, [true, true]));
         // The user is removed, and the password belongs to the server again.
-        ground.roll_out(&spec("SHARED", ""));
-        ground.give_secrets(&[("SHARED", NEW)]);
-        restart_each(&mut ground, |again, running| passwords(running, [!again, true]));
+        testbed.roll_out(&spec("SHARED", ""));
+        testbed.write_secrets(&[("SHARED", NEW)]);
+        restart_each(&mut testbed, |restarted, running| passwords(running, [!restarted, true]));
         println!("{server}: one password for all rotated in nine restarts");
     });
 }
 
 /// The password that a server uses on its primary.
-fn masterauth(running: &Running) -> String {
-    let said: Vec<String> =
+fn masterauth(running: &RunningServer) -> String {
+    let printed: Vec<String> =
         redis::from_redis_value(running.command(&["CONFIG", "GET", "masterauth"])).unwrap();
-    said[1].clone()
+    printed[1].clone()
 }

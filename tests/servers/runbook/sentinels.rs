@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::ground::{Ground, HOSTS, Login, SENTINELS, SERVERS};
-use super::links::{self, field};
+use super::replication::{self, field};
+use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
 use crate::support::fleet::{sentinel_field, wait_for_sentinel};
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tls::Certificates;
 use crate::support::wait;
@@ -25,15 +25,15 @@ pub(crate) const SECRETS: [(&str, &str); 3] =
 
 /// Servers whose sentinels work differently.
 fn servers() -> Vec<&'static Server> {
-    Servers::wanted(&[(Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")])
+    Servers::get_each(&[(Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")])
 }
 
 /// A running set whose members know each other.
-struct Set {
-    ground: Ground,
+struct SentinelFleet {
+    testbed: Testbed,
 }
 
-impl Set {
+impl SentinelFleet {
     #[track_caller]
     fn start(server: &'static Server, spec: &str) -> Self {
         Self::start_on(server, spec, &HOSTS)
@@ -42,60 +42,63 @@ impl Set {
     /// The same, with servers on only some of the hosts.
     #[track_caller]
     fn start_on(server: &'static Server, spec: &str, hosts: &[&'static str]) -> Self {
-        let mut ground = Ground::new(server);
-        ground.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
-        ground.roll_out(spec);
-        ground.give_secrets(&SECRETS);
-        let mut set = Set { ground };
-        set.ground.start_all(SERVERS, hosts);
-        links::wait_for(set.ground.on(SERVERS, "a"), hosts.len() - 1);
-        set.ground.start_all(SENTINELS, &HOSTS);
-        assert_eq!(set.settle(), "a");
+        let mut testbed = Testbed::new(server);
+        testbed.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
+        testbed.roll_out(spec);
+        testbed.write_secrets(&SECRETS);
+        let mut set = SentinelFleet { testbed };
+        set.testbed.start_all(SERVERS, hosts);
+        replication::wait_for(set.testbed.node(SERVERS, "a"), hosts.len() - 1);
+        set.testbed.start_all(SENTINELS, &HOSTS);
+        assert_eq!(set.wait_until_stable(), "a");
         set
     }
 
     /// Restarts one server after the other, and waits for replication each time.
     #[track_caller]
-    fn restart_each(&mut self, leader: &'static str) {
-        let replicas = HOSTS.into_iter().filter(|host| *host != leader);
-        for host in replicas.chain([leader]) {
-            self.ground.start(SERVERS, host);
-            links::reconnect(&self.ground, leader);
+    fn restart_each(&mut self, primary: &'static str) {
+        let replicas = HOSTS.into_iter().filter(|host| *host != primary);
+        for host in replicas.chain([primary]) {
+            self.testbed.start(SERVERS, host);
+            replication::reconnect(&self.testbed, primary);
         }
     }
 
-    fn sentinels(&self) -> impl Iterator<Item = &Running> {
-        self.ground.all(SENTINELS).map(|(_, sentinel)| sentinel)
+    fn sentinels(&self) -> impl Iterator<Item = &RunningServer> {
+        self.testbed.all(SENTINELS).map(|(_, sentinel)| sentinel)
     }
 
     /// Whether every sentinel knows this server as the primary, all others as its replicas, and all other sentinels.
-    fn is_complete_with_primary(&self, leader: &'static str) -> bool {
-        let (servers, sentinels) = (self.ground.servers().count(), self.sentinels().count());
+    fn is_complete_with_primary(&self, primary: &'static str) -> bool {
+        let (servers, sentinels) = (self.testbed.servers().count(), self.sentinels().count());
         let (replicas, others) = ((servers - 1).to_string(), (sentinels - 1).to_string());
-        let address = Ground::address(leader).to_string();
-        let knows = |sentinel: &Running| {
+        let address = Testbed::address(primary).to_string();
+        let knows = |sentinel: &RunningServer| {
             let expected = [("ip", &address), ("num-slaves", &replicas), ("num-other-sentinels", &others)];
             let quorum = sentinel.try_command(&["SENTINEL", "CKQUORUM", SERVERS]);
             expected
                 .iter()
                 .all(|(name, value)| sentinel_field(sentinel, SERVERS, name).as_ref() == Some(value))
-                && quorum.is_ok_and(|said| format!("{said:?}").contains(&format!("OK {sentinels} usable")))
+                && quorum
+                    .is_ok_and(|printed| format!("{printed:?}").contains(&format!("OK {sentinels} usable")))
         };
-        links::fed(self.ground.on(SERVERS, leader)) == servers - 1 && self.sentinels().all(knows)
+        replication::online_replicas(self.testbed.node(SERVERS, primary)) == servers - 1
+            && self.sentinels().all(knows)
     }
 
     /// Waits until all servers follow one primary and all sentinels know everything, and returns the primary. On a
     /// busy machine, sentinels may consider a slow server dead, so the primary can change once more.
     #[track_caller]
-    fn settle(&self) -> &'static str {
+    fn wait_until_stable(&self) -> &'static str {
         let mut found = None;
-        wait::until("one leads, and all know it", || {
-            let leads = |host: &&'static str| {
-                field(self.ground.on(SERVERS, host), "role").as_deref() == Some("master")
+        wait::until("one is primary, and all know it", || {
+            let is_primary = |host: &&'static str| {
+                field(self.testbed.node(SERVERS, host), "role").as_deref() == Some("master")
             };
-            let mut leaders = self.ground.servers().map(|(host, _)| host).filter(leads);
-            found =
-                leaders.next().filter(|host| leaders.next().is_none() && self.is_complete_with_primary(host));
+            let mut primaries = self.testbed.servers().map(|(host, _)| host).filter(is_primary);
+            found = primaries
+                .next()
+                .filter(|host| primaries.next().is_none() && self.is_complete_with_primary(host));
             found.is_some()
         });
         found.unwrap()
@@ -104,27 +107,27 @@ impl Set {
     /// Kills the primary, waits until another server takes over, and restarts the old one. Returns the new primary.
     #[track_caller]
     fn fail_over(&mut self) -> &'static str {
-        let old = self.settle();
-        self.ground.crash(SERVERS, old);
-        wait::until("another one leads", || {
-            self.ground.servers().any(|(_, running)| field(running, "role").as_deref() == Some("master"))
+        let old = self.wait_until_stable();
+        self.testbed.crash(SERVERS, old);
+        wait::until("another one is primary", || {
+            self.testbed.servers().any(|(_, running)| field(running, "role").as_deref() == Some("master"))
         });
-        self.ground.start(SERVERS, old);
-        let new = self.settle();
-        assert_ne!(new, old, "{}", self.ground.server);
+        self.testbed.start(SERVERS, old);
+        let new = self.wait_until_stable();
+        assert_ne!(new, old, "{}", self.testbed.server);
         new
     }
 
     /// Waits until a sentinel knows the replicas, and only those other sentinels that run.
     #[track_caller]
     fn wait_until_forgotten(&self, host: &'static str) {
-        let (servers, sentinels) = (self.ground.servers().count(), self.sentinels().count());
-        wait_for_sentinel(self.ground.on(SENTINELS, host), SERVERS, servers - 1, sentinels - 1);
+        let (servers, sentinels) = (self.testbed.servers().count(), self.sentinels().count());
+        wait_for_sentinel(self.testbed.node(SENTINELS, host), SERVERS, servers - 1, sentinels - 1);
     }
 }
 
 /// A set with these lines for sentinels and servers in place of `KEYS`.
-pub(crate) fn with(sentinels: &str, servers: &str) -> String {
+pub(crate) fn sentinel_spec(sentinels: &str, servers: &str) -> String {
     let (head, rest) = SET.split_once("KEYS").unwrap();
     format!("{head}{sentinels}{}", rest.replace("KEYS", servers))
 }
@@ -132,47 +135,45 @@ pub(crate) fn with(sentinels: &str, servers: &str) -> String {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_set_moves_to_tls_and_back() {
-    let certificates = Arc::new(Certificates::make());
+    let certificates = Arc::new(Certificates::generate());
     in_parallel(servers(), |server| {
-        let tls = |more: &str| {
-            let files = (certificates.cert(), certificates.key(), certificates.authority());
-            let (cert, key, authority) = files;
-            format!(
-                "tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {authority:?}{more} }}"
-            )
+        let tls = |extra: &str| {
+            let files = (certificates.cert(), certificates.key(), certificates.ca_cert());
+            let (cert, key, ca_cert) = files;
+            format!("tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca_cert:?}{extra} }}")
         };
-        let plain = with("", "");
-        let mut set = Set::start(server, &plain);
+        let plain = sentinel_spec("", "");
+        let mut set = SentinelFleet::start(server, &plain);
         // The primary is not the initial one.
-        let leader = set.fail_over();
-        set.ground.stop_all(SENTINELS);
+        let primary = set.fail_over();
+        set.testbed.stop_all(SENTINELS);
         // First a second port that is not used yet, then replication uses it. No one is disconnected for longer than
         // a restart.
-        set.ground.roll_out(&with("", &tls(", port = TLS_PORT, replication = false")));
-        set.restart_each(leader);
-        set.ground.roll_out(&with(&tls(""), &tls(", port = TLS_PORT")));
-        set.restart_each(leader);
-        set.ground.tls = Some(certificates.client());
-        set.ground.start_all(SENTINELS, &HOSTS);
-        set.ground.tls = None;
-        assert_eq!(set.settle(), leader, "{server}");
+        set.testbed.roll_out(&sentinel_spec("", &tls(", port = TLS_PORT, replication = false")));
+        set.restart_each(primary);
+        set.testbed.roll_out(&sentinel_spec(&tls(""), &tls(", port = TLS_PORT")));
+        set.restart_each(primary);
+        set.testbed.tls = Some(certificates.client());
+        set.testbed.start_all(SENTINELS, &HOSTS);
+        set.testbed.tls = None;
+        assert_eq!(set.wait_until_stable(), primary, "{server}");
         for sentinel in set.sentinels() {
             let port = sentinel_field(sentinel, SERVERS, "port");
-            assert_eq!(port, Some(set.ground.tls_port().to_string()), "{server}");
+            assert_eq!(port, Some(set.testbed.tls_port().to_string()), "{server}");
         }
-        let leader = set.fail_over();
-        println!("{server}: moved to TLS, and failed over to {leader}");
+        let primary = set.fail_over();
+        println!("{server}: moved to TLS, and failed over to {primary}");
 
-        set.ground.stop_all(SENTINELS);
-        set.ground.roll_out(&with("", &tls(", port = TLS_PORT, replication = false")));
-        set.restart_each(leader);
-        set.ground.start_all(SENTINELS, &HOSTS);
-        assert_eq!(set.settle(), leader, "{server}");
-        set.ground.roll_out(&plain);
-        set.ground.stop_all(SENTINELS);
-        set.restart_each(leader);
-        set.ground.start_all(SENTINELS, &HOSTS);
-        assert_eq!(set.settle(), leader, "{server}");
+        set.testbed.stop_all(SENTINELS);
+        set.testbed.roll_out(&sentinel_spec("", &tls(", port = TLS_PORT, replication = false")));
+        set.restart_each(primary);
+        set.testbed.start_all(SENTINELS, &HOSTS);
+        assert_eq!(set.wait_until_stable(), primary, "{server}");
+        set.testbed.roll_out(&plain);
+        set.testbed.stop_all(SENTINELS);
+        set.restart_each(primary);
+        set.testbed.start_all(SENTINELS, &HOSTS);
+        assert_eq!(set.wait_until_stable(), primary, "{server}");
         println!("{server}: moved back");
     });
 }
@@ -182,27 +183,27 @@ fn a_set_moves_to_tls_and_back() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_node_is_added_after_a_failover() {
     in_parallel(servers(), |server| {
-        let two = with("", "").replace("replicas = [\"b\", \"c\"]", "replicas = [\"b\"]");
-        let mut set = Set::start_on(server, &two, &HOSTS[..2]);
+        let two = sentinel_spec("", "").replace("replicas = [\"b\", \"c\"]", "replicas = [\"b\"]");
+        let mut set = SentinelFleet::start_on(server, &two, &HOSTS[..2]);
         assert_eq!(set.fail_over(), "b", "{server}");
-        set.ground.roll_out(&with("", ""));
-        set.ground.start(SERVERS, "c");
-        assert_eq!(set.settle(), "b", "{server}");
+        set.testbed.roll_out(&sentinel_spec("", ""));
+        set.testbed.start(SERVERS, "c");
+        assert_eq!(set.wait_until_stable(), "b", "{server}");
         // So does the new host of the initial primary.
-        set.ground.stop(SERVERS, "a");
-        std::fs::remove_dir_all(set.ground.data(SERVERS, "a")).unwrap();
-        set.ground.start(SERVERS, "a");
-        assert_eq!(set.settle(), "b", "{server}");
-        let said = set.ground.bootstrap("admin", "hunter2");
-        assert!(said.contains("nothing was changed"), "{server}: {said}");
+        set.testbed.stop(SERVERS, "a");
+        std::fs::remove_dir_all(set.testbed.data(SERVERS, "a")).unwrap();
+        set.testbed.start(SERVERS, "a");
+        assert_eq!(set.wait_until_stable(), "b", "{server}");
+        let printed = set.testbed.bootstrap("admin", "hunter2");
+        assert!(printed.contains("nothing was changed"), "{server}: {printed}");
         // Sentinels learn about it from the primary, and it can take over. It keeps its role after a restart.
-        set.ground.start(SERVERS, "c");
-        assert_eq!(set.settle(), "b", "{server}");
-        set.ground.on(SERVERS, "a").command(&["CONFIG", "SET", "replica-priority", "0"]);
+        set.testbed.start(SERVERS, "c");
+        assert_eq!(set.wait_until_stable(), "b", "{server}");
+        set.testbed.node(SERVERS, "a").command(&["CONFIG", "SET", "replica-priority", "0"]);
         for sentinel in set.sentinels() {
             wait::until("the sentinel knows which replicas cannot take over", || {
-                let answer = sentinel.try_command(&["SENTINEL", "SLAVES", SERVERS]);
-                answer.is_ok_and(|said| priorities(said).contains(&"0".to_owned()))
+                let reply = sentinel.try_command(&["SENTINEL", "SLAVES", SERVERS]);
+                reply.is_ok_and(|printed| priorities(printed).contains(&"0".to_owned()))
             });
         }
         assert_eq!(set.fail_over(), "c", "{server}");
@@ -211,8 +212,8 @@ fn a_node_is_added_after_a_failover() {
 }
 
 /// The priorities of replicas in SENTINEL SLAVES.
-fn priorities(said: redis::Value) -> Vec<String> {
-    let replicas: Vec<Vec<(String, String)>> = redis::from_redis_value(said).unwrap();
+fn priorities(printed: redis::Value) -> Vec<String> {
+    let replicas: Vec<Vec<(String, String)>> = redis::from_redis_value(printed).unwrap();
     replicas
         .into_iter()
         .flatten()
@@ -224,27 +225,28 @@ fn priorities(said: redis::Value) -> Vec<String> {
 #[ignore = "needs servers: run scripts/test"]
 fn a_sentinel_is_removed_from_a_set() {
     in_parallel(servers(), |server| {
-        let mut set = Set::start(server, &with("", ""));
+        let mut set = SentinelFleet::start(server, &sentinel_spec("", ""));
         // A failover needs both of two sentinels, so no host may fail.
-        let two = with("", "").replacen("hosts = [\"a\", \"b\", \"c\"]", "hosts = [\"a\", \"b\"]", 1);
-        set.ground.roll_out(&two.replace("survives = \"host\"", "survives = \"nothing\""));
-        set.ground.stop(SENTINELS, "c");
+        let two =
+            sentinel_spec("", "").replacen("hosts = [\"a\", \"b\", \"c\"]", "hosts = [\"a\", \"b\"]", 1);
+        set.testbed.roll_out(&two.replace("survives = \"host\"", "survives = \"nothing\""));
+        set.testbed.stop(SENTINELS, "c");
         for host in ["a", "b"] {
             assert_eq!(
-                sentinel_field(set.ground.on(SENTINELS, host), SERVERS, "num-other-sentinels").as_deref(),
+                sentinel_field(set.testbed.node(SENTINELS, host), SERVERS, "num-other-sentinels").as_deref(),
                 Some("2")
             );
         }
         for host in ["a", "b"] {
-            set.ground.on(SENTINELS, host).command(&["SENTINEL", "RESET", "*"]);
+            set.testbed.node(SENTINELS, host).command(&["SENTINEL", "RESET", "*"]);
             set.wait_until_forgotten(host);
         }
-        set.settle();
+        set.wait_until_stable();
         // It stays like this after a restart.
         for host in ["a", "b"] {
-            set.ground.start(SENTINELS, host);
+            set.testbed.start(SENTINELS, host);
         }
-        set.settle();
+        set.wait_until_stable();
         set.fail_over();
         println!("{server}: two of three sentinels failed over");
     });
@@ -255,19 +257,20 @@ fn a_sentinel_is_removed_from_a_set() {
 #[ignore = "needs servers: run scripts/test"]
 fn new_sentinels_find_the_set_through_the_primary() {
     in_parallel(servers(), |server| {
-        let mut set = Set::start(server, &with("", ""));
-        let leader = set.fail_over();
+        let mut set = SentinelFleet::start(server, &sentinel_spec("", ""));
+        let primary = set.fail_over();
         let others: Vec<String> =
-            HOSTS.iter().filter(|host| **host != leader).map(|host| format!("{host:?}")).collect();
-        let now = format!("initial-primary = {leader:?}\nreplicas = [{}]", others.join(", "));
-        set.ground
-            .roll_out(&with("", "").replace("initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]", &now));
-        set.ground.stop_all(SENTINELS);
+            HOSTS.iter().filter(|host| **host != primary).map(|host| format!("{host:?}")).collect();
+        let now = format!("initial-primary = {primary:?}\nreplicas = [{}]", others.join(", "));
+        set.testbed.roll_out(
+            &sentinel_spec("", "").replace("initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]", &now),
+        );
+        set.testbed.stop_all(SENTINELS);
         for host in HOSTS {
-            std::fs::remove_file(set.ground.data(SENTINELS, host).join("sentinel.conf")).unwrap();
-            set.ground.start(SENTINELS, host);
+            std::fs::remove_file(set.testbed.data(SENTINELS, host).join("sentinel.conf")).unwrap();
+            set.testbed.start(SENTINELS, host);
         }
-        assert_eq!(set.settle(), leader, "{server}");
+        assert_eq!(set.wait_until_stable(), primary, "{server}");
         set.fail_over();
         println!("{server}: fresh sentinels failed over");
     });
@@ -275,10 +278,11 @@ fn new_sentinels_find_the_set_through_the_primary() {
 
 /// Disconnects all sentinels from every server, and waits until each has both of its connections again.
 #[track_caller]
-fn sentinels_log_in_again(set: &Set) {
+fn sentinels_log_in_again(set: &SentinelFleet) {
     let expected = 2 * set.sentinels().count();
-    let connections = |server: &Running| server.text(&["CLIENT", "LIST"]).matches(" user=sentinel ").count();
-    for (_, server) in set.ground.servers() {
+    let connections =
+        |server: &RunningServer| server.text(&["CLIENT", "LIST"]).matches(" user=sentinel ").count();
+    for (_, server) in set.testbed.servers() {
         wait::until("all sentinels are logged in", || connections(server) == expected);
         server.command(&["CLIENT", "KILL", "USER", "sentinel"]);
         wait::until("all sentinels are logged in again", || connections(server) == expected);
@@ -291,35 +295,35 @@ fn sentinels_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(servers(), |server| {
         // There must be no failover while servers are restarted.
         let spec = |password: &str, users: &str| {
-            let spec = with("", "").replace("= 3000", "= 60000") + users;
+            let spec = sentinel_spec("", "").replace("= 3000", "= 60000") + users;
             spec.replace("env = \"SENTINEL_PASSWORD\" } }\n", &format!("env = \"{password}\" }} }}\n"))
         };
         let two = "[ENGINE.cache.users.sentinel]\n\
                    passwords = [{ env = \"SENTINEL_PASSWORD\" }, { env = \"SENTINEL_PASSWORD_NEXT\" }]\n";
-        let mut set = Set::start(server, &spec("SENTINEL_PASSWORD", ""));
+        let mut set = SentinelFleet::start(server, &spec("SENTINEL_PASSWORD", ""));
         sentinels_log_in_again(&set);
         let [admin, replica, (name, _)] = SECRETS;
-        let all = |set: &mut Set, folder: &'static str| {
+        let all = |set: &mut SentinelFleet, dir: &'static str| {
             for host in ["b", "c", "a"] {
-                set.ground.start(folder, host);
+                set.testbed.start(dir, host);
                 sentinels_log_in_again(set);
             }
         };
-        set.ground.roll_out(&spec(name, two));
-        set.ground.give_secrets(&[admin, replica, SECRETS[2], ("SENTINEL_PASSWORD_NEXT", "new")]);
+        set.testbed.roll_out(&spec(name, two));
+        set.testbed.write_secrets(&[admin, replica, SECRETS[2], ("SENTINEL_PASSWORD_NEXT", "new")]);
         all(&mut set, SERVERS);
-        set.ground.roll_out(&spec("SENTINEL_PASSWORD_NEXT", two));
+        set.testbed.roll_out(&spec("SENTINEL_PASSWORD_NEXT", two));
         all(&mut set, SENTINELS);
-        set.ground.roll_out(&spec(name, ""));
-        set.ground.give_secrets(&[admin, replica, (name, "new")]);
+        set.testbed.roll_out(&spec(name, ""));
+        set.testbed.write_secrets(&[admin, replica, (name, "new")]);
         all(&mut set, SERVERS);
         // The sentinels' own files stay the same, but get the value from another variable.
         all(&mut set, SENTINELS);
-        for (_, running) in set.ground.servers() {
+        for (_, running) in set.testbed.servers() {
             let works = |password: &str| running.try_command(&["AUTH", "sentinel", password]).is_ok();
             assert_eq!([SECRETS[2].1, "new"].map(works), [false, true], "{server}");
         }
-        assert_eq!(set.settle(), "a", "{server}");
+        assert_eq!(set.wait_until_stable(), "a", "{server}");
         println!("{server}: sentinels logged in after each of twelve restarts");
     });
 }

@@ -13,30 +13,35 @@ const KEYS: usize = 400;
 /// The maximum number of redirections.
 const REDIRECTS: usize = 8;
 
-/// The client.
-pub(crate) struct Writer {
+pub(crate) struct ClusterWriter {
     login: RedisConnectionInfo,
     /// A node that stays in the cluster.
-    home: String,
+    seed_node: String,
     connections: BTreeMap<String, Connection>,
     /// The node that last served each key.
-    places: Vec<String>,
+    key_owners: Vec<String>,
     /// The last acknowledged value of each key.
     acknowledged: Vec<usize>,
 }
 
-impl Writer {
-    pub(crate) fn new(home: String, user: &str, password: &str) -> Self {
+impl ClusterWriter {
+    pub(crate) fn new(seed_node: String, user: &str, password: &str) -> Self {
         let login = RedisConnectionInfo::default().set_username(user).set_password(password);
-        let places = vec![home.clone(); KEYS];
-        Writer { login, home, connections: BTreeMap::new(), places, acknowledged: vec![0; KEYS] }
+        let key_owners = vec![seed_node.clone(); KEYS];
+        ClusterWriter {
+            login,
+            seed_node,
+            connections: BTreeMap::new(),
+            key_owners,
+            acknowledged: vec![0; KEYS],
+        }
     }
 
     /// Writes increasing values until it must stop. Panics if a key has lost an acknowledged value.
     pub(crate) fn write(mut self, stop: &AtomicBool) -> Self {
         for value in 1.. {
             let number = value % KEYS;
-            match self.ask::<Option<usize>>(number, redis::cmd("GETSET").arg(key(number)).arg(value)) {
+            match self.query::<Option<usize>>(number, redis::cmd("GETSET").arg(key(number)).arg(value)) {
                 Ok(found) => {
                     self.check(number, found);
                     self.acknowledged[number] = value;
@@ -55,7 +60,7 @@ impl Writer {
     #[track_caller]
     pub(crate) fn verify(mut self) -> usize {
         for number in 0..KEYS {
-            let found: Option<usize> = self.ask(number, redis::cmd("GET").arg(key(number))).unwrap();
+            let found: Option<usize> = self.query(number, redis::cmd("GET").arg(key(number))).unwrap();
             self.check(number, found);
         }
         self.acknowledged.iter().filter(|value| **value > 0).count()
@@ -68,42 +73,42 @@ impl Writer {
     }
 
     /// Sends a command to the node that has the key, following redirections.
-    fn ask<T: redis::FromRedisValue>(&mut self, number: usize, command: &Cmd) -> RedisResult<T> {
-        let (mut place, mut asking) = (self.places[number].clone(), false);
+    fn query<T: redis::FromRedisValue>(&mut self, number: usize, command: &Cmd) -> RedisResult<T> {
+        let (mut address, mut asking) = (self.key_owners[number].clone(), false);
         for _ in 0..REDIRECTS {
-            let answer = self.connection(&place).and_then(|connection| {
+            let reply = self.connection(&address).and_then(|connection| {
                 if asking {
                     redis::cmd("ASKING").exec(connection)?;
                 }
                 command.query(connection)
             });
-            let Err(error) = answer else {
-                return answer;
+            let Err(error) = reply else {
+                return reply;
             };
             let Some((to, _)) = error.redirect_node() else {
-                self.connections.remove(&place);
-                self.places[number].clone_from(&self.home);
+                self.connections.remove(&address);
+                self.key_owners[number].clone_from(&self.seed_node);
                 return Err(error);
             };
-            to.clone_into(&mut place);
+            to.clone_into(&mut address);
             asking = error.kind() == ErrorKind::Server(ServerErrorKind::Ask);
             if !asking {
-                self.places[number].clone_from(&place);
+                self.key_owners[number].clone_from(&address);
             }
         }
         Err((ErrorKind::Client, "too many redirections").into())
     }
 
-    fn connection(&mut self, place: &str) -> RedisResult<&mut Connection> {
-        if !self.connections.contains_key(place) {
+    fn connection(&mut self, address: &str) -> RedisResult<&mut Connection> {
+        if !self.connections.contains_key(address) {
             let info =
-                format!("redis://{place}").into_connection_info()?.set_redis_settings(self.login.clone());
+                format!("redis://{address}").into_connection_info()?.set_redis_settings(self.login.clone());
             let connection =
                 redis::Client::open(info)?.get_connection_with_timeout(Duration::from_secs(5))?;
             connection.set_read_timeout(Some(Duration::from_secs(5)))?;
-            self.connections.insert(place.to_owned(), connection);
+            self.connections.insert(address.to_owned(), connection);
         }
-        Ok(self.connections.get_mut(place).unwrap())
+        Ok(self.connections.get_mut(address).unwrap())
     }
 }
 

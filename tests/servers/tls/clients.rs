@@ -8,9 +8,9 @@ use std::time::Duration;
 use cachewright::model::{Deployment, Node};
 
 use super::compare_all;
-use super::specs::Spec;
+use super::specs::TlsSpec;
 use crate::support::passwords::Passwords;
-use crate::support::running::{Running, command};
+use crate::support::running::{RunningServer, command};
 use crate::support::servers::{Server, Servers, Version};
 use crate::support::site::Site;
 use crate::support::tls::{Certificates, TlsClient};
@@ -20,7 +20,7 @@ struct Clients([TlsClient; 3]);
 
 impl Clients {
     /// Which of them are accepted on a port.
-    fn served(&self, running: &Running, port: u16) -> [bool; 3] {
+    fn served(&self, running: &RunningServer, port: u16) -> [bool; 3] {
         self.0.each_ref().map(|client| {
             running
                 .connect_tls(port, client)
@@ -33,28 +33,32 @@ impl Clients {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn clients_are_accepted_as_declared() {
-    let certificates = Arc::new(Certificates::make());
-    let other = Certificates::make();
-    let clients = Clients([certificates.client(), certificates.anonymous(), certificates.client_of(&other)]);
+    let certificates = Arc::new(Certificates::generate());
+    let other = Certificates::generate();
+    let clients = Clients([
+        certificates.client(),
+        certificates.anonymous(),
+        certificates.client_with_cert_from(&other),
+    ]);
     for server in Servers::with_tls() {
-        let mut spec = Spec::new(server, &certificates);
+        let mut spec = TlsSpec::new(server, &certificates);
         let port = spec.ports(6);
         let at =
             |number: u16| format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n", port + number);
-        let folder = certificates.authorities();
+        let dir = certificates.ca_dir();
         spec.deployment("silent", &(at(0) + &spec.tls("")));
         spec.deployment("required", &(at(1) + &spec.tls(", auth-clients = \"required\"")));
         let table =
-            spec.tls_without_authority(&format!("auth-clients = \"optional\", ca-cert-dir = {folder:?}"));
+            spec.tls_without_authority(&format!("auth-clients = \"optional\", ca-cert-dir = {dir:?}"));
         // Redis 6.0 only has yes and no.
         let knows_optional = server.version >= Version(6, 2, 0);
         if knows_optional {
             spec.deployment("optional", &(at(2) + &table));
         } else {
-            let mut refused = Spec::new(server, &certificates);
+            let mut refused = TlsSpec::new(server, &certificates);
             refused.deployment("optional", &(at(2) + &table));
-            let why = refused.refusal();
-            assert!(why.contains("`tls-auth-clients` would be `optional`"), "{server}: {why}");
+            let reason = refused.refusal();
+            assert!(reason.contains("`tls-auth-clients` would be `optional`"), "{server}: {reason}");
         }
         spec.deployment("none", &(at(3) + &spec.tls_without_authority("auth-clients = \"no\"")));
         spec.deployment("beside", &(at(4) + &spec.tls(&format!(", port = {}", port + 5))));
@@ -80,21 +84,21 @@ fn clients_are_accepted_as_declared() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn keys_can_have_a_password() {
-    let certificates = Arc::new(Certificates::make());
+    let certificates = Arc::new(Certificates::generate());
     let key = certificates.protected_key(&Passwords::default().value(&key_password()));
     for server in Servers::with_tls() {
-        let mut spec = Spec::new(server, &certificates);
+        let mut spec = TlsSpec::new(server, &certificates);
         let port = spec.ports(1);
-        let (cert, authority) = (certificates.cert(), certificates.authority());
+        let (cert, ca_cert) = (certificates.cert(), certificates.ca_cert());
         let table = format!(
             "tls = {{ cert-file = {cert:?}, key-file = {key:?}, key-file-password = {{ env = \"KEY\" }}, \
-             ca-cert-file = {authority:?} }}"
+             ca-cert-file = {ca_cert:?} }}"
         );
-        let places = format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n");
-        spec.deployment("protected", &(places + &table));
+        let placement = format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n");
+        spec.deployment("protected", &(placement + &table));
         if server.version < Version(6, 2, 2) {
-            let why = spec.refusal();
-            assert!(why.contains("`tls.key-file-password` needs Redis 6.2.2"), "{server}: {why}");
+            let reason = spec.refusal();
+            assert!(reason.contains("`tls.key-file-password` needs Redis 6.2.2"), "{server}: {reason}");
             println!("{server}: check refuses a key with a password");
             continue;
         }
@@ -111,7 +115,7 @@ fn key_password() -> cachewright::spec::SecretRef {
 
 /// Starts the only node of a deployment, and compares it with the model.
 #[track_caller]
-fn start(site: &Site, server: &Server, deployment: &Deployment) -> Running {
+fn start(site: &Site, server: &Server, deployment: &Deployment) -> RunningServer {
     let node: &Node = &deployment.nodes[0];
     let running = [site.launch(server, deployment, node).start()];
     compare_all(site, deployment, &running);
@@ -120,10 +124,10 @@ fn start(site: &Site, server: &Server, deployment: &Deployment) -> Running {
 }
 
 /// Whether its port responds without TLS.
-fn speaks_plain_text(running: &Running) -> bool {
+fn speaks_plain_text(running: &RunningServer) -> bool {
     let mut stream = TcpStream::connect(running.socket()).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
     stream.write_all(b"PING\r\n").unwrap();
-    let mut answer = [0; 64];
-    stream.read(&mut answer).is_ok_and(|length| answer[..length].starts_with(b"+PONG"))
+    let mut reply = [0; 64];
+    stream.read(&mut reply).is_ok_and(|length| reply[..length].starts_with(b"+PONG"))
 }

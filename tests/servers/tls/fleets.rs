@@ -5,33 +5,33 @@ use std::sync::Arc;
 
 use cachewright::spec::SecretRef;
 
-use super::specs::Spec;
+use super::specs::TlsSpec;
 use super::{compare_all, three_servers_with_tls};
 use crate::support::failover::fail_over;
 use crate::support::fleet::{wait_for_cluster, wait_for_replica};
 use crate::support::passwords::Passwords;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::tls::Certificates;
 use crate::support::wait;
 
 /// Whether a plain port is open next to the one with TLS.
-const PORTS: [bool; 2] = [false, true];
+const HAS_PLAIN_PORT: [bool; 2] = [false, true];
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn replicas_follow_over_tls() {
-    let certificates = Arc::new(Certificates::make());
+fn replication_works_over_tls() {
+    let certificates = Arc::new(Certificates::generate());
     in_parallel(Servers::with_tls(), |server| {
-        for beside in PORTS {
-            let mut spec = Spec::new(server, &certificates);
+        for has_plain_port in HAS_PLAIN_PORT {
+            let mut spec = TlsSpec::new(server, &certificates);
             let (port, tls_port) = (spec.ports(1), spec.ports(1));
-            let more = if beside { format!(", port = {tls_port}") } else { String::new() };
-            let places = format!(
+            let extra = if has_plain_port { format!(", port = {tls_port}") } else { String::new() };
+            let placement = format!(
                 "topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = {port}\n"
             );
-            spec.deployment("copies", &(places + &spec.tls(&more)));
+            spec.deployment("copies", &(placement + &spec.tls(&extra)));
             let site = spec.render();
             let deployment = &site.model.deployments[0];
             let running = start_all(&site, server, deployment);
@@ -40,12 +40,12 @@ fn replicas_follow_over_tls() {
             running[0].command(&["SET", "key", "value"]);
             for replica in &running[1..] {
                 wait_for_replica(replica);
-                let link = if beside { tls_port } else { port };
+                let link = if has_plain_port { tls_port } else { port };
                 assert_eq!(replica.info("master_port"), Some(link.to_string()), "{server}: the TLS port");
                 wait::until("the key exists", || replica.command(&["EXISTS", "key"]) == redis::Value::Int(1));
             }
             bootstrap(&site, server, "copies", "nothing was changed");
-            println!("{server}: replicas follow over TLS, a plain port beside it: {beside}");
+            println!("{server}: replicas follow over TLS, a plain port beside it: {has_plain_port}");
         }
     });
 }
@@ -53,9 +53,9 @@ fn replicas_follow_over_tls() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn sentinels_fail_over_with_tls() {
-    let certificates = Arc::new(Certificates::make());
+    let certificates = Arc::new(Certificates::generate());
     in_parallel(three_servers_with_tls(), |server| {
-        let mut spec = Spec::new(server, &certificates);
+        let mut spec = TlsSpec::new(server, &certificates);
         let port = spec.ports(1);
         let keys = format!(
             "topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = {port}\n\
@@ -72,7 +72,7 @@ fn sentinels_fail_over_with_tls() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_forms_over_tls() {
-    let certificates = Arc::new(Certificates::make());
+    let certificates = Arc::new(Certificates::generate());
     in_parallel(three_servers_with_tls(), |server| {
         form(server, &certificates, false, false);
         form(server, &certificates, true, true);
@@ -80,14 +80,14 @@ fn a_cluster_forms_over_tls() {
 }
 
 /// Forms a cluster of six nodes whose bus uses TLS, and tests it.
-fn form(server: &Server, certificates: &Arc<Certificates>, users: bool, beside: bool) {
-    let mut spec = Spec::new(server, certificates);
+fn form(server: &Server, certificates: &Arc<Certificates>, users: bool, has_plain_port: bool) {
+    let mut spec = TlsSpec::new(server, certificates);
     let (port, tls_port) = (spec.ports(2), spec.ports(2));
-    let places = format!(
+    let placement = format!(
         "topology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nport = {port}\n"
     );
-    let more = if beside { format!(", port = {tls_port}") } else { String::new() };
-    spec.deployment("catalog", &(places + &spec.tls(&more)));
+    let extra = if has_plain_port { format!(", port = {tls_port}") } else { String::new() };
+    spec.deployment("catalog", &(placement + &spec.tls(&extra)));
     if users {
         spec.users("catalog");
     }
@@ -97,17 +97,17 @@ fn form(server: &Server, certificates: &Arc<Certificates>, users: bool, beside: 
     compare_all(&site, deployment, &running);
     bootstrap(&site, server, "catalog", "the cluster is formed");
     wait_for_cluster(&running);
-    let followers: Vec<&Running> =
+    let replicas: Vec<&RunningServer> =
         running.iter().filter(|node| node.info("role").as_deref() == Some("slave")).collect();
-    assert_eq!(followers.len(), 3, "{server}");
-    followers.into_iter().for_each(wait_for_replica);
+    assert_eq!(replicas.len(), 3, "{server}");
+    replicas.into_iter().for_each(wait_for_replica);
     assert_eq!(keys_found(&running), 30, "{server}: each key is somewhere");
     bootstrap(&site, server, "catalog", "nothing was changed");
-    println!("{server}: a cluster over TLS, users: {users}, a plain port beside it: {beside}");
+    println!("{server}: a cluster over TLS, users: {users}, a plain port beside it: {has_plain_port}");
 }
 
 /// Writes thirty keys to every node. Returns those that some primary accepted.
-fn keys_found(running: &[Running]) -> usize {
+fn keys_found(running: &[RunningServer]) -> usize {
     let mut connections: Vec<_> = running.iter().map(|node| node.connect().unwrap()).collect();
     let mut taken = BTreeSet::new();
     for key in 0..30 {
@@ -123,11 +123,11 @@ fn keys_found(running: &[Running]) -> usize {
 
 /// Runs the script of a deployment, as the user of the harness if there are users. It must succeed and print this.
 #[track_caller]
-fn bootstrap(site: &Site, server: &Server, name: &str, said: &str) {
+fn bootstrap(site: &Site, server: &Server, name: &str, expected: &str) {
     let deployment = &site.model.deployments[0];
     let password = Passwords::default().value(&SecretRef::Env("ADMIN".to_owned()));
     let login = (!deployment.users.is_empty()).then_some((ADMIN, password.as_str()));
     let (code, text) = site.bootstrap(server, name, login);
     assert_eq!(code, Some(0), "{server}: {text}");
-    assert!(text.contains(said), "{server}: {said:?} is not in {text}");
+    assert!(text.contains(expected), "{server}: {expected:?} is not in {text}");
 }

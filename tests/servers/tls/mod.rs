@@ -8,7 +8,7 @@ mod specs;
 use std::collections::BTreeSet;
 
 use crate::support::compare;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::site::Site;
 use cachewright::model::Deployment;
@@ -24,9 +24,16 @@ fn three_servers_with_tls() -> Vec<&'static Server> {
 
 /// CONFIG GET * of every node matches the model.
 #[track_caller]
-fn compare_all(site: &Site, deployment: &Deployment, running: &[Running]) {
+fn compare_all(site: &Site, deployment: &Deployment, running: &[RunningServer]) {
     for (node, running) in deployment.nodes.iter().zip(running) {
         let compared = compare::config(running, deployment, node, site.passwords.as_ref());
-        assert_eq!(compared.wrong, [""; 0], "{}, {} {}", running.server(), deployment.name.value, node.id);
+        assert_eq!(
+            compared.mismatches,
+            [""; 0],
+            "{}, {} {}",
+            running.server(),
+            deployment.name.value,
+            node.id
+        );
     }
 }

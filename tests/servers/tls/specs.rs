@@ -7,19 +7,19 @@ use std::sync::Arc;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::servers::Server;
-use crate::support::site::{ADMIN, NoSite, Site};
-use crate::support::texts::Texts;
+use crate::support::site::{ADMIN, Site, SiteError};
+use crate::support::spec_files::SpecFiles;
 use crate::support::tls::Certificates;
 
 /// A spec for one server, and its ports.
-pub(crate) struct Spec<'s> {
+pub(crate) struct TlsSpec<'s> {
     server: &'s Server,
     certificates: Arc<Certificates>,
     text: String,
     ports: Vec<Port>,
 }
 
-impl<'s> Spec<'s> {
+impl<'s> TlsSpec<'s> {
     /// A spec with three hosts on this machine.
     pub(crate) fn new(server: &'s Server, certificates: &Arc<Certificates>) -> Self {
         let text = "format = 1\nname = \"tls\"\n[hosts]\na = { address = \"127.0.0.1\" }\nb = { address = \"127.0.0.2\" }\n\
@@ -29,7 +29,7 @@ impl<'s> Spec<'s> {
 
     /// Reserves this number of consecutive ports with their bus ports, and returns the first.
     pub(crate) fn ports(&mut self, count: usize) -> u16 {
-        let row = Port::reserve_row(count, true);
+        let row = Port::reserve_range(count, true);
         let first = row[0].number();
         self.ports.extend(row);
         first
@@ -75,21 +75,21 @@ impl<'s> Spec<'s> {
     }
 
     /// A TLS table with the certificate and its authority.
-    pub(crate) fn tls(&self, more: &str) -> String {
-        let authority = self.certificates.authority();
-        self.tls_without_authority(&format!("ca-cert-file = {authority:?}{more}"))
+    pub(crate) fn tls(&self, extra: &str) -> String {
+        let ca_cert = self.certificates.ca_cert();
+        self.tls_without_authority(&format!("ca-cert-file = {ca_cert:?}{extra}"))
     }
 
     /// A TLS table with the certificate.
-    pub(crate) fn tls_without_authority(&self, more: &str) -> String {
+    pub(crate) fn tls_without_authority(&self, extra: &str) -> String {
         let (cert, key) = (self.certificates.cert(), self.certificates.key());
-        format!("tls = {{ cert-file = {cert:?}, key-file = {key:?}, {more} }}")
+        format!("tls = {{ cert-file = {cert:?}, key-file = {key:?}, {extra} }}")
     }
 
     /// Checks and renders it, and writes every file where its server expects it.
-    fn try_render(&self) -> Result<Site, NoSite> {
+    fn try_render(&self) -> Result<Site, SiteError> {
         let path = Path::new("tls.toml");
-        let texts = Texts::default().with(path, self.text.clone());
+        let texts = SpecFiles::default().with(path, self.text.clone());
         let site = Site::render(&texts, path, Some(Passwords::default()))?;
         Ok(site.with_certificates(&self.certificates))
     }
@@ -97,7 +97,7 @@ impl<'s> Spec<'s> {
     /// The same, without any findings.
     #[track_caller]
     pub(crate) fn render(&self) -> Site {
-        self.try_render().unwrap_or_else(|why| panic!("{}: {why}\n{}", self.server, self.text))
+        self.try_render().unwrap_or_else(|reason| panic!("{}: {reason}\n{}", self.server, self.text))
     }
 
     /// Why it cannot be rendered.
@@ -105,7 +105,7 @@ impl<'s> Spec<'s> {
     pub(crate) fn refusal(&self) -> String {
         match self.try_render() {
             Ok(_) => panic!("{}: nothing was found\n{}", self.server, self.text),
-            Err(why) => why.to_string(),
+            Err(reason) => reason.to_string(),
         }
     }
 }

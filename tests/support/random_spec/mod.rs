@@ -28,7 +28,7 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
     let random = &mut random;
     let topology = *random.pick(&["standalone", "replicated", "sentinel", "cluster"]);
     let hosts = if topology == "cluster" { 3 + random.below(2) } else { 1 + random.below(3) };
-    let ports = Port::reserve_row(8, true);
+    let ports = Port::reserve_range(8, true);
     let port = ports[0].number();
     let tls = tables(seed, target, topology, ports[6].number(), certificates);
     let engine = target.engine.name();
@@ -39,7 +39,7 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
         writeln!(text, "h{host} = {{ address = \"127.0.0.{}\"{zone} }}", host + 1).unwrap();
     }
     writeln!(text, "\n[{engine}.d]\nversion = \"{}\"\ntopology = \"{topology}\"", target.versions).unwrap();
-    writeln!(text, "port = {port}\n{}", places(topology, hosts, random)).unwrap();
+    writeln!(text, "port = {port}\n{}", placement(topology, hosts, random)).unwrap();
     let build = target.build;
     writeln!(text, "build = {{ tls = {}, defrag = {}, systemd = false }}", build.tls, build.defrag).unwrap();
     if let Some(tls) = &tls {
@@ -69,7 +69,7 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
         write!(text, "{}", self::users(engine, random)).unwrap();
     }
     if topology == "sentinel" {
-        let hosts: Vec<String> = (0..3).map(|at| quoted(&format!("h{}", at % hosts + 1))).collect();
+        let hosts: Vec<String> = (0..3).map(|index| quoted(&format!("h{}", index % hosts + 1))).collect();
         let version = target.versions;
         let sentinel_port = ports[3].number();
         write!(
@@ -90,7 +90,7 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
 }
 
 /// The keys that place the nodes.
-fn places(topology: &str, hosts: usize, random: &mut Random) -> String {
+fn placement(topology: &str, hosts: usize, random: &mut Random) -> String {
     let names: Vec<String> = (1..=hosts).map(|host| quoted(&format!("h{host}"))).collect();
     match topology {
         "standalone" => format!("hosts = [{}]", names.join(", ")),
@@ -107,11 +107,11 @@ fn places(topology: &str, hosts: usize, random: &mut Random) -> String {
 }
 
 /// Up to this number of settings, each directive once.
-fn config(most: usize, target: &Target, random: &mut Random) -> String {
+fn config(max: usize, target: &Target, random: &mut Random) -> String {
     let all: Vec<&'static Directive> = directives(target.engine).iter().collect();
     let mut chosen: Vec<&Directive> = Vec::new();
     let mut text = String::new();
-    for _ in 0..=random.below(most) {
+    for _ in 0..=random.below(max) {
         let directive = *random.pick(&all);
         if chosen.iter().any(|other| other.name == directive.name) {
             continue;
@@ -125,7 +125,7 @@ fn config(most: usize, target: &Target, random: &mut Random) -> String {
     text
 }
 
-/// The harness's user, and one or two with random rights.
+/// The harness's user, and one or two with random permissions.
 fn users(engine: &str, random: &mut Random) -> String {
     let mut text = format!(
         "\n[{engine}.d.users.harness]\npasswords = [{{ env = \"HARNESS\" }}]\nrules = \"~* +@all\"\n"

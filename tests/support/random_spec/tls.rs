@@ -7,22 +7,22 @@ use crate::support::tls::Certificates;
 
 /// The tables of one spec.
 #[derive(Debug)]
-pub(crate) struct Tables {
+pub(crate) struct TlsTables {
     /// The table of the deployment.
     pub(crate) deployment: String,
     /// The table of its sentinels, if they must use TLS.
     pub(crate) sentinels: Option<String>,
 }
 
-/// Tables for every third spec if the build supports TLS. `beside` is a separate port for TLS, and every node may
+/// Tables for every third spec if the build supports TLS. `tls_port` is a separate port for TLS, and every node may
 /// count up from it. The choices use their own seed, so that the rest of the spec does not change.
 pub(crate) fn tables(
     seed: u64,
     target: &Target,
     topology: &str,
-    beside: u16,
+    tls_port: u16,
     certificates: &Certificates,
-) -> Option<Tables> {
+) -> Option<TlsTables> {
     let mut random = Random::new(seed ^ 0x0074_6c73);
     if !target.build.tls || !random.once_in(3) {
         return None;
@@ -44,13 +44,13 @@ pub(crate) fn tables(
     // Without certificate checks, no authority is needed.
     let needed = topology != "standalone" || clients != Some("no") || random.once_in(2);
     if needed && random.once_in(3) {
-        keys.push(format!("ca-cert-dir = {:?}", certificates.authorities()));
+        keys.push(format!("ca-cert-dir = {:?}", certificates.ca_dir()));
     } else if needed {
-        keys.push(format!("ca-cert-file = {:?}", certificates.authority()));
+        keys.push(format!("ca-cert-file = {:?}", certificates.ca_cert()));
     }
     let mut links = true;
     if random.once_in(2) {
-        keys.push(format!("port = {beside}"));
+        keys.push(format!("port = {tls_port}"));
         links = random.once_in(2);
         if !links {
             keys.push("replication = false".to_owned());
@@ -63,9 +63,9 @@ pub(crate) fn tables(
         "tls = {{ cert-file = {:?}, key-file = {:?}, ca-cert-file = {:?} }}",
         certificates.cert(),
         certificates.key(),
-        certificates.authority()
+        certificates.ca_cert()
     );
-    Some(Tables {
+    Some(TlsTables {
         deployment: format!("tls = {{ {} }}", keys.join(", ")),
         sentinels: links.then_some(of_sentinels),
     })

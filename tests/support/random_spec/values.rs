@@ -1,4 +1,4 @@
-//! Valid values of a directive, generated only from the facts in the catalogue, in the syntax of specs.
+//! Valid values of a directive, generated only from the facts in the catalog, in the syntax of specs.
 
 use cachewright::servers::catalog::{
     Directive, EnumWord, Facts, Kind, Numeric, Owner, Shown, Special, Target, WithoutFeature,
@@ -7,7 +7,7 @@ use cachewright::servers::catalog::{
 use crate::support::random::Random;
 
 /// Directives that a test cannot set, and why.
-const LEFT_OUT: &[(&str, &str)] = &[
+const EXCLUDED: &[(&str, &str)] = &[
     ("always-show-logo", "prints text before the message that the harness waits for"),
     ("array-slice-size", "needs powers of two"),
     ("array-sparse-kmax", "depends on another directive"),
@@ -18,12 +18,12 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("hash-seed", "is printed as a derived number"),
     ("loadmodule", "needs a module"),
     ("include", "needs a file"),
-    ("oom-score-adj", "needs the kernel's leave"),
+    ("oom-score-adj", "needs privileges"),
     ("preload-file", "needs a file"),
     ("rdma-bind", "needs hardware"),
     ("rdma-port", "needs hardware"),
     ("requirepass", "is a secret, and the harness would have to log in with it"),
-    ("socket-mark-id", "needs the kernel's leave"),
+    ("socket-mark-id", "needs privileges"),
     ("supervised", "needs a supervisor"),
     ("syslog-enabled", "the machine's log"),
     ("unixsocketgroup", "must be a group of the machine"),
@@ -31,7 +31,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
 ];
 
 /// Limits of the machine or the harness, if the server would accept more.
-const BEARABLE: &[(&str, i128, i128)] = &[
+const SAFE_RANGES: &[(&str, i128, i128)] = &[
     ("client-query-buffer-limit", 1 << 20, 1 << 30),
     ("cluster-databases", 1, 1000),
     ("databases", 1, 1000),
@@ -71,16 +71,17 @@ const TEXTS: &[(&str, &[&str])] = &[
 /// A directive with one of its names and its value in TOML; `None` if it is left out.
 pub(crate) fn line(directive: &'static Directive, target: &Target, random: &mut Random) -> Option<String> {
     let facts = directive.at(target.versions.first)?;
-    let one_story = directive.within(target.versions).count() == 1 && facts.covers(target.versions.last);
+    let same_in_all_patches =
+        directive.within(target.versions).count() == 1 && facts.covers(target.versions.last);
     let is_in_build = |facts: &Facts| {
         facts.needs.is_none_or(|f| target.build.has(f)) || facts.without_feature == WithoutFeature::OffOnly
     };
     let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias);
-    let left_out =
-        LEFT_OUT.iter().any(|(name, _)| *name == directive.name) || needs_certificates(directive.name);
-    if !one_story
+    let excluded =
+        EXCLUDED.iter().any(|(name, _)| *name == directive.name) || needs_certificates(directive.name);
+    if !same_in_all_patches
         || !shown
-        || left_out
+        || excluded
         || directive.secret
         || directive.owner != Owner::Operator
         || !is_in_build(facts)
@@ -106,8 +107,8 @@ fn needs_certificates(name: &str) -> bool {
 
 fn value(name: &str, facts: &Facts, target: &Target, random: &mut Random) -> Option<String> {
     let off_only = facts.needs.is_some_and(|feature| !target.build.has(feature));
-    let bearable = BEARABLE.iter().find(|(known, ..)| *known == name);
-    let bounds = |numeric: Numeric| match (bearable, facts.clamp) {
+    let safe_range = SAFE_RANGES.iter().find(|(known, ..)| *known == name);
+    let bounds = |numeric: Numeric| match (safe_range, facts.clamp) {
         (Some((_, min, max)), _) => (*min, *max),
         (None, Some(clamp)) => clamp,
         (None, None) => (numeric.min, numeric.max),
@@ -148,7 +149,7 @@ fn value(name: &str, facts: &Facts, target: &Target, random: &mut Random) -> Opt
             let known = TEXTS.iter().find(|(known, _)| *known == name).map(|(_, texts)| *texts);
             quoted(random.pick::<&str>(known.unwrap_or(&["word-1", "two words", "üñï \\ 'x'"])))
         }
-        Kind::Special(special) => of_special(special, random)?,
+        Kind::Special(special) => special_values(special, random)?,
         Kind::Ignored => return None,
     })
 }
@@ -181,15 +182,15 @@ fn number(number: i128) -> String {
 fn size(min: i128, max: i128, random: &mut Random) -> String {
     let written = ["1mb", "64MB", "2gb", "100k", "3m", "512kb"];
     let bytes = [1 << 20, 64 << 20, 2 << 30, 100_000, 3_000_000, 512 << 10];
-    let at = random.below(written.len());
-    if (min..=max).contains(&bytes[at]) && !random.once_in(3) {
-        quoted(written[at])
+    let index = random.below(written.len());
+    if (min..=max).contains(&bytes[index]) && !random.once_in(3) {
+        quoted(written[index])
     } else {
         number(random.number(min, max))
     }
 }
 
-fn of_special(special: Special, random: &mut Random) -> Option<String> {
+fn special_values(special: Special, random: &mut Random) -> Option<String> {
     Some(match special {
         Special::Save { .. } => (*random.pick(&[
             "[]",

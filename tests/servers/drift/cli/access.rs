@@ -1,9 +1,9 @@
 //! Logins, other addresses, and TLS.
 
-use super::{CANARY, Stage, server};
+use super::{CANARY, Fixture, server};
 use crate::drift::fixes;
-use crate::drift::observed::declared;
-use crate::support::cli::{Run, finish, program};
+use crate::drift::fixture::version_and_build;
+use crate::support::cli::{Run, cachewright, capture};
 use crate::support::port::Port;
 use crate::support::tls::Certificates;
 
@@ -20,7 +20,7 @@ fn logins_work_like_in_redis_cli() {
     let text = format!(
         "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.one]\n\
          topology = \"standalone\"\nhosts = [\"a\"]\nport = {number}\n{}{users}",
-        declared(server)
+        version_and_build(server)
     );
     let running = server.launch().port(port).start();
     running.command(&[
@@ -36,15 +36,15 @@ fn logins_work_like_in_redis_cli() {
     ]);
     running.command(&["ACL", "SETUSER", "pinger", "reset", "on", ">pinger-password", "+ping"]);
     running.command(&["ACL", "SETUSER", "default", "resetpass", ">default-password"]);
-    let folder = tempfile::tempdir().unwrap();
-    let spec = folder.path().join("spec.toml");
+    let dir = tempfile::tempdir().unwrap();
+    let spec = dir.path().join("spec.toml");
     std::fs::write(&spec, &text).unwrap();
     let drift = |args: &[&str], variables: &[(&str, &str)]| {
-        let mut program = program();
+        let mut program = cachewright();
         program.arg("drift").arg(&spec).args(args);
         let known =
             [("READER", "reader-password"), ("PINGER", "pinger-password"), ("PASSWORD", "default-password")];
-        finish(program.envs(known.into_iter().chain(variables.iter().copied())))
+        capture(program.envs(known.into_iter().chain(variables.iter().copied())))
     };
     let observed = |run: &Run| !run.out.contains("could not be checked");
     for (args, variables) in [
@@ -56,7 +56,7 @@ fn logins_work_like_in_redis_cli() {
         let run = drift(args, variables);
         assert!(observed(&run), "{args:?} {variables:?}: {}{}", run.out, run.err);
     }
-    for (args, variables, said) in [
+    for (args, variables, reported) in [
         (&[][..], &[("REDISCLI_AUTH", "x")][..], "tried the default user with the password in REDISCLI_AUTH"),
         (
             &[],
@@ -75,7 +75,7 @@ fn logins_work_like_in_redis_cli() {
         let run = drift(args, variables);
         assert_eq!(run.code, Some(3), "{}", run.out);
         let words = run.out.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(words.contains(said), "{args:?} {variables:?}: no {said}: {}", run.out);
+        assert!(words.contains(reported), "{args:?} {variables:?}: no {reported}: {}", run.out);
     }
     // An observer that is declared but not rolled out yet.
     let observer =
@@ -83,8 +83,8 @@ fn logins_work_like_in_redis_cli() {
     std::fs::write(&spec, text.replace("[redis.one.users.default]", observer)).unwrap();
     let run = drift(&[], &[]);
     let words = run.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    let said = "it may not be rolled out yet. To log in as another user, pass `--user NAME`";
-    assert!(run.code == Some(3) && words.contains(said), "{}", run.out);
+    let reported = "it may not be rolled out yet. To log in as another user, pass `--user NAME`";
+    assert!(run.code == Some(3) && words.contains(reported), "{}", run.out);
     assert!(observed(&drift(&["--user", "default"], &[])));
 }
 
@@ -92,20 +92,20 @@ fn logins_work_like_in_redis_cli() {
 #[ignore = "needs servers: run scripts/test"]
 fn nodes_can_have_other_addresses() {
     let server = server();
-    let stage = Stage::start(server);
-    let [first, second] = [0, 1].map(|at| format!("127.0.0.1:{}", stage.ports[at].number()));
-    let elsewhere = stage.file("elsewhere.toml");
-    let text = std::fs::read_to_string(stage.spec()).unwrap();
+    let fixture = Fixture::start(server);
+    let [first, second] = [0, 1].map(|index| format!("127.0.0.1:{}", fixture.ports[index].number()));
+    let elsewhere = fixture.file("elsewhere.toml");
+    let text = std::fs::read_to_string(fixture.spec()).unwrap();
     // The network in the spec cannot be reached from here.
     std::fs::write(&elsewhere, text.replace("\"127.0.0.1\"", "\"192.0.2.7\"")).unwrap();
     let drift = |args: &[&str]| {
-        let mut program = program();
+        let mut program = cachewright();
         program.arg("drift").arg(&elsewhere).args(args).env("PASSWORD", CANARY);
-        finish(program.args(["--connect-timeout", "500ms"]))
+        capture(program.args(["--connect-timeout", "500ms"]))
     };
     let [from_first, from_second] =
         [&first, &second].map(|address| address.replace("127.0.0.1", "192.0.2.7"));
-    let map = stage.file("tunnels");
+    let map = fixture.file("tunnels");
     std::fs::write(&map, format!("# tunnels\n\n{from_first}={first}\n  {from_second} = {second}\n")).unwrap();
     let by_file = drift(&["--via", &format!("@{}", map.display())]);
     let by_hand =
@@ -118,7 +118,7 @@ fn nodes_can_have_other_addresses() {
         "{}",
         by_file.out
     );
-    let alone = drift(&["--via", &format!("{from_first}={first}"), &stage.node(0)]);
+    let alone = drift(&["--via", &format!("{from_first}={first}"), &fixture.node(0)]);
     assert!(alone.out.contains(&format!("({from_first} via {first})")), "{}", alone.out);
     let wrong = drift(&["--via", &format!("{first}={first}"), "--via", &format!("{from_first}=x")]);
     assert_eq!(wrong.code, Some(2));
@@ -135,9 +135,9 @@ fn nodes_can_have_other_addresses() {
 #[ignore = "needs servers: run scripts/test"]
 fn tls_errors_suggest_options() {
     let server = server();
-    let (own, other) = (Certificates::make(), Certificates::make());
-    let (port, folder) = (Port::reserve(), tempfile::tempdir().unwrap());
-    let spec = folder.path().join("spec.toml");
+    let (own, other) = (Certificates::generate(), Certificates::generate());
+    let (port, dir) = (Port::reserve(), tempfile::tempdir().unwrap());
+    let spec = dir.path().join("spec.toml");
     let text = |build: &str, files: &str| {
         format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.one]\n\
@@ -146,7 +146,7 @@ fn tls_errors_suggest_options() {
             port.number()
         )
     };
-    let [cert, key, ca] = [own.cert(), own.key(), own.authority()];
+    let [cert, key, ca] = [own.cert(), own.key(), own.ca_cert()];
     let here = format!("cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca:?}");
     // This machine does not need the files of the servers.
     let there = "cert-file = \"/srv/cert.pem\", key-file = \"/srv/key.pem\", ca-cert-file = \"/srv/ca.pem\"";
@@ -161,13 +161,13 @@ fn tls_errors_suggest_options() {
     let running = server.launch().at(format!("127.0.0.1:{number}").parse().unwrap());
     let running = running.lines(lines).tls(own.client()).start();
     let drift = |files: &str, args: &[&str]| {
-        std::fs::write(&spec, text(&declared(server), files)).unwrap();
-        let mut program = program();
-        let run = finish(program.arg("drift").arg(&spec).args(args));
+        std::fs::write(&spec, text(&version_and_build(server), files)).unwrap();
+        let mut program = cachewright();
+        let run = capture(program.arg("drift").arg(&spec).args(args));
         (run.code, run.out.split_whitespace().collect::<Vec<_>>().join(" "))
     };
     let pair = ["--cert", cert.as_str(), "--key", key.as_str()];
-    let with = |authority: &str| [&pair[..], &["--cacert", authority]].concat().join("\n");
+    let with = |ca_cert: &str| [&pair[..], &["--cacert", ca_cert]].concat().join("\n");
     // Suggested commands connect in the same way.
     running.command(&["CONFIG", "SET", "hz", "20"]);
     let (_, out) = drift(&here, &["--format", "json"]);
@@ -182,7 +182,7 @@ fn tls_errors_suggest_options() {
         let (code, out) = drift(files, &args);
         assert!(matches!(code, Some(0 | 1)) && !out.is_empty(), "{args:?}: {code:?} {out}");
     }
-    let foreign = with(&other.authority());
+    let foreign = with(&other.ca_cert());
     let (code, out) = drift(there, &foreign.lines().collect::<Vec<_>>());
     assert_eq!(code, Some(3), "{out}");
     assert!(
@@ -196,16 +196,16 @@ fn tls_errors_suggest_options() {
     let named = format!("{there}, server-name = \"elsewhere.example.org\"");
     let ours = [&["--cacert", &ca], &pair[..]].concat();
     let also =
-        |more: &[&'static str]| -> Vec<&str> { ours.iter().copied().chain(more.iter().copied()).collect() };
+        |extra: &[&'static str]| -> Vec<&str> { ours.iter().copied().chain(extra.iter().copied()).collect() };
     for (files, args) in [(there, also(&["--sni", "elsewhere.example.org"])), (&named, also(&[]))] {
         let (code, out) = drift(files, &args);
         assert_eq!(code, Some(3), "{out}");
-        for said in [
+        for reported in [
             "its certificate is not valid for elsewhere.example.org, but for 127.0.0.1, 127.0.0.2",
             "no password was sent",
             "`tls.server-name` in the spec",
         ] {
-            assert!(out.contains(said), "no {said}: {out}");
+            assert!(out.contains(reported), "no {reported}: {out}");
         }
     }
     let (code, out) = drift(&named, &also(&["--no-verify-name"]));

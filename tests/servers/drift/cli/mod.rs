@@ -1,9 +1,9 @@
-//! The program with real servers: exit codes, output formats, logins, tunnels and baselines, without any secrets in
+//! The binary with real servers: exit codes, output formats, logins, tunnels and baselines, without any secrets in
 //! the output.
 
-mod accepted;
 mod access;
-mod forms;
+mod baseline;
+mod formats;
 mod secrets;
 
 use std::path::{Path, PathBuf};
@@ -11,52 +11,53 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::drift::observed::declared;
-use crate::support::cli::{Run, finish, program};
+use crate::drift::fixture::version_and_build;
+use crate::support::cli::{Run, cachewright, capture};
 use crate::support::port::Port;
-use crate::support::running::Running;
+use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 
 /// Secrets that must never appear.
 const CANARY: &str = "c4n4ry-right-p4ssword";
 
 /// Two servers of one deployment with a password, and their spec.
-struct Stage {
-    folder: TempDir,
+struct Fixture {
+    dir: TempDir,
     ports: [Port; 2],
-    servers: Vec<Running>,
+    servers: Vec<RunningServer>,
 }
 
 fn server() -> &'static Server {
     Servers::get(Engine::Redis, "7.0")
 }
 
-impl Stage {
-    /// Renders files with the program, and starts both servers with them.
+impl Fixture {
+    /// Renders files with the binary, and starts both servers with them.
     fn start(server: &'static Server) -> Self {
-        Stage::start_with(server, "requirepass = { env = \"PASSWORD\" }\n")
+        Fixture::start_with(server, "requirepass = { env = \"PASSWORD\" }\n")
     }
 
     /// The same with other settings and tables.
-    fn start_with(server: &'static Server, more: &str) -> Self {
-        let row = Port::reserve_row(2, false);
+    fn start_with(server: &'static Server, extra: &str) -> Self {
+        let row = Port::reserve_range(2, false);
         let [first, second] = <[Port; 2]>::try_from(row).unwrap();
-        let folder = TempDir::with_prefix("cachewright-drift-").unwrap();
-        let root = folder.path().canonicalize().unwrap();
+        let dir = TempDir::with_prefix("cachewright-drift-").unwrap();
+        let root = dir.path().canonicalize().unwrap();
         let spec = format!(
             "format = 1\nname = \"drift\"\nlints.exposed-version = \"allow\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [redis.one]\ntopology = \"standalone\"\nhosts = [\"a\", \"a\"]\nport = {}\ndata-dir = \"{}/data\"\n{}\
-             [redis.one.config]\nmaxmemory = \"1gb\"\nmaxclients = 500\n{more}",
+             [redis.one.config]\nmaxmemory = \"1gb\"\nmaxclients = 500\n{extra}",
             first.number(),
             root.display(),
-            declared(server)
+            version_and_build(server)
         );
         std::fs::write(root.join("spec.toml"), spec).unwrap();
-        let mut stage = Stage { folder, ports: [first, second], servers: Vec::new() };
+        let mut fixture = Fixture { dir, ports: [first, second], servers: Vec::new() };
         let out = root.join("out");
-        let rendered = stage.program("render").arg("--with-secrets").arg("-o").arg(&out).output().unwrap();
+        let rendered =
+            fixture.cachewright("render").arg("--with-secrets").arg("-o").arg(&out).output().unwrap();
         assert!(rendered.status.success(), "{}", String::from_utf8_lossy(&rendered.stderr));
-        for port in &stage.ports {
+        for port in &fixture.ports {
             let number = port.number();
             let (node, data) = (out.join(format!("one/a-{number}")), root.join(format!("data/a-{number}")));
             std::fs::create_dir_all(&data).unwrap();
@@ -65,32 +66,32 @@ impl Stage {
             }
             let file = node.join("redis.conf");
             let launch = server.launch().file(file).at(format!("127.0.0.1:{number}").parse().unwrap());
-            stage.servers.push(launch.login(None, CANARY).start());
+            fixture.servers.push(launch.login(None, CANARY).start());
         }
-        stage
+        fixture
     }
 
     fn spec(&self) -> PathBuf {
-        self.folder.path().canonicalize().unwrap().join("spec.toml")
+        self.dir.path().canonicalize().unwrap().join("spec.toml")
     }
 
     fn file(&self, name: &str) -> PathBuf {
         self.spec().with_file_name(name)
     }
 
-    fn node(&self, at: usize) -> String {
-        format!("one/a-{}", self.ports[at].number())
+    fn node(&self, index: usize) -> String {
+        format!("one/a-{}", self.ports[index].number())
     }
 
-    fn program(&self, command: &str) -> Command {
-        let mut program = program();
+    fn cachewright(&self, command: &str) -> Command {
+        let mut program = cachewright();
         program.arg(command).arg(self.spec()).stdin(Stdio::null());
         program.env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
         program
     }
 
     fn drift(&self, args: &[&str]) -> Run {
-        finish(self.program("drift").args(args))
+        capture(self.cachewright("drift").args(args))
     }
 }
 
@@ -98,39 +99,39 @@ impl Stage {
 #[ignore = "needs servers: run scripts/test"]
 fn exit_codes_distinguish_clean_drift_and_unchecked() {
     let server = server();
-    let mut stage = Stage::start(server);
-    let run = stage.drift(&[]);
+    let mut fixture = Fixture::start(server);
+    let run = fixture.drift(&[]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 2 nodes compared\n"), "{}", run.err);
     assert!(!run.err.contains("security holes"), "{}", run.err);
-    let spec = std::fs::read_to_string(stage.spec()).unwrap();
-    std::fs::write(stage.spec(), spec.replace("exposed-version = \"allow\"", "exposed-version = \"warn\""))
+    let spec = std::fs::read_to_string(fixture.spec()).unwrap();
+    std::fs::write(fixture.spec(), spec.replace("exposed-version = \"allow\"", "exposed-version = \"warn\""))
         .unwrap();
-    let run = stage.drift(&[]);
+    let run = fixture.drift(&[]);
     assert!(
         run.code == Some(0) && run.err.contains("on 2 nodes has serious known security holes"),
         "{}",
         run.err
     );
-    stage.servers[0].command(&["CONFIG", "SET", "maxmemory", "512mb"]);
-    let run = stage.drift(&[]);
+    fixture.servers[0].command(&["CONFIG", "SET", "maxmemory", "512mb"]);
+    let run = fixture.drift(&[]);
     assert_eq!(run.code, Some(1), "{}", run.out);
     let fix = format!(
         "fix: REDISCLI_AUTH=\"$PASSWORD\" redis-cli -h 127.0.0.1 -p {} CONFIG SET maxmemory 1gb\n",
-        stage.ports[0].number()
+        fixture.ports[0].number()
     );
-    for said in ["maxmemory", "1gb", "512mb", &fix, "1 difference on 1 node"] {
-        assert!(run.out.contains(said), "no {said}: {}", run.out);
+    for reported in ["maxmemory", "1gb", "512mb", &fix, "1 difference on 1 node"] {
+        assert!(run.out.contains(reported), "no {reported}: {}", run.out);
     }
     // The other node has no drift.
-    assert_eq!(stage.drift(&[&stage.node(1)]).code, Some(0));
+    assert_eq!(fixture.drift(&[&fixture.node(1)]).code, Some(0));
     // Nodes that could not be checked decide the exit code, but drift is still reported.
-    let gone = stage.servers.remove(1);
+    let gone = fixture.servers.remove(1);
     gone.stop();
-    let run = stage.drift(&["--retries", "0"]);
+    let run = fixture.drift(&["--retries", "0"]);
     assert_eq!(run.code, Some(3), "{}", run.out);
     assert!(run.out.contains("512mb") && run.out.contains("could not be checked"), "{}", run.out);
     assert!(run.out.contains("Connection refused"), "{}", run.out);
-    let run = stage.drift(&[&stage.node(1)]);
+    let run = fixture.drift(&[&fixture.node(1)]);
     assert_eq!(run.code, Some(3), "{}", run.out);
     assert!(!run.out.contains("512mb"), "{}", run.out);
 }
@@ -139,7 +140,7 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
 #[ignore = "needs servers: run scripts/test"]
 fn no_dangerous_commands_are_suggested() {
     let server = server();
-    let stage = Stage::start(server);
+    let fixture = Fixture::start(server);
     let changes = [
         ("appendonly", "yes"),
         ("maxclients", "1000"),
@@ -151,10 +152,10 @@ fn no_dangerous_commands_are_suggested() {
         ("replica-read-only", "no"),
     ];
     for (name, value) in changes {
-        stage.servers[0].command(&["CONFIG", "SET", name, value]);
+        fixture.servers[0].command(&["CONFIG", "SET", name, value]);
     }
-    stage.servers[0].command(&["ACL", "SETUSER", "app", "on", "nopass", "+@all"]);
-    let run = stage.drift(&[]);
+    fixture.servers[0].command(&["ACL", "SETUSER", "app", "on", "nopass", "+@all"]);
+    let run = fixture.drift(&[]);
     assert_eq!(run.code, Some(1), "{}", run.out);
     assert_eq!(
         run.out.matches("fix: check first, then use CONFIG SET: ").count(),
@@ -163,10 +164,10 @@ fn no_dangerous_commands_are_suggested() {
         run.out
     );
     // The only command before the check shows which clients would be disconnected.
-    let (look, then) = run.out.split_once("then run:").unwrap();
-    assert_eq!(look.matches("redis-cli").count(), 1, "{look}");
+    let (before, after) = run.out.split_once("then run:").unwrap();
+    assert_eq!(before.matches("redis-cli").count(), 1, "{before}");
     assert!(
-        look.contains("CLIENT LIST | grep -F 'user=app'") && then.contains("ACL DELUSER app"),
+        before.contains("CLIENT LIST | grep -F 'user=app'") && after.contains("ACL DELUSER app"),
         "{}",
         run.out
     );
@@ -176,26 +177,26 @@ fn no_dangerous_commands_are_suggested() {
 #[ignore = "needs servers: run scripts/test"]
 fn typos_in_selectors_are_reported_before_asking_servers() {
     let server = server();
-    let stage = Stage::start(server);
-    let near = stage.node(0).replace("one/", "on/");
+    let fixture = Fixture::start(server);
+    let typo = fixture.node(0).replace("one/", "on/");
     for (selector, hint) in
-        [(near.as_str(), stage.node(0)), ("oen", "one".to_owned()), ("a", "@a".to_owned())]
+        [(typo.as_str(), fixture.node(0)), ("oen", "one".to_owned()), ("a", "@a".to_owned())]
     {
-        let run = stage.drift(&[selector]);
+        let run = fixture.drift(&[selector]);
         assert_eq!((run.code, run.out.as_str()), (Some(2), ""), "{selector}");
         assert!(run.err.contains(&format!("did you mean `{hint}`?")), "{selector}: {}", run.err);
     }
-    assert!(stage.drift(&["elsewhere"]).err.contains("its deployments are one"));
-    assert_eq!(stage.drift(&["@a"]).code, Some(0));
+    assert!(fixture.drift(&["elsewhere"]).err.contains("its deployments are one"));
+    assert_eq!(fixture.drift(&["@a"]).code, Some(0));
 }
 
 #[test]
 fn errors_in_the_spec_are_reported_but_not_lints() {
-    let folder = tempfile::tempdir().unwrap();
-    let spec = folder.path().join("spec.toml");
+    let dir = tempfile::tempdir().unwrap();
+    let spec = dir.path().join("spec.toml");
     let drift = |path: &Path| {
-        let mut program = program();
-        finish(program.arg("drift").arg(path).args(["--connect-timeout", "200ms", "--retries", "0"]))
+        let mut program = cachewright();
+        capture(program.arg("drift").arg(path).args(["--connect-timeout", "200ms", "--retries", "0"]))
     };
     let port = Port::reserve();
     let text = format!(

@@ -1,0 +1,121 @@
+//! Every place for a secret in a spec, from the declarations of the language and the catalog, so new ones cannot be
+//! forgotten.
+
+use std::collections::BTreeSet;
+
+use cachewright::servers::catalog::{self, Engine, VersionRange, sentinel};
+use cachewright::spec::Spec;
+use cachewright::spec::shape::{Field, Shape};
+
+/// A place: the path of keys, with `*` for names that people choose and for items of lists.
+pub(crate) type KeyPath = Vec<String>;
+
+/// Every place that matters for specs of one engine and minor.
+pub(crate) fn declared(engine: Engine, versions: VersionRange) -> BTreeSet<KeyPath> {
+    let mut places = BTreeSet::new();
+    fields(Spec::RECORD.fields, &mut Vec::new(), &mut |path, kind| {
+        let other = [Engine::Redis, Engine::Valkey].into_iter().find(|other| *other != engine);
+        if path.first().map(String::as_str) == other.map(Engine::name) {
+            return;
+        }
+        match kind {
+            SecretKind::Reference => drop(places.insert(path.to_vec())),
+            SecretKind::Directives(scope) => {
+                for name in names(engine, versions, scope, path) {
+                    places.insert([path, &[name]].concat());
+                }
+            }
+        }
+    });
+    places
+}
+
+/// The kind of value at a path.
+#[derive(Clone, Copy, Debug)]
+enum SecretKind {
+    Reference,
+    Directives(Scope),
+}
+
+/// The server that directives belong to.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Scope {
+    Config,
+    WatchedPrimary,
+}
+
+fn fields(fields: &[Field], path: &mut KeyPath, found: &mut dyn FnMut(&[String], SecretKind)) {
+    for field in fields {
+        path.push(field.key.to_owned());
+        walk(&(field.shape)(), path, found);
+        path.pop();
+    }
+}
+
+/// There is no wildcard, so that every new shape needs a decision whether it may contain secrets.
+fn walk(shape: &Shape, path: &mut KeyPath, found: &mut dyn FnMut(&[String], SecretKind)) {
+    match shape {
+        Shape::OneKey(_) => found(path, SecretKind::Reference),
+        Shape::Record(record) => fields(record.fields, path, found),
+        Shape::WithSentinelSettings(record) => {
+            fields(record.fields, path, found);
+            found(path, SecretKind::Directives(Scope::WatchedPrimary));
+        }
+        Shape::Config => found(path, SecretKind::Directives(Scope::Config)),
+        // A single item without its list is the same place.
+        Shape::List(item) => walk(item, path, found),
+        Shape::Names(item) => {
+            path.push("*".to_owned());
+            walk(item, path, found);
+            path.pop();
+        }
+        Shape::Either(choices) => choices.iter().for_each(|choice| walk(choice, path, found)),
+        Shape::Scalar(_) | Shape::Words(_) | Shape::Lints(_) | Shape::KernelSettings => {}
+    }
+}
+
+/// The secret directives that a table can have.
+fn names(engine: Engine, versions: VersionRange, scope: Scope, path: &[String]) -> Vec<String> {
+    let of_sentinel = |wanted: sentinel::Scope| {
+        let all = sentinel::directives(engine).iter().filter(move |directive| directive.secret);
+        all.filter(move |directive| directive.scope == wanted)
+            .flat_map(move |directive| directive.within(versions).map(|facts| facts.name.to_owned()))
+    };
+    let of_servers = || secret_directives(engine, versions).into_iter();
+    match (scope, path.first().map(String::as_str)) {
+        (Scope::WatchedPrimary, _) => of_sentinel(sentinel::Scope::Primary).collect(),
+        // memcached has no secret options: see the test below.
+        (Scope::Config, Some("memcached")) => Vec::new(),
+        (Scope::Config, Some("sentinels")) => {
+            of_servers().chain(of_sentinel(sentinel::Scope::Global)).collect()
+        }
+        (Scope::Config, _) => of_servers().collect(),
+    }
+}
+
+/// The secret directives of a server, with their names in these versions.
+pub(crate) fn secret_directives(engine: Engine, versions: VersionRange) -> BTreeSet<String> {
+    let secret = catalog::directives(engine).iter().filter(|directive| directive.secret);
+    secret.flat_map(|directive| directive.within(versions).map(|facts| facts.name.to_owned())).collect()
+}
+
+#[test]
+fn known_places_are_included() {
+    let minor = catalog::supported(Engine::Redis).last().unwrap();
+    let places: Vec<String> =
+        declared(Engine::Redis, minor.range).iter().map(|key_path| key_path.join(".")).collect();
+    for known in [
+        "profiles.*.config.requirepass",
+        "redis.*.config.masterauth",
+        "redis.*.nodes.*.config.tls-key-file-pass",
+        "redis.*.replication.password",
+        "redis.*.sentinel.auth-pass",
+        "redis.*.tls.key-file-password",
+        "redis.*.users.*.passwords",
+        "sentinels.*.auth.password",
+        "sentinels.*.config.sentinel-pass",
+    ] {
+        assert!(places.iter().any(|key_path| key_path == known), "{known} in {places:#?}");
+    }
+    assert!(!catalog::memcached::options().iter().any(|option| option.name.contains("pass")));
+}

@@ -1,0 +1,401 @@
+//! Makes one token wrong. Every mutation is wrong by construction.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use cachewright::servers::catalog::{self, Engine};
+use cachewright::spec as language;
+
+use super::specs::Spec;
+use super::tokens::{HeaderPart, TomlEntry, ValueType, entries, headers, marks};
+use crate::support::random::Random;
+
+/// Replaces a valid text with a wrong one.
+#[derive(Debug, Clone)]
+pub(crate) struct Mutation {
+    pub(crate) kind: &'static str,
+    /// The text that is changed.
+    pub(crate) path: String,
+    pub(crate) text: String,
+    /// A description of the change, for messages.
+    pub(crate) description: String,
+    /// The lines that a finding may cover, counted from 1, by text. One is enough.
+    pub(crate) expected_lines: BTreeMap<String, BTreeSet<usize>>,
+}
+
+/// The role of a key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// A word of the language or the name of a setting.
+    Word,
+    /// A name that others refer to: of a host, a profile, a set of sentinels.
+    Declared,
+    /// The name of a deployment.
+    Deployment,
+    /// The name of a node, from a closed list.
+    Node,
+    /// Any name, with no restrictions.
+    Free,
+}
+
+fn role(path: &[&str]) -> Role {
+    match path {
+        ["hosts" | "profiles" | "sentinels", _] => Role::Declared,
+        ["redis" | "valkey" | "memcached", _] => Role::Deployment,
+        [_, _, "nodes", _] => Role::Node,
+        [_, _, "users", _] | ["artifacts", _] => Role::Free,
+        _ => Role::Word,
+    }
+}
+
+/// Whether a value names a host, a profile, a set of sentinels, a deployment or a template.
+fn refers(path: &[&str]) -> bool {
+    matches!(
+        path,
+        [_, _, "hosts" | "profiles" | "replicas", "[]"]
+            | [_, _, "initial-primary"]
+            | ["templates"]
+            | ["artifacts", _, "template"]
+            | ["artifacts", _, "deployments", "[]"]
+            | [_, _, "sentinel", "set"]
+    )
+}
+
+/// Every mutation of one text of a spec. Letters and stray characters differ in each round.
+pub(crate) fn mutations(spec: &Spec, path: &str, random: &mut Random) -> Vec<Mutation> {
+    let text = &spec.texts[path];
+    let json = is_json(path);
+    let mut mutator = Mutator { spec, path, text, random, list: Vec::new(), names: names(spec) };
+    mutator.punctuation(json);
+    if !json {
+        let (entries, parts) = (entries(text), headers(text));
+        for entry in &entries {
+            mutator.entry(entry);
+        }
+        for part in &parts {
+            mutator.part(part, &parts);
+        }
+    }
+    mutator.list
+}
+
+/// Every name in the spec.
+fn names(spec: &Spec) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for text in spec.texts.values() {
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_');
+        names.extend(words.map(str::to_owned));
+    }
+    names
+}
+
+/// Whether any version knows the word, so that it is not a misspelling.
+fn known(word: &str) -> bool {
+    let records = [
+        language::Spec::RECORD,
+        language::HostSpec::RECORD,
+        language::ProfileSpec::RECORD,
+        language::SentinelsSpec::RECORD,
+        language::RedisSpec::RECORD,
+        language::MemcachedSpec::RECORD,
+        language::BuildSpec::RECORD,
+        language::Credentials::RECORD,
+        language::TlsSpec::RECORD,
+        language::NodeSpec::RECORD,
+        language::UserSpec::RECORD,
+        language::PinSpec::RECORD,
+        language::WatchSpec::RECORD,
+        language::SecretTable::RECORD,
+        language::LintSpec::RECORD,
+    ];
+    ["extends", "unset"].contains(&word)
+        || records.iter().flat_map(|record| record.fields).any(|field| field.key == word)
+        || [Engine::Redis, Engine::Valkey].into_iter().any(|engine| {
+            catalog::directive(engine, word).is_some() || catalog::sentinel::directive(engine, word).is_some()
+        })
+        || catalog::memcached::option(word).is_some()
+}
+
+struct Mutator<'a> {
+    spec: &'a Spec,
+    path: &'a str,
+    text: &'a str,
+    random: &'a mut Random,
+    list: Vec<Mutation>,
+    names: BTreeSet<String>,
+}
+
+impl Mutator<'_> {
+    fn push(&mut self, kind: &'static str, range: Range<usize>, with: &str) {
+        let mut text = self.text.to_owned();
+        text.replace_range(range.clone(), with);
+        let line = |at: usize| text[..at].matches('\n').count() + 1;
+        let lines = line(range.start)..=line(range.start + with.len());
+        let description = format!("`{}` -> `{with}`", &self.text[range.clone()]);
+        let expected_lines = BTreeMap::from([(self.path.to_owned(), lines.collect())]);
+        self.list.push(Mutation { kind, path: self.path.to_owned(), text, description, expected_lines });
+    }
+
+    /// Allows findings at the headers of a table, in any text, and at the keys of the root.
+    fn allow_table_headers(&mut self, table: &[&str]) {
+        let Some(last) = self.list.last_mut() else { return };
+        for (path, text) in &self.spec.texts {
+            let text = if *path == last.path { &last.text } else { text };
+            let lines = last.expected_lines.entry(path.clone()).or_default();
+            for (number, line) in text.lines().enumerate() {
+                let header = line.strip_prefix('[').and_then(|rest| rest.split(']').next());
+                if header.is_some_and(|header| header.split('.').eq(table.iter().copied())) {
+                    lines.insert(number + 1);
+                }
+            }
+            if table.is_empty() && path == self.spec.main {
+                lines.extend(1..=4);
+            }
+        }
+    }
+
+    /// Allows findings at every line that contains a word in quotes or as a name.
+    fn allow_mentions(&mut self, word: &str) {
+        let Some(last) = self.list.last_mut() else { return };
+        for (path, text) in &self.spec.texts {
+            let text = if *path == last.path { &last.text } else { text };
+            let lines = last.expected_lines.entry(path.clone()).or_default();
+            for (number, line) in text.lines().enumerate() {
+                if line.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').any(|other| other == word) {
+                    lines.insert(number + 1);
+                }
+            }
+        }
+    }
+
+    /// A misspelling of a word that is not another valid name.
+    fn misspelt(&mut self, word: &str) -> Option<String> {
+        for _ in 0..8 {
+            let mut letters: Vec<char> = word.chars().collect();
+            let at = self.random.below(letters.len());
+            let letter = char::from(b'a' + u8::try_from(self.random.below(26)).unwrap());
+            match self.random.below(4) {
+                0 if letters.len() > 2 => {
+                    letters.remove(at);
+                }
+                1 if at + 1 < letters.len() => letters.swap(at, at + 1),
+                2 => letters.insert(at, letter),
+                _ => letters[at] = letter,
+            }
+            let other: String = letters.into_iter().collect();
+            let name = other.starts_with(|c: char| c.is_ascii_alphanumeric());
+            if name && other != word && !known(&other) && !self.names.contains(&other) {
+                return Some(other);
+            }
+        }
+        None
+    }
+
+    fn entry(&mut self, entry: &TomlEntry) {
+        let path = entry.path();
+        if let Some(key) = &entry.key {
+            self.key(&path, key.clone());
+            if !entry.inline {
+                self.whole_line(&path, key.start, entry.value.end);
+            }
+        }
+        if refers(&path) {
+            let name = &self.text[entry.value.start + 1..entry.value.end - 1];
+            if let Some(other) = self.misspelt(name) {
+                self.push("reference", entry.value.clone(), &format!("\"{other}\""));
+            }
+        }
+        // Values that an upper layer replaces are not checked.
+        if !self.replaced(&path) {
+            for (kind, bad) in bad_values(&path, entry.shape) {
+                self.push(kind, entry.value.clone(), bad);
+            }
+        }
+        if path.last() == Some(&"rules") && entry.shape == ValueType::Text {
+            let at = entry.value.clone();
+            let text = &self.text[at.clone()];
+            let rule = ["+@read", "+get", "+@all"].iter().find_map(|rule| text.find(rule)).unwrap();
+            self.push("acl", at.start + rule..at.start + rule + 4, "+@rx");
+        }
+    }
+
+    fn replaced(&self, path: &[&str]) -> bool {
+        let above = &self.spec.texts[self.spec.main];
+        self.path != self.spec.main
+            && entries(above).iter().any(|entry| entry.path() == path && entry.shape != ValueType::Table)
+    }
+
+    fn key(&mut self, path: &[&str], at: Range<usize>) {
+        let word = self.text[at.clone()].to_owned();
+        let Some(other) = self.misspelt(&word) else { return };
+        match role(path) {
+            Role::Word => self.push("misspelt key", at, &other),
+            Role::Declared if self.declared_once(path) => {
+                self.push("misspelt declaration", at, &other);
+                self.allow_mentions(&word);
+            }
+            Role::Node => self.push("misspelt node", at, &other),
+            _ => {}
+        }
+    }
+
+    /// Whether only one header or key of all texts declares the name.
+    fn declared_once(&self, path: &[&str]) -> bool {
+        let header = |text: &String| {
+            let own = |part: &&HeaderPart| {
+                part.path() == path && part.last
+                    || part.path().len() > path.len() && part.path().starts_with(path) && part.last
+            };
+            if text.starts_with('{') { 0 } else { headers(text).iter().filter(own).count() }
+        };
+        let key = |text: &String| {
+            let own = |entry: &&TomlEntry| entry.key.is_some() && entry.path() == path;
+            if text.starts_with('{') { 0 } else { entries(text).iter().filter(own).count() }
+        };
+        self.spec.texts.values().map(|text| header(text) + key(text)).sum::<usize>() == 1
+    }
+
+    fn part(&mut self, part: &HeaderPart, all: &[HeaderPart]) {
+        let word = self.text[part.at.clone()].to_owned();
+        let path = part.path();
+        match role(&path) {
+            Role::Deployment => {
+                // In one of several headers: its keys then belong to an invalid deployment.
+                let several = all.iter().filter(|other| other.path == part.path).count() > 1;
+                let elsewhere = self.spec.texts.len() > 1;
+                if (several || elsewhere)
+                    && let Some(other) = self.misspelt(&word)
+                {
+                    self.push("deployment", part.at.clone(), &other);
+                    self.allow_mentions(&word);
+                }
+            }
+            _ => self.key(&path, part.at.clone()),
+        }
+        if part.last {
+            let end = self.text[part.at.end..].find('\n').map_or(self.text.len(), |at| part.at.end + at + 1);
+            let start = self.text[..part.at.start].rfind('\n').map_or(0, |at| at + 1);
+            let line = self.text[start..end].to_owned();
+            let text_end = self.text.len();
+            self.push("header twice", text_end..text_end, &format!("\n{line}"));
+        }
+    }
+
+    /// Repeats a key with its value, or removes a required one.
+    fn whole_line(&mut self, path: &[&str], start: usize, end: usize) {
+        let line = format!("{}\n", &self.text[start..end]);
+        self.push("key twice", start..start, &line);
+        let (key, table) = path.split_last().unwrap();
+        let needed = match table {
+            [] => matches!(*key, "format" | "name"),
+            ["redis" | "valkey", _] => {
+                matches!(*key, "version" | "topology" | "initial-primary" | "hosts" | "shards" | "sentinel")
+            }
+            ["memcached", _] => matches!(*key, "version" | "hosts"),
+            ["sentinels", _] => matches!(*key, "version" | "hosts"),
+            ["artifacts", _] => matches!(*key, "template" | "per" | "path"),
+            _ => false,
+        };
+        let elsewhere = self.spec.texts.iter().filter(|(path, _)| *path != self.path);
+        let again = elsewhere
+            .filter(|(path, _)| !is_json(path))
+            .any(|(_, text)| entries(text).iter().any(|entry| entry.key.is_some() && entry.path() == path));
+        if needed && !again {
+            self.push("required key missing", start..end, "");
+            self.allow_table_headers(table);
+        }
+    }
+
+    fn punctuation(&mut self, json: bool) {
+        let marks = marks(self.text);
+        for &at in &marks.punctuation {
+            let c = &self.text[at..=at];
+            let line_start = self.text[..at].rfind('\n').map_or(0, |at| at + 1);
+            let line_end = self.text[at..].find('\n').map_or(self.text.len(), |end| at + end);
+            let comment = self.text[line_start..line_end].split_once('#').map_or("", |(_, comment)| comment);
+            if comment.contains(['"', ']', '}']) && !json {
+                // A bracket in the comment may close an open one.
+                continue;
+            }
+            let before_closing = self.text[at + 1..].trim_start().starts_with([']', '}']);
+            if !(c == "," && before_closing && !json) {
+                self.push("deleted mark", at..at + 1, "");
+            }
+            self.push("doubled mark", at..at, c);
+        }
+        for at in marks.edges {
+            let stray = *self.random.pick(&[
+                "@", "$", ";", "!", "?", "%", "^", "&", "*", "(", ")", "~", "|", "/", "\\", "<", ">",
+            ]);
+            self.push("stray character", at..at, stray);
+        }
+    }
+}
+
+/// Values that are wrong for the key at a path.
+fn bad_values(path: &[&str], shape: ValueType) -> Vec<(&'static str, &'static str)> {
+    let mut bad = Vec::new();
+    let mut types = |values: &[&'static str]| bad.extend(values.iter().map(|value| ("wrong type", *value)));
+    if let [.., "config", name] = path {
+        types(&["1979-05-27", "{ x = 1 }"]);
+        bad.extend(bad_settings(name).iter().map(|value| ("bad setting", *value)));
+        return bad;
+    }
+    if path.contains(&"config") {
+        return bad;
+    }
+    if let [_, _, "sentinel", "down-after-milliseconds" | "failover-timeout"] = path {
+        types(&["1979-05-27", "{ x = 1 }"]);
+        bad.extend([("bad setting", "0"), ("bad setting", "\"abc\"")]);
+        return bad;
+    }
+    let key = path.iter().rev().find(|part| **part != "[]").copied().unwrap_or_default();
+    match shape {
+        ValueType::Text => types(&["true", "1979-05-27", "[[1]]"]),
+        ValueType::Integer => types(&["\"seven\"", "true", "1.5", "1979-05-27"]),
+        ValueType::Bool => types(&["\"perhaps\"", "7", "[]"]),
+        ValueType::List => types(&["true", "1979-05-27"]),
+        ValueType::Table => types(&["true", "7", "[7]"]),
+        ValueType::Other => {}
+    }
+    let range: &[&'static str] = match (key, shape) {
+        ("port", _) => &["0", "70000", "-1", "99999999999999999999"],
+        ("shards", _) => &["0", "2", "1001", "-3"],
+        ("replicas", ValueType::Integer) => &["-1", "101"],
+        ("quorum", _) => &["0", "99", "-1"],
+        ("cpus", _) => &["0", "-1"],
+        ("format", _) => &["0", "2"],
+        ("version", _) => &["\"5.0\"", "\"99.1\"", "\"new\"", "\"7.2.\""],
+        ("topology", _) => &["\"ring\"", "\"Cluster\"", "\"\""],
+        ("survives" | "purpose", _) => &["\"planet\"", "\"\""],
+        ("per" | "engines", ValueType::Text) => &["\"each\"", "\"\""],
+        ("path", _) => &["\"../up\"", "\"/etc/motd\"", "\"\""],
+        ("mode", _) => &["\"0888\"", "\"0777\"", "644"],
+        ("memory", _) => &["\"lots\"", "\"8 gb\"", "-1"],
+        ("initial-primary" | "set" | "env" | "name" | "address", ValueType::Text) => &["\"\""],
+        _ => &[],
+    };
+    bad.extend(range.iter().map(|value| ("out of range", *value)));
+    bad
+}
+
+/// Values that no version accepts or reads as written.
+fn bad_settings(name: &str) -> &'static [&'static str] {
+    match name {
+        "maxmemory" => &["\"4qb\"", "-1", "\"99999999999gb\"", "\"${MEMORY}\""],
+        "maxmemory-policy" => &["\"lru\"", "\"\"", "5"],
+        "appendonly" => &["\"perhaps\"", "2"],
+        "appendfsync" => &["\"sometimes\"", "true"],
+        "save" => &["[\"900\"]", "[\"a b\"]", "\"900 1 300\""],
+        "notify-keyspace-events" => &["\"Q!\""],
+        "replica-priority" | "conn-limit" => &["-1", "\"x\""],
+        "memory-limit" => &["\"x\""],
+        "max-item-size" => &["\"2q\"", "-1"],
+        "threads" => &["0", "-1", "\"x\""],
+        _ => &[],
+    }
+}
+
+fn is_json(path: &str) -> bool {
+    std::path::Path::new(path).extension().is_some_and(|extension| extension == "json")
+}

@@ -1,0 +1,127 @@
+//! The same output in any environment.
+
+use std::path::Path;
+use std::process::Command;
+
+use super::{Tree, Workspace, tree};
+use crate::support::cli::{BINARY, cachewright, capture};
+use crate::support::files::repo_path;
+
+/// A directory with the example of several layers.
+fn example(workspace: &Workspace) -> std::path::PathBuf {
+    let from = repo_path("examples/shop");
+    let to = workspace.path("shop");
+    std::fs::create_dir(&to).unwrap();
+    for entry in std::fs::read_dir(from).unwrap() {
+        let path = entry.unwrap().path();
+        std::fs::copy(&path, to.join(path.file_name().unwrap())).unwrap();
+    }
+    to
+}
+
+/// The output of a command for a spec and a directory.
+fn rendered(workspace: &Workspace, command: &mut Command, spec: &Path) -> Tree {
+    let dir = tempfile::tempdir_in(workspace.dir.path()).unwrap();
+    let run = capture(command.arg("render").arg(spec).arg("-o").arg(dir.path()));
+    assert_eq!(run.code, Some(0), "{run:?}");
+    tree(dir.path())
+}
+
+#[test]
+fn from_any_dir_in_any_environment() {
+    let workspace = Workspace::new();
+    let dir = example(&workspace);
+    let spec = dir.join("production.toml");
+    let expected = rendered(&workspace, &mut cachewright(), &spec);
+    assert!(expected.len() > 20);
+    let relative = rendered(&workspace, cachewright().current_dir(&dir), Path::new("production.toml"));
+    assert_eq!(relative, expected);
+    let indirect =
+        rendered(&workspace, cachewright().current_dir("/"), &dir.join("../shop/./production.toml"));
+    assert_eq!(indirect, expected);
+    let strange = [
+        ("LC_ALL", "tr_TR.UTF-8"),
+        ("LANG", "C"),
+        ("TZ", "Pacific/Kiritimati"),
+        ("HOME", "/nowhere"),
+        ("RUST_BACKTRACE", "1"),
+        ("CLICOLOR_FORCE", "1"),
+        ("COLUMNS", "20"),
+        ("RAYON_NUM_THREADS", "1"),
+    ];
+    assert_eq!(rendered(&workspace, cachewright().envs(strange), &spec), expected);
+    let empty = rendered(&workspace, cachewright().env_clear(), &spec);
+    assert_eq!(empty, expected);
+}
+
+/// A command that runs the binary with a umask.
+fn with_umask(umask: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("umask {umask}; exec \"$@\""), "sh"]).arg(BINARY);
+    command
+}
+
+#[test]
+fn modes_do_not_depend_on_the_umask() {
+    let workspace = Workspace::new();
+    let spec = example(&workspace).join("production.toml");
+    let expected = rendered(&workspace, &mut cachewright(), &spec);
+    for umask in ["000", "002", "022", "027", "077"] {
+        assert_eq!(rendered(&workspace, &mut with_umask(umask), &spec), expected, "umask {umask}");
+    }
+}
+
+#[test]
+fn the_number_of_processors_does_not_matter() {
+    let workspace = Workspace::new();
+    let spec = example(&workspace).join("production.toml");
+    let expected = rendered(&workspace, &mut cachewright(), &spec);
+    let mut first_spec = Command::new("taskset");
+    first_spec.args(["-c", "0"]).arg(BINARY);
+
+    for _ in 0..5 {
+        assert_eq!(rendered(&workspace, &mut cachewright(), &spec), expected);
+    }
+    assert_eq!(rendered(&workspace, &mut first_spec, &spec), expected);
+}
+
+#[test]
+fn layers_that_do_not_overlap_can_come_in_any_order() {
+    let workspace = Workspace::new();
+    let dir = example(&workspace);
+    let spec = dir.join("production.toml");
+    let expected = rendered(&workspace, &mut cachewright(), &spec);
+    let text = std::fs::read_to_string(&spec).unwrap();
+    let swapped = text.replace("[\"base.toml\", \"hosts.json\"]", "[\"hosts.json\", \"base.toml\"]");
+    assert_ne!(swapped, text);
+    std::fs::write(&spec, swapped).unwrap();
+    assert_eq!(rendered(&workspace, &mut cachewright(), &spec), expected);
+}
+
+#[test]
+fn the_order_of_tables_does_not_matter() {
+    let workspace = Workspace::new();
+    let head = "format = 1\nname = \"t\"\n";
+    let tables = [
+        "[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n",
+        "[redis.one]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n",
+        "[valkey.two]\nversion = \"8.0\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\nport = 7000\n",
+        "[redis.three]\nversion = \"7.0\"\ntopology = \"replicated\"\nport = 8000\ninitial-primary = \"b\"\n\
+         replicas = [\"a\"]\nreplication = { password = { env = \"P\" } }\n",
+        "[memcached.four]\nversion = \"1.6\"\nhosts = [\"b\"]\n",
+    ];
+    let mut results = Vec::new();
+    for turn in 0..tables.len() {
+        let mut order = tables;
+        order.rotate_left(turn);
+        for order in [order, {
+            order.reverse();
+            order
+        }] {
+            let spec = workspace.spec("spec.toml", &format!("{head}{}", order.concat()));
+            results.push(rendered(&workspace, &mut cachewright(), &spec));
+        }
+    }
+    assert!(results[0].len() > 10);
+    assert!(results.iter().all(|result| *result == results[0]));
+}

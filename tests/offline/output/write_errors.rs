@@ -1,0 +1,313 @@
+//! Output paths that cannot or must not be written.
+
+use std::ffi::OsStr;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::{WORK_DIR, Workspace, spec, tree};
+use crate::support::cli::{Run, cachewright, capture, unprivileged};
+use crate::support::files::set_mode;
+use crate::support::tools::succeed;
+
+const CONF: &str = "s/a-6379/redis.conf";
+
+#[track_caller]
+fn assert_fails(run: &Run, words: &[&str]) {
+    assert_eq!(run.code, Some(2), "{run:?}");
+    for word in words {
+        assert!(run.err.contains(word), "no {word}: {}", run.err);
+    }
+    assert!(!run.err.contains("os error") && run.err.starts_with("error: "), "{}", run.err);
+}
+
+#[test]
+fn links_do_not_lead_outside() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let elsewhere = workspace.path("elsewhere");
+    for (link, target) in [
+        ("s", "elsewhere"),
+        ("s/a-6379", "elsewhere"),
+        (CONF, "elsewhere/file"),
+        (WORK_DIR, "elsewhere"),
+        ("manifest.json", "elsewhere/file"),
+    ] {
+        std::fs::create_dir_all(workspace.out().join(link).parent().unwrap()).unwrap();
+        std::fs::create_dir_all(&elsewhere).unwrap();
+        std::fs::write(elsewhere.join("file"), "mine\n").unwrap();
+        symlink(workspace.path(target), workspace.out().join(link)).unwrap();
+        assert_fails(&workspace.render(&first_spec), &[link, "symbolic link"]);
+        assert_eq!(tree(&elsewhere).len(), 1, "{link}");
+        assert_eq!(std::fs::read(elsewhere.join("file")).unwrap(), b"mine\n");
+        std::fs::remove_dir_all(workspace.out()).unwrap();
+        std::fs::remove_dir_all(&elsewhere).unwrap();
+    }
+}
+
+#[test]
+fn a_link_to_the_output_dir_is_the_users_choice() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    std::fs::create_dir(workspace.path("real")).unwrap();
+    symlink(workspace.path("real"), workspace.out()).unwrap();
+    workspace.rendered(&first_spec);
+    assert_eq!(tree(&workspace.path("real")), workspace.fresh_render(&first_spec));
+    // A broken link does not count.
+    std::fs::remove_dir_all(workspace.path("real")).unwrap();
+    assert_fails(&workspace.render(&first_spec), &["symbolic link"]);
+}
+
+#[test]
+fn removing_does_not_follow_links() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    workspace.rendered(&first_spec);
+    // The old files, behind a link.
+    std::fs::rename(workspace.out().join("s"), workspace.path("kept")).unwrap();
+    symlink(workspace.path("kept"), workspace.out().join("s")).unwrap();
+    let kept = tree(&workspace.path("kept"));
+    let run = workspace.rendered(&workspace.spec("two.toml", &super::deployment("other", 1, 10)));
+    assert!(run.err.contains("warning: "), "{}", run.err);
+    assert_eq!(tree(&workspace.path("kept")), kept);
+}
+
+#[test]
+fn a_manifest_cannot_name_files_outside() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    workspace.rendered(&first_spec);
+    let victim = workspace.spec("victim", "");
+    let sha256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    for path in ["../victim", "s/../../victim", victim.to_str().unwrap(), "./../victim", "", "s/"] {
+        let manifest = serde_json::json!({
+            "format": 1, "spec": "t",
+            "files": [{ "path": path, "sha256": sha256, "mode": "0644", "install": "replace", "deployment": "s" }],
+        });
+        std::fs::write(workspace.out().join("manifest.json"), manifest.to_string()).unwrap();
+        assert_fails(&workspace.render(&first_spec), &["manifest.json", "outside the folder"]);
+        assert!(victim.exists());
+    }
+}
+
+#[test]
+fn a_damaged_manifest_is_not_guessed_at() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    workspace.rendered(&first_spec);
+    let path = workspace.out().join("manifest.json");
+    let whole = std::fs::read_to_string(&path).unwrap();
+    for damaged in
+        ["", "{}", "[]", "\u{0}", &whole[..whole.len() / 2], &whole.replace("\"format\": 1", "\"format\": 2")]
+    {
+        std::fs::write(&path, damaged).unwrap();
+        let before = workspace.tree();
+        assert_fails(&workspace.render(&first_spec), &["manifest.json", "version control"]);
+        assert_fails(&workspace.check(&first_spec), &["manifest.json"]);
+        assert_eq!(workspace.tree(), before);
+    }
+    std::fs::write(&path, whole).unwrap();
+    workspace.rendered(&first_spec);
+}
+
+#[test]
+fn wrong_types_of_files_are_rejected() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let file = workspace.spec("file", "mine\n");
+    assert_fails(
+        &capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(&file)),
+        &["file", "is not a folder"],
+    );
+    assert_fails(
+        &capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(file.join("below"))),
+        &["below"],
+    );
+    // A file in the place of a directory.
+    std::fs::create_dir(workspace.out()).unwrap();
+    std::fs::write(workspace.out().join("s"), "mine\n").unwrap();
+    assert_fails(&workspace.render(&first_spec), &["out/s is a file, but a folder should be there"]);
+    std::fs::remove_file(workspace.out().join("s")).unwrap();
+    // A directory in the place of a file, and a pipe without a writer.
+    std::fs::create_dir_all(workspace.out().join(CONF)).unwrap();
+    assert_fails(&workspace.render(&first_spec), &[CONF, "is a folder, but a file should be there"]);
+    std::fs::remove_dir(workspace.out().join(CONF)).unwrap();
+    assert!(Command::new("mkfifo").arg(workspace.out().join(CONF)).status().unwrap().success());
+    assert_fails(&workspace.render(&first_spec), &[CONF, "is a pipe, but a file should be there"]);
+    std::fs::remove_file(workspace.out().join(CONF)).unwrap();
+    workspace.rendered(&first_spec);
+    assert_eq!(workspace.tree(), workspace.fresh_render(&first_spec));
+}
+
+#[test]
+fn a_dir_that_cannot_be_written_stays_as_it_is() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let second_spec = workspace.spec("two.toml", &spec(2, 20));
+    workspace.rendered(&first_spec);
+    let before = workspace.tree();
+    let render = || {
+        capture(
+            unprivileged(workspace.dir.path()).arg("render").arg(&second_spec).arg("-o").arg(workspace.out()),
+        )
+    };
+    set_mode(&workspace.out(), 0o555);
+    assert_fails(&render(), &["cannot write", "Permission denied"]);
+    assert_eq!(workspace.tree(), before);
+    // Only a subdirectory: other files are not moved either.
+    set_mode(&workspace.out(), 0o777);
+    set_mode(&workspace.out().join("s/a-6380"), 0o555);
+    set_mode(&workspace.out().join("s/a-6379"), 0o777);
+    for path in before.keys().filter(|path| path.ends_with("redis.conf")) {
+        set_mode(&workspace.out().join(path), 0o644);
+    }
+    let before = workspace.tree();
+    assert_fails(&render(), &["cannot write to", "a-6380", "Permission denied"]);
+    assert_eq!(workspace.tree(), before);
+    set_mode(&workspace.out().join("s/a-6380"), 0o755);
+    // A file that cannot be read.
+    set_mode(&workspace.out().join(CONF), 0o200);
+    assert_fails(&render(), &["cannot read", CONF, "Permission denied"]);
+    set_mode(&workspace.out().join(CONF), 0o600);
+    // A directory that cannot be created.
+    let below = workspace.path("closed");
+    std::fs::create_dir(&below).unwrap();
+    set_mode(&below, 0o555);
+    let run = capture(
+        unprivileged(workspace.dir.path()).arg("render").arg(&second_spec).arg("-o").arg(below.join("out")),
+    );
+    assert_fails(&run, &["cannot create the folder", "Permission denied"]);
+    workspace.rendered(&second_spec);
+    assert_eq!(workspace.tree(), workspace.fresh_render(&second_spec));
+}
+
+/// A small separate file system.
+struct Tmpfs {
+    at: PathBuf,
+}
+
+impl Tmpfs {
+    fn mount(at: &Path, size: &str) -> Self {
+        std::fs::create_dir(at).unwrap();
+        let options = format!("size={size},mode=777");
+        succeed(Command::new("mount").args(["-t", "tmpfs", "-o", &options, "cachewright-test"]).arg(at));
+        Tmpfs { at: at.to_owned() }
+    }
+}
+
+impl Drop for Tmpfs {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").args([OsStr::new("-l"), self.at.as_os_str()]).status();
+    }
+}
+
+#[test]
+#[ignore = "needs root: run scripts/test --hosts"]
+fn a_full_disk_leaves_everything_as_it_was_as_root() {
+    let workspace = Workspace::new();
+    let tmpfs = Tmpfs::mount(&workspace.path("small"), "256k");
+    let out = tmpfs.at.join("out");
+    let render = |spec: &Path| capture(cachewright().arg("render").arg(spec).arg("-o").arg(&out));
+    let first_spec = workspace.spec("one.toml", &spec(4, 10));
+    let fits = render(&first_spec);
+    assert_eq!(fits.code, Some(0), "{fits:?}");
+    let before = tree(&out);
+    let large = workspace.spec("large.toml", &spec(1000, 20));
+    let full = render(&large);
+    assert_fails(&full, &["No space left on device", "out/s/"]);
+    assert_eq!(tree(&out), before);
+    // The failed attempt uses no space, so smaller output still fits.
+    let second_spec = workspace.spec("two.toml", &spec(4, 20));
+    assert_eq!(render(&second_spec).code, Some(0));
+    assert_eq!(tree(&out), workspace.fresh_render(&second_spec));
+    // If there was nothing before, nothing is left.
+    std::fs::remove_dir_all(&out).unwrap();
+    assert_fails(&render(&large), &["No space left on device"]);
+    assert!(!out.exists());
+}
+
+#[test]
+#[ignore = "needs root: run scripts/test --hosts"]
+fn a_file_system_that_cannot_be_written_as_root() {
+    let workspace = Workspace::new();
+    let tmpfs = Tmpfs::mount(&workspace.path("small"), "1m");
+    let out = tmpfs.at.join("out");
+    let first_spec = workspace.spec("one.toml", &spec(4, 10));
+    assert_eq!(capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(&out)).code, Some(0));
+    let read_only = Command::new("mount").args(["-o", "remount,ro"]).arg(&tmpfs.at).status().unwrap();
+    assert!(read_only.success());
+    let before = tree(&out);
+    let second_spec = workspace.spec("two.toml", &spec(4, 20));
+    let run = capture(cachewright().arg("render").arg(&second_spec).arg("-o").arg(&out));
+    assert_fails(&run, &["cannot write", "Read-only file system"]);
+    assert_eq!(tree(&out), before);
+    // Comparing needs no write permission.
+    let check =
+        |spec: &Path| capture(cachewright().args(["render", "--check"]).arg(spec).arg("-o").arg(&out)).code;
+    assert_eq!((check(&first_spec), check(&second_spec)), (Some(0), Some(1)));
+}
+
+#[test]
+fn one_writer_at_a_time() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    workspace.rendered(&first_spec);
+    let before = workspace.tree();
+    let lock = std::fs::File::open(workspace.out()).unwrap();
+    lock.lock().unwrap();
+    let second_spec = workspace.spec("two.toml", &spec(2, 20));
+    assert_fails(&workspace.render(&second_spec), &["another cachewright is writing", "lock"]);
+    // Checking does not have to wait.
+    assert_eq!(workspace.check(&first_spec).code, Some(0));
+    drop(lock);
+    assert_eq!(workspace.tree(), before);
+    workspace.rendered(&second_spec);
+}
+
+/// An attacker could prepare a checkout with links in place of all names that a run uses itself.
+#[test]
+fn links_in_the_work_dir_are_not_followed() {
+    for name in ["staged", ".gitignore", "pending-0.json"] {
+        let workspace = Workspace::new();
+        let first_spec = workspace.spec("one.toml", &spec(2, 10));
+        let precious = workspace.spec("precious", "mine\n");
+        let work = workspace.out().join(WORK_DIR);
+        for (target, content) in [(precious.clone(), Some("mine\n")), (workspace.path("made"), None)] {
+            std::fs::create_dir_all(&work).unwrap();
+            symlink(&target, work.join(name)).unwrap();
+            let run = workspace.render(&first_spec);
+            if name == "pending-0.json" {
+                assert_fails(&run, &[name, "is a symbolic link, but a file should be there"]);
+            } else {
+                assert_eq!(run.code, Some(0), "{name}: {run:?}");
+                assert_eq!(workspace.tree(), workspace.fresh_render(&first_spec), "{name}");
+            }
+            assert_eq!(std::fs::read_to_string(&target).ok().as_deref(), content, "{name}");
+            std::fs::remove_dir_all(workspace.out()).unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_pipe_as_a_pending_manifest_does_not_block() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    std::fs::create_dir_all(workspace.out().join(WORK_DIR)).unwrap();
+    let pipe = workspace.out().join(WORK_DIR).join("pending-0.json");
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert_fails(
+        &workspace.render(&first_spec),
+        &["pending-0.json", "is a pipe, but a file should be there"],
+    );
+}
+
+#[test]
+fn incomplete_manifests_of_killed_runs_are_removed() {
+    let workspace = Workspace::new();
+    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    std::fs::create_dir_all(workspace.out().join(WORK_DIR)).unwrap();
+    std::fs::create_dir(workspace.out().join(WORK_DIR).join("staged")).unwrap();
+    std::fs::write(workspace.out().join(WORK_DIR).join("staged/manifest.json"), "{").unwrap();
+    workspace.rendered(&first_spec);
+    assert_eq!(workspace.tree(), workspace.fresh_render(&first_spec));
+}

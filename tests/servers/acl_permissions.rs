@@ -1,0 +1,105 @@
+//! The permissions that we compute from rules match `ACL DRYRUN` on real servers (7.0 and later), for every command and
+//! subcommand, and rules in many orders.
+
+use std::collections::BTreeMap;
+
+use crate::support::running::RunningServer;
+use crate::support::servers::{Server, Servers};
+use cachewright::model::users::rights;
+use cachewright::servers::catalog::{self, acl};
+use cachewright::servers::text::acl::read_rules;
+
+const RULES: &[&str] = &[
+    "+@all",
+    "-@all +get",
+    "+@read +@write",
+    "+@read +@write -@dangerous",
+    "-@dangerous +@read +@write",
+    "+info -@dangerous",
+    "-@dangerous +info",
+    "+config -@dangerous",
+    "+client -@dangerous +client|list",
+    "+@slow",
+    "+@all -@slow",
+    "+@admin -@dangerous +acl|whoami",
+    "+config|get +config -config|set",
+    "+@all -config +config|get",
+    "+@all -@admin -@scripting +script|kill",
+    "+@connection +@pubsub -@fast",
+    "+@fast -@read +@keyspace",
+    "-flushall +@write",
+    "+@all -cluster|reset -debug",
+    "+@transaction +memory -memory|usage +object|freq",
+];
+
+/// Commands that are always allowed, even without a login (`CMD_NO_AUTH`).
+const NO_AUTH_COMMANDS: [&str; 4] = ["auth", "hello", "quit", "reset"];
+
+/// A command or subcommand with the number of arguments that the server needs.
+type Calls = BTreeMap<&'static str, Vec<String>>;
+
+fn dry_run(running: &RunningServer, user: &str, calls: &[&Vec<String>]) -> Vec<String> {
+    let mut pipe = redis::pipe();
+    for call in calls {
+        pipe.cmd("ACL").arg("DRYRUN").arg(user).arg(call);
+    }
+    pipe.ignore_errors();
+    let replies: Vec<redis::Value> = pipe.query(&mut running.connect().unwrap()).unwrap();
+    replies.into_iter().map(|reply| format!("{reply:?}")).collect()
+}
+
+/// Finds out by trying how each command can be called.
+fn calls(running: &RunningServer, engine: catalog::Engine, version: catalog::Version) -> Calls {
+    running.command(&["ACL", "SETUSER", "all", "on", "nopass", "~*", "&*", "+@all"]);
+    let mut calls = Calls::new();
+    for command in acl::commands(engine) {
+        let container = acl::subcommands(engine, command.name, version).next().is_some();
+        if command.at(version).is_none() || container || NO_AUTH_COMMANDS.contains(&command.name) {
+            continue;
+        }
+        let tries: Vec<Vec<String>> = (0..8)
+            .map(|arguments| {
+                let words = command.name.split('|').map(str::to_owned);
+                words.chain((0..arguments).map(|_| "1".to_owned())).collect()
+            })
+            .collect();
+        let replies = dry_run(running, "all", &tries.iter().collect::<Vec<_>>());
+        let fits = replies.iter().position(|reply| reply.to_lowercase().contains("ok"));
+        calls.extend(fits.map(|index| (command.name, tries[index].clone())));
+    }
+    calls
+}
+
+fn check(server: &Server) {
+    let engine = server.catalog_engine();
+    let version: catalog::Version = server.version.to_string().parse().unwrap();
+    if version < catalog::Version::new(7, 0, 0) {
+        return;
+    }
+    let running = server.launch().start();
+    let calls = calls(&running, engine, version);
+    assert!(calls.len() > 300, "{server}: {} commands can be called", calls.len());
+    let list: Vec<&Vec<String>> = calls.values().collect();
+    for rules in RULES {
+        let mut set = vec!["ACL", "SETUSER", "u", "reset", "on", "nopass", "~*", "&*"];
+        set.extend(rules.split(' '));
+        running.command(&set);
+        let read = read_rules(rules).plain();
+        let ours = rights(&read, engine, version, false);
+        for (name, reply) in calls.keys().zip(dry_run(&running, "u", &list)) {
+            let (command, sub) =
+                name.split_once('|').map_or((*name, None), |(command, sub)| (command, Some(sub)));
+            let allowed = !reply.contains("no permissions to run");
+            assert_eq!(ours.may(command, sub), allowed, "{server}: {rules}: {name}: {reply}");
+        }
+    }
+    eprintln!("{server}: {} commands under {} lists of rules", calls.len(), RULES.len());
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn computed_permissions_match_those_of_servers() {
+    for server in Servers::redis_and_valkey() {
+        check(server);
+    }
+}

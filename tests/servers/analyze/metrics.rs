@@ -1,0 +1,162 @@
+//! The numbers, the samples behind them, and the permissions that they need.
+
+use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use cachewright::live::{self, Limits, Reading, Sample, Server, State};
+
+use super::{analyze, command_with, repeat, run, spec_for, under_load, url};
+use crate::support::fleet::{cluster_nodes, join, replicated};
+use crate::support::running::RunningServer;
+use crate::support::servers::{Engine, Servers, in_parallel};
+use crate::support::tools::succeed;
+use crate::support::wait;
+
+fn block_on<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
+}
+
+pub(crate) fn reading(node: &RunningServer) -> (Server, Reading) {
+    let server = Server::at(&node.socket().to_string().parse().unwrap());
+    let reading = block_on(live::read(&server, Limits::default())).unwrap();
+    (server, reading)
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn samples_change_neither_the_hit_rate_nor_idle_times() {
+    for server in Servers::all().iter().filter(|server| server.engine.is_redis_like()) {
+        let node = server.launch().start();
+        repeat(&node, 30, "SET # x");
+        let dump: Vec<u8> = redis::from_redis_value(node.command(&["DUMP", "0"])).unwrap();
+        redis::cmd("RESTORE")
+            .arg(("old", 0, dump, "IDLETIME", 1000))
+            .exec(&mut node.connect().unwrap())
+            .unwrap();
+        run(&node, "CONFIG RESETSTAT");
+        repeat(&node, 40, "GET #");
+        for _ in 0..2 {
+            let metrics = &analyze(&[&url(&node)]).1["metrics"];
+            assert!(metrics["hitRate"] == 75 && metrics["hitRateSinceStart"] == true, "{server}: {metrics}");
+        }
+        let idle: u32 = redis::from_redis_value(node.command(&["OBJECT", "IDLETIME", "old"])).unwrap();
+        assert!(idle >= 1000, "{server}");
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn rates_come_from_two_readings_and_samples_from_a_replica() {
+    let server = Servers::get(Engine::Valkey, "9");
+    let set = replicated(server, 1, &[]);
+    repeat(&set.primary, 5000, "GET #");
+    repeat(&set.primary, 500, "SET # x");
+    under_load(
+        || repeat(&set.primary, 500, "GET #"),
+        || {
+            wait::until("only recent reads count", || {
+                let (_, result) = analyze(&[&url(&set.primary), &url(&set.replicas[0])]);
+                result["metrics"]["hitRate"] == 100
+                    && result["nodes"][1]["metrics"]["replicationLagSeconds"].is_number()
+            });
+        },
+    );
+    let scanned = [&set.primary, &set.replicas[0]]
+        .map(|node| node.text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
+    assert_eq!(scanned, [false, true]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_key_sample_is_stable_while_the_keyspace_grows() {
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let cluster = cluster_nodes(server, 1, &[]);
+        join(&cluster);
+        for node in [&server.launch().start(), &cluster[0]] {
+            repeat(node, 30_000, "SET # x");
+            let (server, Reading { state: State::Server(state), .. }) = reading(node) else { panic!() };
+            let limits = Limits { answer: 4 * wait::TIMEOUT, ..Limits::default() };
+            let first = block_on(live::sample(&server, &state, None, limits)).unwrap();
+            repeat(node, 6000, "SET new# x");
+            let second = block_on(live::sample(&server, &state, Some(&first), limits)).unwrap();
+            let ids = |sample: &Sample| sample.keys.iter().map(|key| key.id).collect::<BTreeSet<_>>();
+            assert!(ids(&first).difference(&ids(&second)).count() < 20);
+            assert!((11_500..12_700).contains(&second.keys.len()), "{}", second.keys.len());
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_observer_needs_each_permission_and_sees_no_values() {
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let mut node = server.launch().start();
+        run(&node, "SET key value");
+        let (_dir, spec) =
+            spec_for(&node, "observer = { user = \"o\", password = { env = \"PW\" }, analyze = true }\n");
+        let tool = |args: &[&str]| succeed(command_with(args).env("PW", "hunter2"));
+        let users = tool(&["render", &spec, "pages/a/users.acl", "--with-secrets"]);
+        let rules = users.lines().find_map(|line| line.strip_prefix("user o ")).unwrap();
+        let without = |permission: &str| {
+            let policy = if permission == "+object|freq" { "allkeys-lfu" } else { "allkeys-lru" };
+            run(&node, &format!("CONFIG SET maxmemory-policy {policy}"));
+            let rest: Vec<&str> = rules.split(' ').filter(|rule| *rule != permission).collect();
+            run(&node, &format!("ACL SETUSER o reset {}", rest.join(" ")));
+            tool(&["analyze", &spec, "--for=100ms"])
+        };
+        for permission in [
+            "~*",
+            "+scan",
+            "+ttl",
+            "+type",
+            "+memory|usage",
+            "+object|idletime",
+            "+object|encoding",
+            "+object|freq",
+        ] {
+            let text = without(permission);
+            assert!(
+                text.contains(&format!("the user lacks `{permission}`")),
+                "{rules}: {permission}: {text}"
+            );
+        }
+        assert!(!without("").contains("not measured"));
+        node.set_login(Some("o"), "hunter2");
+        for command in [["GET", "key"], ["DUMP", "key"], ["SLOWLOG", "GET"], ["DEL", "key"]] {
+            assert_eq!(node.try_command(&command).unwrap_err().code(), Some("NOPERM"));
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn every_format_shows_problems_and_unchecked_nodes() {
+    let server = Servers::get(Engine::Redis, "7.0");
+    let node = server.launch().lines(["maxmemory 64mb", "min-replicas-to-write 1"]).start();
+    let (dir, spec) = spec_for(&node, "[memcached.gone]\nversion = \"1.6\"\nhosts = [\"a\"]\nport = 1\n");
+    let texts = ["human", "github", "junit", "json", "prometheus"].map(|format| {
+        let mut command = command_with(&["analyze", "shop.toml", "--for=100ms", "--format", format]);
+        let output = command.current_dir(dir.path()).output().unwrap();
+        assert_eq!(output.status.code(), Some(3));
+        String::from_utf8(output.stdout).unwrap()
+    });
+    let filters = vec![
+        (r"[\d.]+[KM]B(/64MB)? *", "SIZE "),
+        ("(MEMORY|unknown  -) +", "$1 "),
+        (r#"(usedBytes":|peakBytes":|Percent":|seconds\{.*\}) \d+"#, "$1 N"),
+        (r"cachewright_analyze_finding.* 0\n", ""),
+    ];
+    insta::with_settings!({ filters => filters }, { insta::assert_snapshot!("formats", texts.join("\n")) });
+    let graph = succeed(&mut command_with(&["graph", &spec, "--live"]));
+    assert!(
+        graph.contains("primary<br>writes-refused\"]:::critical") && graph.contains("unreachable"),
+        "{graph}"
+    );
+    // `--watch` goes on until its output is closed.
+    let mut watch =
+        command_with(&["analyze", &spec, "--watch", "--for=100ms"]).stdout(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(watch.stdout.take().unwrap()).lines();
+    assert!(lines.map(Result::unwrap).filter(|line| line.starts_with("NODE")).nth(1).is_some());
+    watch.wait().unwrap();
+}

@@ -1,0 +1,166 @@
+//! `cachewright learn` on real servers.
+
+use std::path::Path;
+
+use crate::support::cli::cachewright;
+use crate::support::running::RunningServer;
+use crate::support::servers::{Engine, Server, Servers};
+use cachewright::learn::{facts_file, learn_program};
+use cachewright::servers::catalog::{
+    Catalog, Changes, Facts, Kind, Learned, Numeric, Shown, Version, acl, directive, directives,
+};
+use redis::Value;
+
+/// A server with default settings, apart from its address and directory.
+fn fresh(server: &Server) -> RunningServer {
+    let launch = server.launch();
+    let text = format!("port {}\nbind 127.0.0.1\ndir {}\n", launch.port_number(), launch.dir().display());
+    let file = launch.write("fresh.conf", &text);
+    launch.file(file).start()
+}
+
+/// The facts about a version that are removed from the catalog.
+struct RemovedFacts {
+    settings: Changes,
+    commands: Changes,
+}
+
+/// Whether error messages reveal everything about values of this kind.
+fn can_be_learned(kind: Kind) -> bool {
+    !matches!(kind, Kind::Text { .. } | Kind::Special(_) | Kind::Ignored)
+}
+
+impl RemovedFacts {
+    /// Removes some settings and commands, and changes the default and runtime support of others.
+    fn new(engine: cachewright::servers::catalog::Engine, version: Version) -> Self {
+        let known = directives(engine).iter().filter_map(|directive| directive.at(version));
+        let known = known.filter(|facts| {
+            can_be_learned(facts.kind)
+                && facts.shown == Shown::Listed
+                && facts.needs.is_none()
+                && facts.aliases.is_empty()
+        });
+        let wrong = |facts: &Facts| {
+            let fields = [("default", "forgotten".into()), ("runtime", (!facts.runtime).into())];
+            fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
+        };
+        let settings = known.enumerate().map(|(index, facts)| {
+            (facts.name.to_owned(), (index % 2 == 0 && !facts.protected).then(|| wrong(facts)))
+        });
+        let commands = acl::commands(engine).iter().filter(|command| command.at(version).is_some());
+        let commands = commands.step_by(3).map(|command| (command.name.to_owned(), None));
+        RemovedFacts { settings: settings.collect(), commands: commands.collect() }
+    }
+}
+
+/// The bounds or words of a kind; units are not learned.
+fn values(kind: Kind) -> String {
+    let bounds = |what, numeric: Numeric| format!("{what} {}..{}", numeric.min, numeric.max);
+    match kind {
+        Kind::Integer(numeric) => bounds("integer", numeric),
+        Kind::Memory(numeric) => bounds("memory", numeric),
+        Kind::Octal(numeric) => bounds("octal", numeric),
+        Kind::MemoryOrPercent { numeric, max_percent } => bounds(&format!("{max_percent}%"), numeric),
+        Kind::Enum(words) | Kind::Flags(words) => {
+            let several = matches!(kind, Kind::Flags(_));
+            format!("{several} {:?}", words.iter().map(|word| word.word).collect::<Vec<_>>())
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+/// `learn` finds exactly the removed facts.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn removed_facts_are_learned_again() {
+    for server in Servers::redis_and_valkey().filter(|server| server.has_atomic_config_set()) {
+        let engine = server.catalog_engine();
+        let version = server.version.to_string().parse().unwrap();
+        let RemovedFacts { settings, commands } = RemovedFacts::new(engine, version);
+        let older = Learned { engine, version, settings: settings.clone(), commands: commands.clone() };
+        let (learned, _) = learn_program(&server.binary, &[], Some(Catalog::with(&older).unwrap())).unwrap();
+        println!("{server}\n{}", facts_file(&learned));
+
+        assert_eq!(learned.version, version);
+        assert!(learned.settings.keys().eq(settings.keys()), "{server}");
+        assert!(learned.commands.keys().eq(commands.keys()), "{server}");
+        let again = Catalog::with(&learned).unwrap();
+        for name in settings.keys() {
+            let [ours, learned] = [Catalog::from(engine), again].map(|catalog| {
+                let facts = directive(catalog, name).unwrap().at(version).unwrap();
+                (values(facts.kind), facts.default, facts.runtime, facts.protected)
+            });
+            assert_eq!(learned, ours, "{server} {name}");
+        }
+        for name in commands.keys() {
+            let (command, sub) =
+                name.split_once('|').map_or((name.as_str(), None), |(name, sub)| (name, Some(sub)));
+            let of = |catalog: Catalog| {
+                acl::command(catalog, command, sub).unwrap().at(version).unwrap().categories
+            };
+            assert_eq!(of(again), of(engine.into()), "{server} {name}");
+        }
+    }
+}
+
+fn run_cli(args: &[&str], dir: &Path) -> (Option<i32>, String) {
+    let output = cachewright().args(args).current_dir(dir).output().unwrap();
+    (
+        output.status.code(),
+        String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
+    )
+}
+
+/// Learning from a running server does not change it. Specs and drift then know the learned facts.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn learned_facts_can_be_used_in_a_spec() {
+    let server = Servers::redis_and_valkey().filter(|server| server.engine == Engine::Redis).last().unwrap();
+    let running = fresh(server);
+    let dir = tempfile::tempdir().unwrap();
+    let run = |args: &[&str]| run_cli(args, dir.path());
+    let file = dir.path().join("redis.toml");
+    let address = format!("127.0.0.1:{}", running.port());
+    assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(0));
+    let stats = running.command(&["INFO", "commandstats"]);
+    let Value::BulkString(stats) = stats else { panic!("{stats:?}") };
+    let stats = String::from_utf8(stats).unwrap();
+    let sent = stats.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split(':').next());
+    let changing: Vec<&str> = sent
+        .filter(|name| {
+            !["acl|cat", "client|setinfo", "command", "config|get", "info", "module|list", "ping"]
+                .contains(name)
+        })
+        .collect();
+    assert!(changing.is_empty(), "{changing:?}");
+
+    let spec = |version: &str, facts: &str| {
+        let text = format!(
+            "format = 1\nname = \"x\"\n{facts}\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\n\
+             version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n\
+             [redis.s.config]\nmaxmemory = \"1gb\"\nprotected-mode = false\n",
+            running.port()
+        );
+        std::fs::write(dir.path().join("spec.toml"), text).unwrap();
+    };
+    let named = "facts = [\"redis.toml\"]";
+    let version = server.version.to_string();
+    let learned = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, learned.replace(&version, "99.2.5")).unwrap();
+    for (facts, is_known) in [("", false), (named, true)] {
+        spec("99.2", facts);
+        let printed = run(&["check", "spec.toml"]).1;
+        assert_eq!(!printed.contains("unverified-version"), is_known, "{printed}");
+    }
+
+    std::fs::write(&file, format!("{learned}[settings]\nhz = {{ default = \"77\" }}\n")).unwrap();
+    for (facts, differs) in [("", false), (named, true)] {
+        spec(&version, facts);
+        let printed = run(&["drift", "spec.toml"]).1;
+        assert!(printed.contains("maxmemory") && printed.contains("hz ") == differs, "{printed}");
+    }
+
+    std::fs::write(&file, "mine").unwrap();
+    assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(2));
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
+}

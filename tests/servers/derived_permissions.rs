@@ -1,0 +1,93 @@
+//! The permissions derived for replication and Sentinel are sufficient on real servers: replicas follow, a sentinel does a
+//! failover, and no server logs a rejected command.
+
+use crate::support::fleet::{sentinel_field, wait_for_replica};
+use crate::support::running::RunningServer;
+use crate::support::servers::{Server, Servers, in_parallel};
+use crate::support::wait;
+use cachewright::model::users::{replication_rules, sentinel_rules};
+use cachewright::servers::catalog;
+use cachewright::servers::text::acl::{AclRule, Sensitive, write_acl_line};
+
+fn user(name: &str, rules: Vec<AclRule>) -> String {
+    let password = AclRule::AddPassword(Sensitive(format!("{name}-pw").into_bytes()));
+    let rules: Vec<AclRule> = [AclRule::On, password].into_iter().chain(rules).collect();
+    String::from_utf8(write_acl_line(name, &rules).unwrap()).unwrap()
+}
+
+/// Whether INFO has this line; false while the server does not respond, because sentinels disconnect clients during a
+/// failover (CLIENT KILL).
+fn info(server: &RunningServer, line: &str) -> bool {
+    let response = server.try_command(&["INFO", "replication"]).ok();
+    let text: Option<String> = response.and_then(|response| redis::from_redis_value(response).ok());
+    text.is_some_and(|text| text.lines().any(|other| other == line))
+}
+
+fn check(server: &Server) {
+    let engine = server.catalog_engine();
+    let version = server.version.to_string().parse().unwrap();
+    let channels = if version >= catalog::Version::new(6, 2, 0) { "&* " } else { "" };
+    let acl = format!(
+        "user default on nopass ~* {channels}+@all\n{}\n{}\n",
+        user("replica", replication_rules(engine, version)),
+        user("watcher", sentinel_rules(engine, version)),
+    );
+    let start = |primary: Option<&RunningServer>| {
+        let launch = server.launch();
+        let path = launch.write("users.acl", &acl);
+        let mut launch = launch
+            .line(format!("aclfile {}", path.display()))
+            .line("masteruser replica")
+            .line("masterauth replica-pw")
+            .line("repl-diskless-sync-delay 0");
+        if engine == catalog::Engine::Valkey && version >= catalog::Version::new(8, 0, 0) {
+            // Its second connection needs an additional right.
+            launch = launch.line("dual-channel-replication-enabled yes").line("repl-diskless-sync yes");
+        }
+        if let Some(primary) = primary {
+            launch = launch.line(format!("replicaof 127.0.0.1 {}", primary.port()));
+        }
+        launch.start()
+    };
+    let primary = start(None);
+    let replica = start(Some(&primary));
+    wait_for_replica(&replica);
+    let sentinel = server
+        .launch_sentinel()
+        .line(format!("sentinel monitor m 127.0.0.1 {} 1", primary.port()))
+        .line("sentinel auth-user m watcher")
+        .line("sentinel auth-pass m watcher-pw")
+        .start();
+    wait::until("the sentinel sees the replica", || {
+        sentinel_field(&sentinel, "m", "num-slaves") == Some("1".into())
+    });
+    let fails_over = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m"]).is_ok();
+    wait::until("the sentinel begins a failover", fails_over);
+    wait::until("the replica is primary", || info(&replica, "role:master"));
+    wait::until("the old primary is a replica", || info(&primary, "role:slave"));
+    wait::until("it is in sync", || info(&primary, "master_link_status:up"));
+    if engine == catalog::Engine::Valkey && version >= catalog::Version::new(9, 1, 0) {
+        let back = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m", "COORDINATED"]).is_ok();
+        wait::until("the sentinel begins a coordinated failover", back);
+        let is_primary = wait::try_until(wait::TIMEOUT, || info(&primary, "role:master").then_some(()));
+        let logs = [&primary, &replica].map(|node| format!("{:?}", node.try_command(&["ACL", "LOG"])));
+        assert!(
+            is_primary.is_some(),
+            "{server}: the first primary does not lead again: {logs:?}\n{}",
+            sentinel.log()
+        );
+        wait::until("the other follows", || info(&replica, "role:slave"));
+        wait::until("the sentinel is done", || sentinel.log().matches("+switch-master").count() >= 2);
+    }
+    for node in [&primary, &replica] {
+        let log = format!("{:?}", node.command(&["ACL", "LOG"]));
+        assert!(!log.contains("watcher") && !log.contains("replica"), "{server} refused something: {log}");
+    }
+    eprintln!("{server}: replication and failover with derived rights alone");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn derived_permissions_are_enough() {
+    in_parallel(Servers::redis_and_valkey(), check);
+}

@@ -1,0 +1,222 @@
+//! Nodes that hang, close the connection, send garbage or cannot respond: each only affects its own line.
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::time::{Duration, Instant};
+
+use cachewright::live::{self, Error, Limits, Login, Server, ServerState};
+use cachewright::servers::text::acl::Sensitive;
+
+use super::fixture::{DriftOptions, differences, render, version_and_build};
+use crate::support::port::Port;
+use crate::support::servers::{Engine, Servers};
+use crate::support::wait;
+
+/// Short, for servers that never respond.
+const SHORT: Limits =
+    Limits { connect: Duration::from_millis(500), answer: Duration::from_millis(500), retries: 1 };
+
+/// Long, for servers that respond, even on slow machines.
+const LONG: Limits = Limits { connect: Duration::from_secs(20), answer: Duration::from_secs(20), retries: 1 };
+
+fn server_at(port: u16) -> Server {
+    Server::at(&format!("127.0.0.1:{port}").parse().unwrap())
+}
+
+fn observe(server: &Server, limits: Limits) -> Result<ServerState, Error> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(live::observe_server(server, &[], false, limits))
+}
+
+fn error(port: u16) -> Error {
+    error_with_limits(port, LONG)
+}
+
+fn error_with_limits(port: u16, limits: Limits) -> Error {
+    observe(&server_at(port), limits).map(|replies| replies.identity).unwrap_err()
+}
+
+/// A fake server that handles each connection with a function.
+fn fake(act: impl Fn(TcpStream) + Send + 'static) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        while let Ok((stream, _)) = listener.accept() {
+            act(stream);
+        }
+    });
+    port
+}
+
+fn read_request(stream: &mut TcpStream) {
+    let mut buffer = [0; 4096];
+    let _ = stream.read(&mut buffer);
+}
+
+#[test]
+fn errors_are_distinguished() {
+    let unused = Port::reserve();
+    assert!(matches!(error(unused.number()), Error::NoConnection(_)));
+
+    let held = std::sync::Mutex::new(Vec::new());
+    let silent = fake(move |stream| held.lock().unwrap().push(stream));
+    assert_eq!(error_with_limits(silent, SHORT), Error::NoAnswer);
+
+    // One byte from time to time, forever: the timeout applies to the whole response.
+    let dribbling = fake(|mut stream| {
+        while stream.write_all(b"$").is_ok() {
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    });
+    assert!(matches!(error_with_limits(dribbling, SHORT), Error::NoAnswer | Error::UnknownServer(_)));
+
+    let closing = fake(|stream| drop(stream.shutdown(Shutdown::Both)));
+    assert!(matches!(error(closing), Error::Lost(_)), "{:?}", error(closing));
+
+    let halfway = fake(|mut stream| {
+        read_request(&mut stream);
+        let _ = stream.write_all(b"$1000\r\nredis_version:7.0.15\r\n");
+    });
+    assert!(matches!(error(halfway), Error::Lost(_)), "{:?}", error(halfway));
+
+    let web = fake(|mut stream| {
+        read_request(&mut stream);
+        let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\nConnection: keep-alive\r\n\r\n<html>");
+        std::thread::sleep(Duration::from_secs(1));
+    });
+    assert_eq!(error(web), Error::UnknownServer("it says `HTTP/1.1 400 Bad Request`".to_owned()));
+
+    // A server at `maxclients` sends this error on connect, and closes the connection.
+    let full = fake(|mut stream| drop(stream.write_all(b"-ERR max number of clients reached\r\n")));
+    assert!(matches!(error(full), Error::TurnedAway(_)), "{:?}", error(full));
+
+    let endless = fake(|mut stream| {
+        let _ = stream.write_all(b"$1000000000\r\n");
+        while stream.write_all(&[0; 1 << 14]).is_ok() {}
+    });
+    assert_eq!(error(endless), Error::UnknownServer("it answers with more than 32 MB".to_owned()));
+
+    let deep = fake(|mut stream| drop(stream.write_all("*1\r\n".repeat(10_000).as_bytes())));
+    assert_eq!(error(deep), Error::UnknownServer("it says `*1`".to_owned()));
+
+    for (reply, wanted) in [
+        ("-LOADING Redis is loading the dataset in memory\r\n", "occupied"),
+        ("-BUSY Redis is busy running a script.\r\n", "occupied"),
+        ("-ERR max number of clients reached\r\n", "occupied"),
+        ("-DENIED Redis is running in protected mode\r\n", "occupied"),
+        ("-NOAUTH Authentication required.\r\n", "wrong-password"),
+        ("-NOPERM this user has no permissions to run the 'info' command\r\n", "forbidden"),
+        ("$5\r\nhello\r\n", "unknown-server"),
+        (":5\r\n", "unknown-server"),
+    ] {
+        let reported = fake(move |mut stream| {
+            read_request(&mut stream);
+            let _ = stream.write_all(reply.repeat(10).as_bytes());
+            std::thread::sleep(Duration::from_millis(100));
+        });
+        assert_eq!(error(reported).kind().name(), wanted, "{reply}");
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn errors_of_real_servers() {
+    for server in Servers::redis_and_valkey() {
+        // It needs a login.
+        let locked = server.launch().line("requirepass right").login(None, "right").start();
+        assert_eq!(error(locked.port()), Error::NeedsLogin, "{server}");
+        let password = |text: &str| Some(Login { user: None, password: Sensitive(text.into()) });
+        let wrong = Server { login: password("wrong"), ..server_at(locked.port()) };
+        let reported = observe(&wrong, LONG).map(|replies| replies.identity);
+        assert!(matches!(reported, Err(Error::WrongLogin(_))), "{server}: {reported:?}");
+        let right = Server { login: password("right"), ..server_at(locked.port()) };
+        assert!(observe(&right, LONG).is_ok(), "{server}");
+
+        // A password for a server without one: it responds, and its users show that it is open.
+        let open = server.launch().line("lua-time-limit 100").start();
+        let needless = Server { login: password("needless"), ..server_at(open.port()) };
+        let replies = observe(&needless, LONG);
+        assert!(replies.is_ok(), "{server}: {replies:?}");
+
+        // A script that never ends.
+        let mut stuck = open.connect().unwrap();
+        let endless = std::thread::spawn(move || {
+            redis::cmd("EVAL").arg("while true do end").arg(0).query::<()>(&mut stuck)
+        });
+        open.try_command(&["PING"]).ok();
+        wait::until(
+            "the script is known to be slow",
+            || matches!(open.try_command(&["PING"]), Err(error) if error.to_string().contains("BUSY") || error.to_string().contains("busy")),
+        );
+        assert_eq!(error(open.port()).kind().name(), "occupied", "{server}");
+        open.command(&["SCRIPT", "KILL"]);
+        assert!(endless.join().unwrap().is_err());
+
+        // It is stopped with SIGSTOP.
+        open.signal("STOP");
+        assert_eq!(error_with_limits(open.port(), SHORT), Error::NoAnswer, "{server}");
+        open.signal("CONT");
+
+        // CONFIG has another name, which is used.
+        let renamed = server.launch().line("rename-command CONFIG hidden").start();
+        let replies = observe(&server_at(renamed.port()), LONG).unwrap();
+        assert!(replies.settings.is_err(), "{server}");
+        let with_name = Server {
+            renamed: [("config".to_owned(), "hidden".to_owned())].into(),
+            ..server_at(renamed.port())
+        };
+        assert!(observe(&with_name, LONG).unwrap().settings.is_ok(), "{server}");
+    }
+    for server in Servers::by_engine(Engine::Memcached) {
+        let memcached = server.launch().start();
+        assert_eq!(error(memcached.port()).kind().name(), "unknown-server", "{server}");
+    }
+}
+
+/// Servers that hang do not delay the others: all timeouts run in parallel.
+#[test]
+fn timeouts_run_in_parallel() {
+    let held = std::sync::Mutex::new(Vec::new());
+    let silent = fake(move |stream| held.lock().unwrap().push(stream));
+    let nodes = 40;
+    let hosts = vec!["\"a\""; nodes].join(", ");
+    let site = render(&format!(
+        "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [redis.dead]\nversion = \"7.0\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = 7000\n"
+    ));
+    let to: live::Address = format!("127.0.0.1:{silent}").parse().unwrap();
+    let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
+    let started = Instant::now();
+    let reported = differences(&site, &DriftOptions { via, limits: SHORT, ..DriftOptions::default() });
+    assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::NoAnswer.to_string())).count(), nodes);
+    assert!(started.elapsed() < SHORT.answer * 20, "{:?}", started.elapsed());
+}
+
+/// Two nodes that are the same server: it is unclear which one, so no differences are reported.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn one_server_does_not_count_as_two() {
+    for server in Servers::redis_and_valkey() {
+        let engine = server.engine.name();
+        let ports = Port::reserve_range(2, false);
+        let first = ports[0].number();
+        let site = render(&format!(
+            "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+             [{engine}.two]\ntopology = \"standalone\"\nhosts = [\"a\", \"a\"]\nport = {first}\n{}",
+            version_and_build(server)
+        ));
+        let deployment = &site.model.deployments[0];
+        let _running = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let to = format!("127.0.0.1:{first}").parse().unwrap();
+        let options = DriftOptions {
+            via: [(format!("127.0.0.1:{}", first + 1), to)].into(),
+            ..DriftOptions::default()
+        };
+        let reported = differences(&site, &options);
+        assert_eq!(reported.len(), 2, "{server}: {reported:?}");
+        assert!(
+            reported.iter().all(|line| line.contains("it is the same server as")),
+            "{server}: {reported:?}"
+        );
+    }
+}

@@ -1,0 +1,120 @@
+//! A rendered site, its servers, and their drift.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use cachewright::change::{self, Change, Context, Copies};
+use cachewright::live::{self, Access, Address, GivenLogin, Limits, TlsSettings};
+use cachewright::model::AnyNode;
+use cachewright::servers::text::acl::Sensitive;
+
+use time::OffsetDateTime;
+
+use super::fixes;
+use crate::support::passwords::Passwords;
+use crate::support::servers::{Server, Version};
+use crate::support::site::Site;
+use crate::support::spec_files::SpecFiles;
+
+/// The first lines of a deployment's table: its version and the build of the packages.
+pub(crate) fn version_and_build(server: &Server) -> String {
+    let Version(major, minor, _) = server.version;
+    let tls = server.has_tls();
+    format!("version = \"{major}.{minor}\"\nbuild = {{ tls = {tls}, defrag = false, systemd = false }}\n")
+}
+
+/// Renders a spec for servers of this machine.
+pub(crate) fn render(spec: &str) -> Site {
+    let path = Path::new("/drift/spec.toml");
+    let texts = SpecFiles::default().with(path, spec.to_owned());
+    match Site::render(&texts, path, Some(Passwords::default())) {
+        Ok(site) => {
+            // For the binary itself.
+            std::fs::write(site.root().join("spec.toml"), spec).unwrap();
+            std::fs::write(site.root().join(fixes::SPEC), &site.layer).unwrap();
+            site
+        }
+        Err(reason) => panic!("{reason}\n{spec}"),
+    }
+}
+
+/// How to reach the nodes of a site, if it differs from the spec.
+#[derive(Default)]
+pub(crate) struct DriftOptions {
+    pub(crate) login: Option<(Option<String>, String)>,
+    pub(crate) via: BTreeMap<String, Address>,
+    pub(crate) without_napi_ids: bool,
+    pub(crate) tls: TlsSettings,
+    pub(crate) now: Option<OffsetDateTime>,
+    pub(crate) limits: Limits,
+}
+
+/// The drift of every checked node, by node name.
+pub(crate) fn drift(site: &Site, options: &DriftOptions) -> BTreeMap<String, Result<Vec<Change>, String>> {
+    drift_with(site, options, None)
+}
+
+/// The same, with copies of the hosts' files.
+pub(crate) fn drift_with(
+    site: &Site,
+    options: &DriftOptions,
+    copies: Option<Copies<'_>>,
+) -> BTreeMap<String, Result<Vec<Change>, String>> {
+    let secrets = Passwords::default();
+    let login = options.login.as_ref().map(|(user, password)| GivenLogin {
+        user: user.clone(),
+        password: Some(Sensitive(password.clone().into_bytes())),
+        for_sentinels: false,
+    });
+    let access = Access {
+        login,
+        tls: options.tls.clone(),
+        tls_options: Vec::new(),
+        via: options.via.clone(),
+        without_napi_ids: options.without_napi_ids,
+        secrets: &secrets,
+        read: &|path: &Path| std::fs::read(path).ok(),
+        limits: options.limits,
+        at_once: 16,
+    };
+    let nodes: Vec<AnyNode<'_>> = AnyNode::all(&site.model).collect();
+    let observed = live::observe(&site.model, &nodes, &access, || ());
+    let context =
+        Context { secrets: &secrets, copies, now: options.now.unwrap_or_else(OffsetDateTime::now_utc) };
+    let reports = change::compare(&site.model, &observed, &context);
+    reports
+        .into_iter()
+        .map(|report| (report.node.name(), report.outcome.map_err(|error| error.to_string())))
+        .collect()
+}
+
+/// Every difference and error as a line, `NODE: WHAT`.
+pub(crate) fn differences(site: &Site, options: &DriftOptions) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (node, outcome) in drift(site, options) {
+        match outcome {
+            Ok(list) => lines.extend(list.iter().map(|change| {
+                let note = change.note.as_deref().map(|note| format!(" [{note}]")).unwrap_or_default();
+                format!(
+                    "{node}: {} {}: {} -> {}{note}",
+                    change.class.name(),
+                    change.subject,
+                    change.wanted,
+                    change.live
+                )
+            })),
+            Err(error) => lines.push(format!("{node}: {error}")),
+        }
+    }
+    lines
+}
+
+/// A spec with the standalone node `one/a`. `extra` continues the table of its deployment.
+pub(crate) fn standalone(server: &Server, port: u16, extra: &str) -> String {
+    format!(
+        "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
+         [{}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}{extra}",
+        server.engine.name(),
+        version_and_build(server)
+    )
+}

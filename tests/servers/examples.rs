@@ -1,0 +1,466 @@
+//! Renders every example and every starter spec for every available server: the server starts with the files, and
+//! then matches the spec.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::net::SocketAddrV4;
+use std::path::{Path, PathBuf};
+
+use crate::support::compare;
+use crate::support::failover::fail_over;
+use crate::support::files::repo_path;
+use crate::support::fleet::sentinel_field;
+use crate::support::passwords::Passwords;
+use crate::support::port::Port;
+use crate::support::running::RunningServer;
+use crate::support::sampling::is_exhaustive;
+use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
+use crate::support::site::{ADMIN, Site, SiteError, log_in, loopback};
+use crate::support::spec_files::SpecFiles;
+use cachewright::model::{Assigned, Deployment, Memcached, Model, SentinelSet, Topology, User};
+use cachewright::servers::catalog;
+use cachewright::servers::text::acl::{AclRule, write_rule};
+
+const EXAMPLES: [&str; 9] = [
+    "examples/minimal.toml",
+    "examples/local/local.toml",
+    "examples/shop/staging.toml",
+    "examples/shop/production.toml",
+    "templates/init/standalone.toml",
+    "templates/init/replicated.toml",
+    "templates/init/sentinel.toml",
+    "templates/init/cluster.toml",
+    "templates/init/memcached.toml",
+];
+
+/// Passwords that formats and shells often break.
+const ODD_PASSWORDS: [&str; 11] = [
+    "plain",
+    "two words",
+    "it's",
+    "a \"quoted\" one",
+    "#hash",
+    "back\\slash\\n",
+    "pässwörd-密码",
+    "$HOME `id` ${X}",
+    " edges ",
+    "line\nbreak",
+    "tab\tand\x01control",
+];
+
+/// The number of starts and comparisons on one server.
+#[derive(Debug, Default)]
+struct Stats {
+    files: usize,
+    settings: usize,
+    users: usize,
+    refused: Vec<String>,
+}
+
+/// A spec of the repository, adapted to a server and this machine with an additional layer.
+struct LocalExample {
+    texts: SpecFiles,
+    top: PathBuf,
+    _ports: Vec<Port>,
+}
+
+/// Adapts an example to a server. `more` goes into the additional layer.
+fn localize(example: &str, server: &Server, more: impl Fn(&Model) -> String) -> LocalExample {
+    let Version(major, minor, _) = server.version;
+    let texts = SpecFiles {
+        retarget: Some((server.engine.name(), format!("{major}.{minor}"))),
+        ..SpecFiles::default()
+    };
+    let example = repo_path(example);
+    let model = texts.compile(&example).model.expect("a model");
+    let mut ports = Vec::new();
+    let mut layer = format!(
+        "format = 1\nname = \"moved\"\nextends = [\"{}\"]\n[hosts]\n",
+        example.file_name().unwrap().to_string_lossy()
+    );
+    for (index, host) in model.hosts.iter().enumerate() {
+        writeln!(layer, "{} = {{ address = \"127.0.0.{}\" }}", host.name.value, index + 2).unwrap();
+    }
+    // Every deployment has its own range of ports on all hosts.
+    let mut row = |count: usize| {
+        let row = Port::reserve_range(count.max(1), true);
+        let first = row[0].number();
+        ports.extend(row);
+        first
+    };
+    let build = build(server);
+    for deployment in &model.deployments {
+        let (engine, name) = (deployment.target.engine, &deployment.name.value);
+        writeln!(layer, "[{engine}.{name}]\nport = {}\n{build}", row(deployment.nodes.len())).unwrap();
+        if !deployment.users.is_empty() {
+            writeln!(layer, "{}", admin(deployment)).unwrap();
+        }
+        // With other ports, nodes on the same host have other names.
+        let nodes = deployment.spec.nodes.entries().map(|entry| &entry.name.value);
+        let renamed: Vec<String> =
+            nodes.filter(|name| name.starts_with("laptop-")).map(|name| format!("{name:?}")).collect();
+        if !renamed.is_empty() {
+            writeln!(layer, "[{engine}.{name}.nodes]\nunset = [{}]", renamed.join(", ")).unwrap();
+        }
+    }
+    for set in &model.sentinels {
+        writeln!(layer, "[sentinels.{}]\nport = {}\n{build}", set.name.value, row(set.nodes.len())).unwrap();
+        // Sentinels have users since 6.2.
+        if set.spec.observer.is_some() && server.version < Version(6, 2, 0) {
+            layer.push_str("unset = [\"observer\"]\n");
+        }
+    }
+    for deployment in &model.memcached {
+        let port = row(deployment.nodes.len());
+        writeln!(layer, "[memcached.{}]\nport = {port}", deployment.name.value).unwrap();
+    }
+    layer.push_str(&more(&model));
+    let top = example.with_file_name("moved.toml");
+    LocalExample { texts: texts.with(&top, layer), top, _ports: ports }
+}
+
+fn admin(deployment: &Deployment) -> String {
+    let (engine, name) = (deployment.target.engine, &deployment.name.value);
+    format!("[{engine}.{name}.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"")
+}
+
+/// The `build` key that describes the server.
+fn build(server: &Server) -> String {
+    if !server.engine.is_redis_like() {
+        return String::new();
+    }
+    let tls = server.has_tls();
+    format!("build = {{ tls = {tls}, defrag = false, systemd = false }}")
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn every_example_starts_on_every_server() {
+    let mut refused = 0;
+    for server in Servers::supported() {
+        let mut stats = Stats::default();
+        for example in EXAMPLES {
+            let local = localize(example, server, |_| String::new());
+            for passwords in [Some(Passwords::default()), None] {
+                match Site::render(&local.texts, &local.top, passwords) {
+                    Ok(site) => start_site(&site, server, &mut stats),
+                    Err(reason) => stats.refused.push(format!("{example}: {reason}")),
+                }
+            }
+        }
+        println!(
+            "{server}: {} files started, {} settings and {} users compared, {} specs refused",
+            stats.files,
+            stats.settings,
+            stats.users,
+            stats.refused.len()
+        );
+        stats.refused.iter().for_each(|details| println!("{details}"));
+        refused += stats.refused.len();
+    }
+    assert_eq!(refused, 0, "every example uses only what all versions have");
+}
+
+/// Some versions are only known from their release notes. Their files must work on the nearest available version.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_newest_versions_start_on_the_nearest_server() {
+    for (engine, known) in
+        [(Engine::Redis, catalog::Engine::Redis), (Engine::Valkey, catalog::Engine::Valkey)]
+    {
+        let server = Servers::by_engine(engine).last().unwrap();
+        let version = catalog::supported(known).last().unwrap().range;
+        let port = Port::reserve();
+        let spec = format!(
+            "format = 1\nname = \"newest\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{known}.s]\n\
+             version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\n\
+             [{known}.s.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n",
+            port.number(),
+            build(server)
+        );
+        let top = repo_path("examples/newest.toml");
+        let site =
+            Site::render(&SpecFiles::default().with(&top, spec), &top, Some(Passwords::default())).unwrap();
+        let deployment = &site.model.deployments[0];
+        log_in(site.launch(server, deployment, &deployment.nodes[0]), &site, deployment).start();
+        println!("{server} runs what is rendered for {version}");
+    }
+}
+
+/// Starts the nodes of a site that the server supports, and compares them if there is a login.
+fn start_site(site: &Site, server: &Server, stats: &mut Stats) {
+    if !server.engine.is_redis_like() {
+        for deployment in &site.model.memcached {
+            start_memcached(site, server, deployment, stats);
+        }
+        return;
+    }
+    // Nodes of a deployment are nearly the same.
+    let started = if is_exhaustive() { usize::MAX } else { 1 };
+    for deployment in &site.model.deployments {
+        for node in deployment.nodes.iter().take(started) {
+            let running = log_in(site.launch(server, deployment, node), site, deployment).start();
+            // redis.conf, and users.acl if there are users.
+            stats.files += 1 + usize::from(!deployment.users.is_empty());
+            if site.passwords.is_none() && !deployment.users.is_empty() {
+                assert_locked(&running);
+                continue;
+            }
+            let compared = compare::config(&running, deployment, node, site.passwords.as_ref());
+            assert_eq!(compared.mismatches, [""; 0], "{server}, {} {}", deployment.name.value, node.id);
+            stats.settings += compared.rows;
+            if let Some(passwords) = &site.passwords {
+                stats.users += compare_users(&running, deployment, passwords);
+            }
+        }
+    }
+    for set in &site.model.sentinels {
+        for node in set.nodes.iter().take(started) {
+            let launch = site.launch_sentinel(server, set, node);
+            let password = set.setting(node, "requirepass").map(|setting| &setting.value);
+            let launch = match (password, &site.passwords) {
+                (Some(Assigned::Secret(secret)), Some(all)) => launch.login(None, &all.value(secret)),
+                _ => launch,
+            };
+            let sentinel = launch.start();
+            stats.files += 1;
+            // Its users.acl has no passwords yet.
+            if password.is_some() && site.passwords.is_none() && !set.users.is_empty() {
+                assert_locked(&sentinel);
+                continue;
+            }
+            stats.settings += compare_watches(&sentinel, site, set);
+        }
+    }
+}
+
+/// A password is needed to log in.
+fn assert_locked(running: &RunningServer) {
+    let refusal = running.try_command(&["PING"]).unwrap_err();
+    assert_eq!(refusal.code(), Some("NOAUTH"), "{}: {refusal}", running.server());
+}
+
+/// ACL LIST has the declared users with their passwords and permissions, and each can log in.
+fn compare_users(running: &RunningServer, deployment: &Deployment, passwords: &Passwords) -> usize {
+    if deployment.users.is_empty() {
+        return 0;
+    }
+    let server = running.server();
+    let listed = acl_list(running);
+    let names: BTreeSet<&str> = deployment.users.iter().map(|user| user.name.value.as_str()).collect();
+    assert_eq!(listed.keys().map(String::as_str).collect::<BTreeSet<_>>(), names, "{server}");
+    for user in &deployment.users {
+        let name = &user.name.value;
+        let expected = expected_user(running, user, passwords);
+        if server.version < Version(7, 0, 0) {
+            // They generate rules from the permissions, in the order of a hash table that may be growing.
+            assert_eq!(words(&listed[name]), words(&expected), "{server}, user {name}");
+        } else {
+            assert_eq!(listed[name], expected, "{server}, user {name}");
+        }
+        for password in &user.passwords {
+            let login = format!("{name}: {:?}", password.value);
+            let reply = running.try_command(&["AUTH", name, &passwords.value(&password.value.secret)]);
+            assert_eq!(reply.is_ok(), user.rules[0].value == AclRule::On, "{server}, {login}: {reply:?}");
+        }
+    }
+    assert!(deployment.users.iter().any(|user| {
+        user.name.value == "default" && user.rules.iter().all(|rule| rule.value == AclRule::Off)
+    }));
+    let anonymous = std::net::TcpStream::connect(running.socket()).unwrap();
+    assert!(ping(anonymous).starts_with("-NOAUTH"), "{server}: the default user is off");
+    deployment.users.len()
+}
+
+fn ping(mut stream: std::net::TcpStream) -> String {
+    use std::io::{Read as _, Write as _};
+
+    stream.write_all(b"PING\r\n").unwrap();
+    let mut reply = [0; 128];
+    let length = stream.read(&mut reply).unwrap();
+    String::from_utf8_lossy(&reply[..length]).into_owned()
+}
+
+fn words(text: &str) -> BTreeSet<&str> {
+    text.split(' ').collect()
+}
+
+/// ACL LIST by name. `sanitize-payload` is removed, because it depends on how a user was created and is also the
+/// default.
+fn acl_list(running: &RunningServer) -> BTreeMap<String, String> {
+    let lines: Vec<String> = redis::from_redis_value(running.command(&["ACL", "LIST"])).unwrap();
+    let split = |line: String| {
+        let (name, rest) = line.strip_prefix("user ").unwrap().split_once(' ').unwrap();
+        (name.to_owned(), rest.replace(" sanitize-payload", ""))
+    };
+    lines.into_iter().map(split).collect()
+}
+
+/// How the server itself reads the rules and passwords, one by one.
+fn expected_user(running: &RunningServer, user: &User, passwords: &Passwords) -> String {
+    const PROBE: &str = "cachewright-probe";
+    let mut command = redis::cmd("ACL");
+    command.arg("SETUSER").arg(PROBE);
+    for rule in &user.rules {
+        command.arg(write_rule(&rule.value).unwrap());
+    }
+    for password in &user.passwords {
+        command.arg(format!(">{}", passwords.value(&password.value.secret)));
+    }
+    command.query::<()>(&mut running.connect().unwrap()).unwrap();
+    let made = acl_list(running).remove(PROBE).unwrap();
+    running.command(&["ACL", "DELUSER", PROBE]);
+    made
+}
+
+/// SENTINEL MASTERS matches the deployments of the set. Returns the number of fields.
+fn compare_watches(sentinel: &RunningServer, site: &Site, set: &SentinelSet) -> usize {
+    let mut compared = 0;
+    for deployment in &site.model.deployments {
+        let Topology::Sentinel { primary, watch } = &deployment.topology else { continue };
+        assert_eq!(watch.set.value, set.name.value);
+        let node = &deployment.nodes[*primary];
+        let mut expected = vec![
+            ("ip".to_owned(), site.model.host(node.host).address.value.clone()),
+            ("port".to_owned(), node.port.to_string()),
+            ("quorum".to_owned(), watch.quorum.value.to_string()),
+        ];
+        for setting in watch.settings.list() {
+            if let [line] = setting.lines()
+                && let [value] = line.as_slice()
+            {
+                expected.push((setting.name.clone(), value.clone()));
+            }
+        }
+        for (field, value) in expected {
+            let shown = sentinel_field(sentinel, &watch.master_name, &field);
+            assert_eq!(shown, Some(value), "{}: {field} of {}", sentinel.server(), watch.master_name);
+            compared += 1;
+        }
+    }
+    compared
+}
+
+/// Starts every memcached of a deployment with its rendered arguments, and compares `stats settings`.
+fn start_memcached(site: &Site, server: &Server, deployment: &Memcached, stats: &mut Stats) {
+    let version = server.catalog_version();
+    for node in &deployment.nodes {
+        let name = &deployment.name.value;
+        let argv = &site.artifact(name, &node.id.0, "memcached.argv").bytes;
+        let arguments: Vec<String> =
+            String::from_utf8(argv.to_vec()).unwrap().lines().map(str::to_owned).collect();
+        let address = loopback(&site.model.host(node.host).address.value);
+        let running = server.launch().only_args(arguments).at(SocketAddrV4::new(address, node.port)).start();
+        stats.files += 1;
+        let lines = running.memcached("stats settings");
+        let shown: BTreeMap<&str, &str> =
+            lines.iter().filter_map(|line| line.strip_prefix("STAT ")?.split_once(' ')).collect();
+        for (name, value) in node.own.given() {
+            let facts = catalog::memcached::option(name).and_then(|known| known.at(version));
+            let Some(stat) = facts.and_then(|facts| facts.stat) else { continue };
+            let Some(expected) = as_stat(name, value) else { continue };
+            assert_eq!(shown.get(stat.name), Some(&expected.as_str()), "{server}: {name}");
+            stats.settings += 1;
+        }
+    }
+}
+
+/// What `stats settings` prints for the options of our examples.
+fn as_stat(name: &str, value: Option<&str>) -> Option<String> {
+    let value = value?;
+    match name {
+        "memory-limit" => Some((value.parse::<u64>().ok()? << 20).to_string()),
+        "max-item-size" => {
+            let size = value.strip_suffix('m').map(|size| size.parse::<u64>().unwrap() << 20);
+            Some(size.map_or_else(|| value.to_owned(), |size| size.to_string()))
+        }
+        "port" | "threads" | "conn-limit" | "listen" => Some(value.to_owned()),
+        _ => None,
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn odd_passwords_work_exactly_or_are_rejected_clearly() {
+    let users = format!("users.{ADMIN} = {{ passwords = [{{ env = \"P\" }}], rules = \"~* +@all\" }}");
+    // Separately: a password that is rejected for one may be valid for the other.
+    let logins = [(None, "replication = { password = { env = \"P\" } }"), (Some(ADMIN), users.as_str())];
+    for server in Servers::redis_and_valkey() {
+        // Characters of `requirepass` that these servers lose when they rewrite their files.
+        let mangled: &[char] = match (server.engine, server.version) {
+            (Engine::Redis, Version(6, 0, _)) => &[' ', '\'', '"', '\n', '\t'],
+            (Engine::Valkey, Version(8, 1, 0 | 1)) => &['"', '\\'],
+            _ => &[],
+        };
+        for (user, login) in logins {
+            for password in ODD_PASSWORDS {
+                let expected = user.is_some() || !password.contains(mangled);
+                assert_eq!(
+                    password_works(server, user, login, password),
+                    expected,
+                    "{server}, {user:?}: {password:?}"
+                );
+            }
+        }
+        println!("{server}: odd passwords work");
+    }
+}
+
+/// Whether a password can be rendered. If so, the server must accept it.
+fn password_works(server: &Server, user: Option<&str>, login: &str, password: &str) -> bool {
+    let (engine, port) = (server.engine.name(), Port::reserve());
+    let Version(major, minor, _) = server.version;
+    let text = format!(
+        "format = 1\nname = \"odd\"\n[hosts]\nh = {{ address = \"127.0.0.1\" }}\n\
+         [{engine}.odd]\nversion = \"{major}.{minor}\"\ntopology = \"standalone\"\nhosts = [\"h\"]\n\
+         port = {}\n{}\n{login}\n",
+        port.number(),
+        build(server),
+    );
+    let spec = Path::new("odd.toml");
+    let passwords = Passwords { all: Some(password.to_owned()) };
+    let site = match Site::render(&SpecFiles::default().with(spec, text), spec, Some(passwords.clone())) {
+        Ok(site) => site,
+        Err(SiteError::Render(reason)) => {
+            assert!(!reason.contains(password) || password == "plain", "a secret in a message: {reason}");
+            return false;
+        }
+        Err(SiteError::Diagnostics(reason)) => panic!("{reason}"),
+    };
+    let deployment = &site.model.deployments[0];
+    let node = &deployment.nodes[0];
+    let running = site.launch(server, deployment, node).login(user, password).start();
+    let compared = compare::config(&running, deployment, node, Some(&passwords));
+    assert_eq!(compared.mismatches, [""; 0], "{server}, {password:?}");
+    true
+}
+
+/// One server for each minor to test a sentinel set with.
+fn fleet_servers() -> Vec<&'static Server> {
+    Servers::get_each(&[
+        (Engine::Redis, "6.2"),
+        (Engine::Redis, "7.0"),
+        (Engine::Redis, "8.0"),
+        (Engine::Valkey, "8.0"),
+    ])
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn the_local_sentinel_set_fails_over() {
+    in_parallel(fleet_servers(), |server| {
+        let engine = server.engine.name();
+        let local = localize("examples/local/local.toml", server, |_| {
+            format!(
+                "[{engine}.sessions.config]\nrepl-diskless-sync-delay = 0\n\
+                 [{engine}.sessions.replication]\nuser = \"replica\"\npassword = {{ env = \"REPLICA\" }}\n\
+                 [sentinels.main.auth]\nuser = \"sentinel\"\npassword = {{ env = \"SENTINEL\" }}\n\
+                 [{engine}.sessions.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n"
+            )
+        });
+        let site = Site::render(&local.texts, &local.top, Some(Passwords::default()))
+            .unwrap_or_else(|reason| panic!("{server}: {reason}"));
+        fail_over(&site, server, "sessions");
+        println!("{server}: a sentinel set failed over");
+    });
+}

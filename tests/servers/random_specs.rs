@@ -1,0 +1,120 @@
+//! Random specs on real servers: if a spec passes `check`, its servers start, and CONFIG GET * matches the model for
+//! every directive, set or not.
+//!
+//! The seeds are fixed and differ for each server, so failures are reproducible on every machine. `PROPERTY_CASES`
+//! sets the number of specs per server, `PROPERTY_SEED` the first seed.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::support::compare::{self, ConfigComparison};
+use crate::support::passwords::Passwords;
+use crate::support::random_spec;
+use crate::support::sampling::is_exhaustive;
+use crate::support::servers::{Server, Servers};
+use crate::support::site::{Site, SiteError, log_in};
+use crate::support::spec_files::SpecFiles;
+use crate::support::tls::Certificates;
+use cachewright::servers::catalog::{Target, VersionRange};
+
+/// Specs per server; more in long runs.
+const CASES: usize = 8;
+const CASES_IN_LONG_RUNS: usize = 25;
+
+/// The number of nodes to start for each spec: they have nearly the same settings.
+const NODES_STARTED: usize = 2;
+
+/// The accepted percentage of rejected specs: the generator should create valid ones.
+const MAX_REJECTED_PERCENT: usize = 5;
+
+/// The results for one server.
+#[derive(Default)]
+struct Stats {
+    specs: usize,
+    with_tls: usize,
+    refused: Vec<String>,
+    started: usize,
+    rows: usize,
+    set: usize,
+    wrong: Vec<String>,
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn valid_specs_start_and_match_the_model() {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<usize>().expect("a number"));
+    let usual = if is_exhaustive() { CASES_IN_LONG_RUNS } else { CASES };
+    let cases = number("PROPERTY_CASES").unwrap_or(usual);
+    let mut seeds = number("PROPERTY_SEED").unwrap_or(1) as u64..;
+    let certificates = Arc::new(Certificates::generate());
+    let (mut specs, mut refused, mut wrong) = (0, 0, 0);
+    for server in Servers::redis_and_valkey() {
+        let exact = crate::support::target::target(server);
+        let mut stats = Stats::default();
+        for seed in seeds.by_ref().take(cases) {
+            try_one(seed, server, &exact, &certificates, &mut stats);
+        }
+        println!(
+            "{server}: {} specs ({} with TLS), {} refused, {} nodes started, {} rows compared ({} of them set), {} wrong",
+            stats.specs,
+            stats.with_tls,
+            stats.refused.len(),
+            stats.started,
+            stats.rows,
+            stats.set,
+            stats.wrong.len()
+        );
+        stats.refused.iter().chain(&stats.wrong).for_each(|details| println!("    {details}"));
+        specs += stats.specs;
+        refused += stats.refused.len();
+        wrong += stats.wrong.len();
+    }
+    assert_eq!(wrong, 0, "see above");
+    assert!(refused * 100 <= specs * MAX_REJECTED_PERCENT, "{refused} of {specs} specs were refused");
+}
+
+fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certificates>, stats: &mut Stats) {
+    // Every third spec is declared for exactly this patch, the others for all patches of the minor.
+    let versions = if seed.is_multiple_of(3) {
+        exact.versions
+    } else {
+        VersionRange::minor(exact.versions.first.major, exact.versions.first.minor)
+    };
+    let spec = random_spec::spec(seed, &Target { versions, ..*exact }, certificates);
+    let path = Path::new("random.toml");
+    let texts = SpecFiles::default().with(path, spec.text.clone());
+    stats.specs += 1;
+    stats.with_tls += usize::from(spec.has_tls);
+    let site = match Site::render(&texts, path, Some(Passwords::default())) {
+        Ok(site) => site.with_certificates(certificates),
+        Err(SiteError::Diagnostics(findings)) => {
+            stats.refused.push(format!("seed {seed}, {}:\n{findings}", spec.topology));
+            return;
+        }
+        Err(SiteError::Render(cause)) => {
+            stats.wrong.push(format!("seed {seed} is not rendered: {cause}"));
+            return;
+        }
+    };
+    let deployment = &site.model.deployments[0];
+    for node in deployment.nodes.iter().take(NODES_STARTED) {
+        match log_in(site.launch(server, deployment, node), &site, deployment).try_start() {
+            Err(refusal) => {
+                let reason = refusal.reason();
+                stats
+                    .wrong
+                    .push(format!("seed {seed}, {}: does not start: {reason}\n{}", node.id, spec.text));
+            }
+            Ok(running) => {
+                let ConfigComparison { rows, set, mismatches: wrong } =
+                    compare::config(&running, deployment, node, site.passwords.as_ref());
+                stats.started += 1;
+                stats.rows += rows;
+                stats.set += set;
+                stats
+                    .wrong
+                    .extend(wrong.into_iter().map(|details| format!("seed {seed}, {}: {details}", node.id)));
+            }
+        }
+    }
+}

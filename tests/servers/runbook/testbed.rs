@@ -1,0 +1,236 @@
+//! Three hosts on this machine: a spec is rolled out to them as described in docs/rollout.md, and start.sh starts its
+//! servers.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::support::cli::combined;
+use crate::support::files::{render, write};
+use crate::support::port::Port;
+use crate::support::running::RunningServer;
+use crate::support::servers::Server;
+use crate::support::tls::TlsClient;
+
+/// The hosts, in this order at 127.0.0.1 and the following addresses.
+pub(crate) const HOSTS: [&str; 3] = ["a", "b", "c"];
+
+/// The directory with the files of the deployment.
+pub(crate) const SERVERS: &str = "cache";
+/// The directory with the files of the sentinels.
+pub(crate) const SENTINELS: &str = "sentinels-main";
+
+/// The login of the test on servers.
+#[derive(Debug, Clone)]
+pub(crate) struct Login {
+    pub(crate) user: Option<&'static str>,
+    pub(crate) password: String,
+}
+
+/// Three hosts, and the servers that run on them.
+pub(crate) struct Testbed {
+    pub(crate) server: &'static Server,
+    root: TempDir,
+    /// The ports of servers and sentinels, and one for TLS next to the plain one.
+    ports: [Port; 3],
+    /// The login for servers that are started from now on. Sentinels need none.
+    pub(crate) login: Option<Login>,
+    /// The TLS client for servers that are started from now on.
+    pub(crate) tls: Option<TlsClient>,
+    running: BTreeMap<(&'static str, &'static str), RunningServer>,
+}
+
+impl Testbed {
+    pub(crate) fn new(server: &'static Server) -> Self {
+        let root = TempDir::with_prefix("cachewright-runbook-").unwrap();
+        let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
+        Testbed { server, root, ports, login: None, tls: None, running: BTreeMap::new() }
+    }
+
+    /// The port of the servers.
+    pub(crate) fn port(&self) -> u16 {
+        self.ports[0].number()
+    }
+
+    /// The port for TLS next to the plain one.
+    pub(crate) fn tls_port(&self) -> u16 {
+        self.ports[2].number()
+    }
+
+    pub(crate) fn address(host: &str) -> Ipv4Addr {
+        let index = HOSTS.iter().position(|known| *known == host).unwrap();
+        Ipv4Addr::new(127, 0, 0, u8::try_from(index + 1).unwrap())
+    }
+
+    /// A directory of data.
+    pub(crate) fn data(&self, dir: &str, host: &str) -> PathBuf {
+        self.root.path().join("data").join(dir).join(host)
+    }
+
+    /// The file with the secrets of all servers.
+    fn secrets(&self) -> PathBuf {
+        self.root.path().join("secrets.env")
+    }
+
+    /// Replaces the secrets on the hosts.
+    pub(crate) fn write_secrets(&self, secrets: &[(&str, &str)]) {
+        let mut text = String::new();
+        for (name, value) in secrets {
+            writeln!(text, "{name}={value}").unwrap();
+        }
+        write(&self.secrets(), text.as_bytes(), 0o600);
+    }
+
+    /// Installs the files of a spec on the hosts. `ENGINE`, `VERSION`, `PORT` and so on are replaced by those of this
+    /// server.
+    #[track_caller]
+    pub(crate) fn roll_out(&self, spec: &str) {
+        let engine = self.server.engine.name();
+        let mut text = "format = 1\nname = \"test\"\n[hosts]\n".to_owned();
+        for host in HOSTS {
+            writeln!(text, "{host} = {{ address = \"{}\" }}", Self::address(host)).unwrap();
+        }
+        text.push_str(spec);
+        // Each node with its own table has its own directory.
+        for (table, dir) in [("ENGINE.cache", SERVERS), ("sentinels.main", SENTINELS)] {
+            let Some((_, keys)) = spec.split_once(&format!("[{table}]\n")) else { continue };
+            let keys = keys.split("\n[").next().unwrap();
+            for host in HOSTS.into_iter().filter(|host| keys.contains(&format!("{host:?}"))) {
+                let data = self.data(dir, host).display().to_string();
+                writeln!(text, "[{table}.nodes.{host}]\ndata-dir = {data:?}").unwrap();
+            }
+        }
+        let version = self.server.version;
+        let words = [
+            ("ENGINE", engine.to_owned()),
+            ("VERSION", format!("{}.{}", version.0, version.1)),
+            ("SENTINEL_PORT", self.ports[1].number().to_string()),
+            ("TLS_PORT", self.tls_port().to_string()),
+            ("PORT", self.port().to_string()),
+        ];
+        let text = words.iter().fold(text, |text, (word, value)| text.replace(word, value));
+        let _ = std::fs::remove_dir_all(self.root.path().join("etc"));
+        for artifact in render(&text) {
+            write(&self.rendered().join(&artifact.path), &artifact.bytes, artifact.mode);
+        }
+    }
+
+    /// The directory for rendered files.
+    pub(crate) fn rendered(&self) -> PathBuf {
+        self.root.path().join("etc")
+    }
+
+    /// The script that starts the server of a host.
+    fn script(&self, dir: &str, host: &str) -> PathBuf {
+        self.rendered().join(dir).join(host).join("start.sh")
+    }
+
+    /// Runs a host's `start.sh --check`.
+    #[track_caller]
+    pub(crate) fn check(&self, dir: &str, host: &str) -> String {
+        let mut command = Command::new("sh");
+        command.arg(self.script(dir, host)).arg("--check").env("CACHEWRIGHT_SECRETS", self.secrets());
+        // Its unit has the path of the server binary, and the client is in the same directory.
+        let output = command.env("CACHE_CLI", self.server.client.as_ref().unwrap()).output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "{}: {printed}", self.server);
+        printed
+    }
+
+    pub(crate) fn sentinel_port(&self) -> u16 {
+        self.ports[1].number()
+    }
+
+    /// Starts the servers of these hosts.
+    #[track_caller]
+    pub(crate) fn start_all(&mut self, dir: &'static str, hosts: &[&'static str]) {
+        for host in hosts {
+            self.start(dir, host);
+        }
+    }
+
+    /// Starts the server of a host, and stops it first if it runs.
+    #[track_caller]
+    pub(crate) fn start(&mut self, dir: &'static str, host: &'static str) {
+        self.stop(dir, host);
+        let started = self.try_start(dir, host, &[]);
+        started.unwrap_or_else(|reason| panic!("{}: {dir}/{host} does not start: {reason}", self.server));
+    }
+
+    /// The same, with more variables in the environment. Returns the output if it does not start.
+    pub(crate) fn try_start(
+        &mut self,
+        dir: &'static str,
+        host: &'static str,
+        environment: &[(&str, &str)],
+    ) -> Result<(), String> {
+        let (launch, port) = match dir {
+            SENTINELS => (self.server.launch_sentinel(), self.ports[1].number()),
+            _ => (self.server.launch(), self.port()),
+        };
+        let script = self.script(dir, host);
+        let mut launch = launch.via_script(script).at(SocketAddrV4::new(Self::address(host), port));
+        launch = launch.env("CACHEWRIGHT_SECRETS", &self.secrets().display().to_string());
+        launch = environment.iter().fold(launch, |launch, (name, value)| launch.env(name, value));
+        if let Some(login) = self.login.as_ref().filter(|_| dir == SERVERS) {
+            launch = launch.login(login.user, &login.password);
+        }
+        if let Some(client) = &self.tls {
+            launch = launch.tls(client.clone());
+        }
+        let running = launch.try_start().map_err(|refusal| refusal.output)?;
+        self.running.insert((dir, host), running);
+        Ok(())
+    }
+
+    /// Shuts down the server of a host.
+    pub(crate) fn stop(&mut self, dir: &'static str, host: &'static str) {
+        if let Some(running) = self.running.remove(&(dir, host)) {
+            let _ = running.stop();
+        }
+    }
+
+    /// Shuts down the servers with files in a directory, on every host.
+    pub(crate) fn stop_all(&mut self, dir: &'static str) {
+        for host in HOSTS {
+            self.stop(dir, host);
+        }
+    }
+
+    /// Kills the server of a host, like a power failure.
+    pub(crate) fn crash(&mut self, dir: &'static str, host: &'static str) {
+        drop(self.running.remove(&(dir, host)));
+    }
+
+    /// The server of a host.
+    #[track_caller]
+    pub(crate) fn node(&self, dir: &'static str, host: &'static str) -> &RunningServer {
+        &self.running[&(dir, host)]
+    }
+
+    /// All running servers, by host.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = (&'static str, &RunningServer)> {
+        self.all(SERVERS)
+    }
+
+    /// All running servers with files in a directory, by host.
+    pub(crate) fn all(&self, dir: &'static str) -> impl Iterator<Item = (&'static str, &RunningServer)> {
+        self.running.iter().filter(move |((of, _), _)| *of == dir).map(|((_, host), one)| (*host, one))
+    }
+
+    /// Runs the deployment's script as this user and returns its output. It must succeed.
+    #[track_caller]
+    pub(crate) fn bootstrap(&self, user: &str, password: &str) -> String {
+        let mut command = Command::new("sh");
+        command.arg(self.rendered().join(SERVERS).join("bootstrap.sh")).args(["--user", user]);
+        command.env("REDISCLI_AUTH", password).env("CACHE_CLI", self.server.client.as_ref().unwrap());
+        let output = command.output().unwrap();
+        let printed = combined(&output);
+        assert_eq!(output.status.code(), Some(0), "{}: {printed}", self.server);
+        printed
+    }
+}

@@ -1,0 +1,218 @@
+//! Two servers in operation, and their expected state.
+
+use std::collections::BTreeMap;
+
+use super::operation::Operation;
+use super::testbed::{AuthMode, SpecState, Testbed};
+use super::verify::{self, Users};
+use crate::support::fleet::wait_for_replica;
+use crate::support::running::RunningServer;
+
+/// The expected state of a server after its next start.
+#[derive(Debug, Clone)]
+enum Expected<T> {
+    /// The state from its rendering.
+    Rendered,
+    /// The state when it wrote its files.
+    Kept(T),
+}
+
+/// The expected state of one server.
+struct ExpectedNode {
+    /// The rendering and the secrets that its working files were made from.
+    made_from: (SpecState, u32),
+    settings: Expected<BTreeMap<String, String>>,
+    users: Expected<Users>,
+}
+
+pub(crate) struct Fleet<'s> {
+    testbed: &'s mut Testbed,
+    /// The state on the host.
+    state: SpecState,
+    /// The generation of the passwords on the host.
+    generation: u32,
+    /// The index of the primary.
+    primary: usize,
+    nodes: Vec<(RunningServer, ExpectedNode)>,
+}
+
+type Outcome = Result<(), String>;
+
+impl<'s> Fleet<'s> {
+    /// A first start on an empty host.
+    pub(crate) fn new(testbed: &'s mut Testbed) -> Result<Self, String> {
+        let (state, generation, server) = (SpecState::FIRST, 0, testbed.server);
+        testbed.clear();
+        testbed.install(state);
+        testbed.install_secrets(generation);
+        let mut fleet = Fleet { testbed, state, generation, primary: 0, nodes: Vec::new() };
+        for index in 0..2 {
+            let socket = std::net::SocketAddrV4::new(
+                std::net::Ipv4Addr::LOCALHOST,
+                fleet.testbed.ports[index].number(),
+            );
+            let launch =
+                server.launch().via_script(fleet.testbed.rendered(index).join("start.sh")).at(socket);
+            let (user, password) = fleet.login();
+            let running = launch.login(user, &password).try_start().map_err(|refusal| refusal.output)?;
+            let known = ExpectedNode {
+                made_from: (state, generation),
+                settings: Expected::Rendered,
+                users: Expected::Rendered,
+            };
+            fleet.nodes.push((running, known));
+        }
+        fleet.verify()?;
+        Ok(fleet)
+    }
+
+    /// The login of the test, with the password on the host.
+    fn login(&self) -> (Option<&'static str>, String) {
+        match self.testbed.auth {
+            AuthMode::Users => (Some("admin"), self.testbed.secret("ADMIN_PASSWORD", self.generation)),
+            AuthMode::Password => (None, self.testbed.secret("REPLICA_PASSWORD", self.generation)),
+        }
+    }
+
+    /// Runs these operations, then rolls out a last change with new passwords, and checks for leftovers.
+    pub(crate) fn run(&mut self, operations: &[Operation]) -> Outcome {
+        for (done, operation) in operations.iter().enumerate() {
+            self.apply(*operation).map_err(|reason| format!("at operation {}: {reason}", done + 1))?;
+        }
+        self.roll_out_changed();
+        for (_, known) in &self.nodes {
+            assert_ne!(known.made_from.0, self.state, "the last roll-out changes nothing");
+        }
+        self.rotate().map_err(|reason| format!("at the last roll-out: {reason}"))?;
+        for (index, (running, _)) in self.nodes.iter().enumerate() {
+            verify::passwords(self.testbed, running, self.generation)?;
+            verify::modes(self.testbed, index)?;
+        }
+        if operations.len() > 3 {
+            wait_for_replica(&self.nodes[1 - self.primary].0);
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, operation: Operation) -> Outcome {
+        match operation {
+            Operation::ConfigSet => {
+                self.each(&["CONFIG", "SET", "maxmemory", "77mb"]);
+                self.each(&["CONFIG", "SET", "hz", "33"]);
+                self.each(&["CONFIG", "SET", "save", "60 3"]);
+            }
+            Operation::ConfigRewrite => self.rewrite(),
+            Operation::Failover => self.fail_over(),
+            Operation::Restart => return self.restart(),
+            Operation::ChangedRollOut => self.roll_out_changed(),
+            Operation::UnchangedRollOut => {
+                self.testbed.install(self.state);
+                return self.restart();
+            }
+            Operation::PasswordRotated => return self.rotate(),
+            Operation::DirectiveChanged => {
+                self.state.changed = !self.state.changed;
+                self.testbed.install(self.state);
+                return self.restart();
+            }
+            Operation::DirectiveDropped => {
+                self.state.dropped = !self.state.dropped;
+                self.testbed.install(self.state);
+                return self.restart();
+            }
+            Operation::AclSave => self.save_users(),
+        }
+        Ok(())
+    }
+
+    fn roll_out_changed(&mut self) {
+        self.state = self.state.next_revision();
+        self.testbed.install(self.state);
+    }
+
+    fn each(&self, command: &[&str]) {
+        for (running, _) in &self.nodes {
+            running.command(command);
+        }
+    }
+
+    fn rewrite(&mut self) {
+        self.each(&["CONFIG", "REWRITE"]);
+        for (running, known) in &mut self.nodes {
+            known.settings = Expected::Kept(running.config_get_all());
+        }
+    }
+
+    fn fail_over(&mut self) {
+        let next = 1 - self.primary;
+        let port = self.testbed.ports[next].number().to_string();
+        self.nodes[next].0.command(&["REPLICAOF", "NO", "ONE"]);
+        self.nodes[self.primary].0.command(&["REPLICAOF", "127.0.0.1", &port]);
+        self.primary = next;
+        self.rewrite();
+    }
+
+    /// Without an ACL file, CONFIG REWRITE saves the users.
+    fn save_users(&mut self) {
+        self.each(&["ACL", "SETUSER", "app", "on", "+set"]);
+        self.each(&["ACL", "SETUSER", "extra", "on", ">x", "~*", "+get"]);
+        if self.testbed.auth == AuthMode::Password {
+            return;
+        }
+        self.each(&["ACL", "SAVE"]);
+        for (running, known) in &mut self.nodes {
+            known.users = Expected::Kept(verify::users(running));
+        }
+    }
+
+    fn rotate(&mut self) -> Outcome {
+        self.generation += 1;
+        self.testbed.install_secrets(self.generation);
+        self.restart()
+    }
+
+    fn restart(&mut self) -> Outcome {
+        let (user, password) = self.login();
+        for (running, known) in &mut self.nodes {
+            running.crash();
+            if known.made_from != (self.state, self.generation) {
+                known.settings = Expected::Rendered;
+            }
+            if known.made_from.1 != self.generation {
+                known.users = Expected::Rendered;
+            }
+            known.made_from = (self.state, self.generation);
+            running.set_login(user, &password);
+        }
+        for (running, _) in &mut self.nodes {
+            running.try_start_again()?;
+        }
+        self.verify()
+    }
+
+    /// Checks that each server has its expected state and role.
+    fn verify(&self) -> Outcome {
+        for (index, (running, known)) in self.nodes.iter().enumerate() {
+            let primary_port = (index != self.primary).then(|| self.testbed.ports[self.primary].number());
+            verify::role(running, primary_port)?;
+            let settings = match &known.settings {
+                Expected::Rendered => {
+                    verify::fresh(self.testbed, self.state, self.generation, index).settings
+                }
+                Expected::Kept(settings) => settings.clone(),
+            };
+            verify::same_settings(&settings, &running.config_get_all())?;
+            let users = match &known.users {
+                Expected::Rendered => verify::fresh(self.testbed, self.state, self.generation, index).users,
+                Expected::Kept(users) => users.clone(),
+            };
+            // Users without an ACL file are in the working file, and survive a rewrite.
+            let kept_otherwise =
+                self.testbed.auth == AuthMode::Password && matches!(known.settings, Expected::Kept(_));
+            if !kept_otherwise && users != verify::users(running) {
+                return Err(format!("users: {:?} instead of {users:?}", verify::users(running)));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,127 @@
+//! One node's start.sh, run by a shell without a server.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use std::sync::OnceLock;
+
+use cachewright::servers::text::conf::ConfDoc;
+use tempfile::TempDir;
+
+use super::testbed::{render, write};
+use crate::support::tools::tool;
+
+/// Commands of the shells that scripts must support.
+pub(crate) fn shells() -> &'static [Vec<&'static str>] {
+    static FOUND: OnceLock<Vec<Vec<&str>>> = OnceLock::new();
+    FOUND.get_or_init(|| {
+        let path = |name| -> &str { tool(name).display().to_string().leak() };
+        vec![vec![path("dash")], vec![path("busybox"), "sh"], vec!["bash", "--posix"]]
+    })
+}
+
+/// A new rendered directory and data directory of a node.
+pub(crate) struct StartScript {
+    pub(crate) root: TempDir,
+    /// The files of a node, relative to its directory.
+    pub(crate) rendered: PathBuf,
+    pub(crate) data: PathBuf,
+    pub(crate) environment: BTreeMap<String, String>,
+    shell: Vec<&'static str>,
+}
+
+impl StartScript {
+    /// The script of one node of a spec, where `DATA` is replaced by the data directories.
+    pub(crate) fn new(shell: &[&'static str], spec: &str, dir: &str, node: &str) -> Self {
+        let root = TempDir::with_prefix("cachewright-start-").unwrap();
+        let rendered = root.path().join("etc");
+        let mut script = StartScript {
+            root,
+            rendered,
+            data: PathBuf::new(),
+            environment: BTreeMap::new(),
+            shell: shell.to_vec(),
+        };
+        script.roll_out(spec, dir, node);
+        let text = std::fs::read_to_string(script.rendered.join("start.sh")).unwrap();
+        let data = text.lines().find_map(|line| line.strip_prefix("data='")?.strip_suffix('\''));
+        script.data = PathBuf::from(data.unwrap());
+        script
+    }
+
+    /// Replaces the files with those of another spec.
+    pub(crate) fn roll_out(&self, spec: &str, dir: &str, node: &str) {
+        let data = self.root.path().join("data").display().to_string();
+        let _ = std::fs::remove_dir_all(&self.rendered);
+        for artifact in render(&spec.replace("DATA", &data)) {
+            if let Some(file) = artifact.path.strip_prefix(&format!("{dir}/{node}/")) {
+                write(&self.rendered.join(file), &artifact.bytes, artifact.mode);
+            }
+        }
+    }
+
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
+        self.environment.insert(name.to_owned(), value.to_owned());
+    }
+
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(self.shell[0]);
+        command.args(&self.shell[1..]).arg(self.rendered.join("start.sh")).args(arguments);
+        command.env_clear().env("PATH", std::env::var("PATH").unwrap()).envs(&self.environment);
+        // Do not ask other nodes, because other programs may use their addresses.
+        command.env("CACHE_CLI", "none");
+        command
+    }
+
+    pub(crate) fn run(&self) -> Output {
+        self.command(&[]).output().unwrap()
+    }
+
+    /// Prepares the files. Panics with the output if that fails.
+    #[track_caller]
+    pub(crate) fn prepare(&self) {
+        let output = self.run();
+        assert!(output.status.success(), "{:?}: {}", self.shell, String::from_utf8_lossy(&output.stderr));
+        assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{:?}", self.shell);
+    }
+
+    /// Checks that it refuses with one line that contains this text, and does not change the data directory.
+    #[track_caller]
+    pub(crate) fn assert_fails(&self, reason: &str) {
+        let before = contents(&self.data);
+        let output = self.run();
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(1), "{:?}: {printed}", self.shell);
+        assert!(
+            printed.contains(reason) && printed.lines().count() == 1,
+            "{:?}: {reason:?} in {printed}",
+            self.shell
+        );
+        assert_eq!(contents(&self.data), before, "{:?}", self.shell);
+    }
+
+    pub(crate) fn text(&self, file: &str) -> String {
+        String::from_utf8_lossy(&std::fs::read(self.data.join(file)).unwrap()).into_owned()
+    }
+
+    /// The arguments of every line of a directive in a working file.
+    pub(crate) fn directive(&self, file: &str, name: &str) -> Vec<Vec<u8>> {
+        let doc = ConfDoc::parse(std::fs::read(self.data.join(file)).unwrap());
+        assert_eq!(doc.errors().count(), 0, "{}", self.text(file));
+        doc.directives()
+            .filter(|(_, directive)| directive.key() == name)
+            .map(|(_, directive)| {
+                directive.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>().join(&b' ')
+            })
+            .collect()
+    }
+}
+
+/// Every file of a directory, with its content.
+pub(crate) fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let entries = std::fs::read_dir(dir).into_iter().flatten();
+    entries
+        .map(|entry| entry.unwrap().path())
+        .map(|path| (path.clone(), std::fs::read(&path).unwrap_or_default()))
+        .collect()
+}

@@ -1,0 +1,83 @@
+//! The sequences of operations to test.
+
+use std::fmt;
+
+use super::operation::Operation;
+use super::testbed::AuthMode;
+use crate::support::random::Random;
+use crate::support::sampling::is_exhaustive;
+
+/// Random sequences of all operations per server and shape.
+const RANDOM: usize = 2;
+
+/// Operations one after the other.
+#[derive(Debug, Clone)]
+pub(crate) struct Sequence {
+    pub(crate) auth: AuthMode,
+    pub(crate) operations: Vec<Operation>,
+}
+
+impl fmt::Display for Sequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} {:?}", self.auth, self.operations)
+    }
+}
+
+/// How many sequences are tested on one testbed, one after the other.
+const BATCH_SIZE: usize = 24;
+
+/// Orders of one shape.
+pub(crate) struct Batch {
+    pub(crate) auth: AuthMode,
+    pub(crate) sequences: Vec<Sequence>,
+}
+
+/// A random sequence with every operation twice, different for each shape and each server, whose index this is. Long
+/// runs also have shorter ones and every ordered pair of operations, each beginning with a first start; with
+/// `SEQUENCES=all`, every triple too. `SEQUENCES_SEED` is a number for other random orders.
+pub(crate) fn batches(server: u64) -> Vec<Batch> {
+    let length = if std::env::var("SEQUENCES").is_ok_and(|sequences| sequences == "all") { 3 } else { 2 };
+    let seed =
+        std::env::var("SEQUENCES_SEED").map_or(0, |seed| seed.parse().expect("SEQUENCES_SEED is a number"));
+    let mut batches = Vec::new();
+    for (index, auth) in AuthMode::ALL.into_iter().enumerate() {
+        // Each shape gets every second one.
+        let mut operations: Vec<Vec<Operation>> = if is_exhaustive() {
+            permutations(length).into_iter().skip(index).step_by(AuthMode::ALL.len()).collect()
+        } else {
+            Vec::new()
+        };
+        let mut random = Random::new(seed + 10 * server + index as u64);
+        let fewest = if is_exhaustive() { 1 } else { RANDOM };
+        operations.extend(
+            (fewest..=RANDOM).map(|rounds| (0..rounds).flat_map(|_| shuffled(&mut random)).collect()),
+        );
+        let sequences: Vec<Sequence> =
+            operations.into_iter().map(|operations| Sequence { auth, operations }).collect();
+        batches.extend(
+            sequences.chunks(BATCH_SIZE).map(|sequences| Batch { auth, sequences: sequences.to_vec() }),
+        );
+    }
+    batches
+}
+
+/// This number of different operations in every order.
+fn permutations(length: usize) -> Vec<Vec<Operation>> {
+    let mut found = vec![Vec::new()];
+    for _ in 0..length {
+        found = found
+            .into_iter()
+            .flat_map(|start: Vec<Operation>| {
+                let next =
+                    Operation::ALL.into_iter().filter(|next| !start.contains(next)).collect::<Vec<_>>();
+                next.into_iter().map(move |next| [start.clone(), vec![next]].concat())
+            })
+            .collect();
+    }
+    found
+}
+
+fn shuffled(random: &mut Random) -> Vec<Operation> {
+    let mut left = Operation::ALL.to_vec();
+    std::iter::from_fn(|| (!left.is_empty()).then(|| left.remove(random.below(left.len())))).collect()
+}

@@ -1,0 +1,127 @@
+//! `upgrade` is right about real servers: what `CONFIG GET` shows before and after, and who loads whose data.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use crate::support::passwords::Passwords;
+use crate::support::port::Port;
+use crate::support::servers::{Engine, Server, Servers};
+use crate::support::site::{Site, text_setting};
+use crate::support::spec_files::SpecFiles;
+use cachewright::change::{Rendered, Subject, diff};
+use cachewright::model::hidden;
+use cachewright::servers::catalog::{self, Minor, directive, minor};
+
+/// A server that ran on the files of the same spec, declared for its version.
+struct ServerRun {
+    server: &'static Server,
+    engine: catalog::Engine,
+    site: Site,
+    config: BTreeMap<String, String>,
+    /// Its data directory, with a snapshot and an append-only file.
+    data: PathBuf,
+}
+
+impl ServerRun {
+    fn new(server: &'static Server, port: &Port) -> Self {
+        let engine = server.catalog_engine();
+        let build = format!("{{ tls = {}, defrag = false, systemd = false }}", server.has_tls());
+        let spec = format!(
+            "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{engine}.s]\nversion = \"{}\"\n\
+             build = {build}\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n[{engine}.s.config]\n\
+             appendonly = true\nmaxmemory = \"1gb\"\nslave-priority = 50\n",
+            server.version,
+            port.number()
+        );
+        let path = Path::new("/upgrade/spec.toml");
+        let site = Site::render(&SpecFiles::default().with(path, spec), path, Some(Passwords::default()));
+        let site = site.unwrap_or_else(|reason| panic!("{server}: {reason}"));
+        let deployment = &site.model.deployments[0];
+        let data = PathBuf::from(text_setting(deployment, &deployment.nodes[0], "dir").unwrap());
+        let running = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let mut config = running.config_get_all();
+        for name in hidden(&deployment.target) {
+            let values =
+                redis::from_redis_value::<Vec<String>>(running.command(&["CONFIG", "GET", name])).unwrap();
+            config.extend(values.chunks(2).map(|pair| (pair[0].clone(), pair[1].clone())));
+        }
+        for command in ["SET k v", "HSET h f v", "XADD s 1-1 f v", "ZADD z 1 m", "SAVE"] {
+            running.command(&command.split(' ').collect::<Vec<_>>());
+        }
+        ServerRun { server, engine, site, config, data }
+    }
+
+    fn minor(&self) -> &'static Minor {
+        minor(self.engine, self.server.catalog_version()).unwrap()
+    }
+
+    /// The settings that really differ, by their newest names.
+    fn differing(&self, new: &ServerRun) -> BTreeSet<String> {
+        let differ =
+            |(name, value): &(&String, &String)| new.config.get(*name).is_some_and(|new| new != *value);
+        let names = self.config.iter().filter(differ).map(|(name, _)| {
+            let facts = directive(new.engine, name).and_then(|found| found.at(new.server.catalog_version()));
+            facts.map_or(name.as_str(), |facts| facts.name).to_owned()
+        });
+        names.collect()
+    }
+
+    fn reported(&self, new: &ServerRun) -> BTreeSet<String> {
+        let [old, new] =
+            [self, new].map(|run| Rendered { model: &run.site.model, files: &run.site.artifacts });
+        let changes = diff(old, new).nodes.into_iter().flat_map(|node| node.changes);
+        let names = changes.filter_map(|change| match change.subject {
+            Subject::Setting(name) | Subject::Default(name) => Some(name),
+            _ => None,
+        });
+        names.collect()
+    }
+
+    /// Whether it starts with the snapshot of another server, and has its keys.
+    fn loads(&self, other: &ServerRun) -> bool {
+        let launch = self.server.launch();
+        std::fs::copy(other.data.join("dump.rdb"), launch.dir().join("dump.rdb")).unwrap();
+        launch
+            .try_start()
+            .is_ok_and(|running| running.info("db0").is_some_and(|keys| keys.starts_with("keys=4,")))
+    }
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn upgrades_go_as_reported() {
+    let port = Port::reserve();
+    let is_redis_or_valkey = |server: &&&Server| matches!(server.engine, Engine::Redis | Engine::Valkey);
+    let all: Vec<ServerRun> = Servers::all()
+        .iter()
+        .filter(|server| is_redis_or_valkey(&server))
+        .map(|server| ServerRun::new(server, &port))
+        .collect();
+    let of = |engine: Engine, start: &str| {
+        all.iter()
+            .find(|run| run.server.engine == engine && run.server.version.to_string().starts_with(start))
+    };
+    let neighbours = all.windows(2).map(|pair| (&pair[0], &pair[1]));
+    let before_valkey = of(Engine::Redis, "7.2");
+    let moves = ["8.", "9."].map(|valkey| before_valkey.zip(of(Engine::Valkey, valkey)));
+    let (mut pairs, mut differing) = (0, 0);
+    for (old, new) in neighbours.chain(moves.map(Option::unwrap)) {
+        for (old, new) in [(old, new), (new, old)] {
+            let what = format!("{} to {}", old.server, new.server);
+            assert_eq!(old.differing(new), old.reported(new), "{what}");
+            assert_eq!(new.loads(old), new.minor().loads(old.minor()), "{what}");
+            differing += old.differing(new).len();
+            pairs += 1;
+        }
+    }
+    eprintln!("{pairs} upgrades and downgrades, {differing} settings differ as reported");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn old_servers_ignore_newer_append_only_files() {
+    let (old, new) = (Servers::get(Engine::Redis, "6.2"), Servers::get(Engine::Redis, "7.0"));
+    let new = ServerRun::new(new, &Port::reserve());
+    let launch = old.launch().line("appendonly yes").line(format!("dir {}", new.data.display()));
+    assert_eq!(launch.start().info("db0"), None);
+}

@@ -1,0 +1,96 @@
+//! Specs for tests: from memory, or from the repository and adapted to another server.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use cachewright::pipeline::{Compiled, compile};
+use cachewright::render::{Artifact, RenderOptions, emit};
+use cachewright::report::{self, Options};
+use cachewright::spec::{Date, ReadText};
+
+/// Decides which lint levels have expired: none.
+const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
+
+/// Texts in memory and in the repository.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SpecFiles {
+    /// Texts in memory, by path. They take precedence.
+    pub(crate) in_memory: BTreeMap<PathBuf, String>,
+    /// The engine and version that replace those in files of the repository.
+    pub(crate) retarget: Option<(&'static str, String)>,
+}
+
+impl ReadText for SpecFiles {
+    fn read(&self, path: &Path) -> Result<String, String> {
+        if let Some(text) = self.in_memory.get(path) {
+            return Ok(text.clone());
+        }
+        let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
+        Ok(match &self.retarget {
+            Some((engine, version)) => with_other_version(&text, engine, version),
+            None => text,
+        })
+    }
+
+    fn list(&self, dir: &Path) -> Result<Vec<String>, String> {
+        Ok(super::files::tree(dir).keys().map(|path| path.display().to_string()).collect())
+    }
+}
+
+impl SpecFiles {
+    /// The spec at a path.
+    pub(crate) fn compile(&self, path: &Path) -> Compiled {
+        compile(path, self, TODAY)
+    }
+
+    /// Renders a valid spec without its secrets.
+    #[track_caller]
+    pub(crate) fn render(&self, path: &Path) -> Vec<Artifact> {
+        let compiled = self.compile(path);
+        let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
+        emit(&model, &RenderOptions::default()).unwrap()
+    }
+
+    /// Adds a text in memory.
+    pub(crate) fn with(mut self, path: &Path, text: String) -> Self {
+        self.in_memory.insert(path.to_owned(), text);
+        self
+    }
+}
+
+/// The findings in readable form.
+pub(crate) fn findings(compiled: &Compiled) -> String {
+    report::human::render(&compiled.findings, &compiled.sources, &Options::default())
+}
+
+/// Changes the engine and version of every deployment and set of sentinels in a TOML text, or only those of
+/// memcached.
+fn with_other_version(text: &str, engine: &str, version: &str) -> String {
+    let mut out = String::new();
+    let mut table = String::new();
+    for line in text.lines() {
+        let header = line.strip_prefix('[').filter(|rest| !rest.starts_with('['));
+        if let Some(header) = header {
+            header.split(['.', ']']).next().unwrap_or_default().clone_into(&mut table);
+        }
+        let redis_like = matches!(table.as_str(), "redis" | "valkey");
+        let is_affected =
+            if engine == "memcached" { table == "memcached" } else { redis_like || table == "sentinels" };
+        match header {
+            Some(header) if is_affected && redis_like => {
+                let rest = &header[table.len()..];
+                write!(out, "[{engine}{rest}").unwrap();
+            }
+            _ if is_affected && line.starts_with("version = ") => {
+                write!(out, "version = \"{version}\"").unwrap();
+                if table == "sentinels" {
+                    write!(out, "\nengine = \"{engine}\"").unwrap();
+                }
+            }
+            _ => out.push_str(line),
+        }
+        out.push('\n');
+    }
+    out
+}
