@@ -114,9 +114,10 @@ fn bash_accepts_its_completions() {
     let dir = tempfile::tempdir().unwrap();
     let script = run_in(dir.path(), &["completions", "bash"]).out;
     std::fs::write(dir.path().join("cachewright.bash"), script).unwrap();
-    let ask = "source ./cachewright.bash && COMP_WORDS=(cachewright ren) COMP_CWORD=1 && \
+    let commands = "source ./cachewright.bash && COMP_WORDS=(cachewright ren) COMP_CWORD=1 && \
                _cachewright cachewright ren cachewright && echo \"${COMPREPLY[@]}\"";
-    let reply = Command::new("bash").args(["--norc", "-c", ask]).current_dir(dir.path()).output().unwrap();
+    let reply =
+        Command::new("bash").args(["--norc", "-c", commands]).current_dir(dir.path()).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&reply.stdout).trim(), "render", "{reply:?}");
 }
 

@@ -266,7 +266,7 @@ fn node_artifacts_go_into_host_dirs() {
     };
     render("host");
     render("deployment");
-    let is_there = |path: &str| dir.path().join(path).is_file();
+    let exists = |path: &str| dir.path().join(path).is_file();
     for (host, path) in [
         ("cache-a/", "sessions/cache-a/etc/a"),
         ("cache-b/", "sessions/cache-b/etc/a"),
@@ -276,12 +276,12 @@ fn node_artifacts_go_into_host_dirs() {
         ("", "sentinels-main/all/b"),
         ("", "top/c"),
     ] {
-        assert!(is_there(&format!("out-host/{host}{path}")), "{host}{path}");
-        assert!(is_there(&format!("out-deployment/{path}")), "{path}");
+        assert!(exists(&format!("out-host/{host}{path}")), "{host}{path}");
+        assert!(exists(&format!("out-deployment/{path}")), "{path}");
         let one = run(dir.path(), &["render", "shop.toml", "--layout", "host", &format!("{host}{path}")]);
         assert_eq!((one.code, one.out.as_str()), (Some(0), "of shop\n"), "{host}{path}: {}", one.err);
     }
-    assert!(!is_there("out-host/sessions/cache-a/etc/a"));
+    assert!(!exists("out-host/sessions/cache-a/etc/a"));
 }
 
 #[test]

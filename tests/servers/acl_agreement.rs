@@ -361,7 +361,7 @@ fn refused_lines(text: &str) -> BTreeSet<usize> {
 #[ignore = "needs servers: run scripts/test"]
 fn our_verdicts_match_those_of_servers() {
     let mut total = 0;
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for server in Servers::redis_and_valkey() {
         let (engine, version) = (server.catalog_engine(), server.catalog_version());
         let mut defaults = vec![None];
@@ -376,11 +376,11 @@ fn our_verdicts_match_those_of_servers() {
                 disagreements.len()
             );
             total += tried;
-            wrong.extend(disagreements.into_iter().map(|line| format!("{server} ({setting}): {line}")));
+            mismatches.extend(disagreements.into_iter().map(|line| format!("{server} ({setting}): {line}")));
         }
     }
     eprintln!("{total} lines in all");
-    assert!(wrong.is_empty(), "{} disagreements:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{} disagreements:\n{}", mismatches.len(), mismatches.join("\n"));
 }
 
 fn compare(
@@ -405,13 +405,13 @@ fn compare(
     }
     let running = launch.start();
     let verdicts = load_on_server(&running, &path, &cases);
-    let (mut strict, mut wrong) = (0, Vec::new());
+    let (mut strict, mut mismatches) = (0, Vec::new());
     for (case, accepted) in cases.iter().zip(&verdicts) {
         match (&case.ours, accepted) {
-            (Ok(()), false) => wrong.push(format!("refused by the server: `{}`", case.rules)),
+            (Ok(()), false) => mismatches.push(format!("refused by the server: `{}`", case.rules)),
             (Err(_), true) if case.strict => strict += 1,
             (Err(reason), true) => {
-                wrong.push(format!("accepted by the server: `{}` ({})", case.rules, reason.join(", ")));
+                mismatches.push(format!("accepted by the server: `{}` ({})", case.rules, reason.join(", ")));
             }
             _ => {}
         }
@@ -422,11 +422,11 @@ fn compare(
         if launch.line(format!("aclfile {}", path.display())).try_start().is_ok()
             && target.1 >= catalog::Version::new(7, 0, 0)
         {
-            wrong.push(format!("starts with an unclosed selector: `{}`", case.rules));
+            mismatches.push(format!("starts with an unclosed selector: `{}`", case.rules));
         }
     }
-    wrong.extend(start_error(server, setting, &cases));
-    (cases.len() + open_ended.len().min(3), strict, wrong)
+    mismatches.extend(start_error(server, setting, &cases));
+    (cases.len() + open_ended.len().min(3), strict, mismatches)
 }
 
 /// The server starts with a file with all lines that we accept.

@@ -11,7 +11,7 @@ use crate::support::launch::Launch;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
 use crate::support::running::RunningServer;
-use crate::support::servers::{Server, Servers, Version};
+use crate::support::servers::{Server, Servers, Version, in_parallel};
 use crate::support::spec_files::SpecFiles;
 use cachewright::check::Checked;
 use cachewright::diagnostic::{Diagnostics, Span};
@@ -28,11 +28,6 @@ const PASSWORD: &str = "it's a \"secret\" $HOME";
 /// For servers that lose quotes when they rewrite their file: emit refuses [`PASSWORD`] for them.
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
-
-/// Every server that a deployment can be declared for.
-fn supported() -> impl Iterator<Item = (&'static Server, Engine)> {
-    Servers::redis_and_valkey().map(|server| (server, server.catalog_engine()))
-}
 
 fn set(settings: &mut Settings, engine: Engine, name: &str, value: Assigned) {
     settings.set(Setting {
@@ -55,13 +50,8 @@ struct FleetBuilder<'s> {
 }
 
 impl<'s> FleetBuilder<'s> {
-    fn new(
-        server: &'s Server,
-        engine: Engine,
-        password: Option<&'static str>,
-        nodes: usize,
-        config: &str,
-    ) -> Self {
+    fn new(server: &'s Server, password: Option<&'static str>, nodes: usize, config: &str) -> Self {
+        let engine = server.catalog_engine();
         let launches: Vec<Launch<'s>> =
             (0..nodes).map(|_| server.launch().port(Port::reserve_for_cluster())).collect();
         let hosts = vec!["\"a\""; nodes].join(", ");
@@ -116,7 +106,7 @@ impl<'s> FleetBuilder<'s> {
             },
         )
         .expect("files");
-        let of_node = |name: &str| {
+        let node_file = |name: &str| {
             let start = format!("fleet/{name}/");
             artifacts
                 .iter()
@@ -127,7 +117,7 @@ impl<'s> FleetBuilder<'s> {
             .into_iter()
             .zip(&names)
             .map(|(start, name)| {
-                let text = String::from_utf8(of_node(name).bytes.to_vec()).expect("UTF-8");
+                let text = String::from_utf8(node_file(name).bytes.to_vec()).expect("UTF-8");
                 let file = start.write("server.conf", &text);
                 let start = start.file(file);
                 match password {
@@ -198,8 +188,8 @@ impl Fleet {
 
 /// Three shards with two nodes each; the index of a replica is that of its primary plus three. The slots have a gap,
 /// to test ranges and single slots.
-fn cluster(server: &'static Server, engine: Engine, password: Option<&'static str>) -> Fleet {
-    let mut plan = FleetBuilder::new(server, engine, password, NODES, "cluster-node-timeout = 5000");
+fn cluster(server: &'static Server, password: Option<&'static str>) -> Fleet {
+    let mut plan = FleetBuilder::new(server, password, NODES, "cluster-node-timeout = 5000");
     plan.set_shared("cluster-enabled", Assigned::Value(Value::Bool(true)));
     let slots = |list: &[(u16, u16)]| {
         Slots(list.iter().map(|(first, last)| SlotRange { first: *first, last: *last }).collect())
@@ -217,8 +207,8 @@ fn cluster(server: &'static Server, engine: Engine, password: Option<&'static st
 }
 
 /// The oldest Redis and the newest Valkey; all servers with `scripts/test --long`.
-fn oldest_and_newest() -> Vec<(&'static Server, Engine)> {
-    let mut servers: Vec<_> = supported().collect();
+fn oldest_and_newest() -> Vec<&'static Server> {
+    let mut servers: Vec<_> = Servers::redis_and_valkey().collect();
     if !crate::support::sampling::is_exhaustive() && servers.len() > 2 {
         servers.drain(1..servers.len() - 1);
     }
@@ -229,9 +219,9 @@ fn oldest_and_newest() -> Vec<(&'static Server, Engine)> {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_forms_however_often_the_script_is_killed() {
-    for (server, engine) in oldest_and_newest() {
+    in_parallel(oldest_and_newest(), |server| {
         let password = (server.version > Version(7, 0, 0)).then_some(PASSWORD);
-        let fleet = cluster(server, engine, password);
+        let fleet = cluster(server, password);
         let script = fleet.script();
         let killed = |output: &Output| output.status.code().is_none();
         let run = || {
@@ -257,7 +247,7 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
         slots_without_a_node_may_have_had_keys(&fleet);
         eprintln!("{server}: formed after {} killed runs", runs.len());
-    }
+    });
 }
 
 /// An operator must check orphaned slots and assign them manually.
@@ -284,8 +274,8 @@ fn slots_without_a_node_may_have_had_keys(fleet: &Fleet) {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn servers_of_another_cluster_are_not_touched() {
-    for (server, engine) in oldest_and_newest() {
-        let fleet = cluster(server, engine, None);
+    in_parallel(oldest_and_newest(), |server| {
+        let fleet = cluster(server, None);
         let other = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();
         fleet.nodes[5].command(&["CLUSTER", "MEET", "127.0.0.1", &other.port().to_string()]);
         crate::support::wait::until("two nodes know each other", || {
@@ -299,14 +289,14 @@ fn servers_of_another_cluster_are_not_touched() {
         for node in &fleet.nodes[..5] {
             assert!(node.text(&["CLUSTER", "INFO"]).contains("cluster_known_nodes:1"), "{server}");
         }
-    }
+    });
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn nothing_changes_without_permission() {
-    for (server, engine) in supported() {
-        let fleet = cluster(server, engine, Some(PLAIN_PASSWORD));
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let fleet = cluster(server, Some(PLAIN_PASSWORD));
         let before = fleet.myself_lines();
         let none = "it needs a password: set REDISCLI_AUTH to that of the user 'default'";
         fleet.assert_exit(&fleet.run_as("sh", None, &["--wait", "5"]), 3, none);
@@ -324,12 +314,12 @@ fn nothing_changes_without_permission() {
         fleet.assert_exit(&reader, 3, "the user 'reader' lacks rights for this script (NOPERM");
         fleet.assert_exit(&fleet.run_as("sh", None, &["--wait"]), 2, "needs a value");
         assert_eq!(fleet.myself_lines(), before, "{server}");
-    }
+    });
 }
 
 /// A primary and two replicas of 127.0.0.1, in this order.
-fn replicated(server: &'static Server, engine: Engine, password: Option<&'static str>) -> Fleet {
-    let mut plan = FleetBuilder::new(server, engine, password, 3, "");
+fn replicated(server: &'static Server, password: Option<&'static str>) -> Fleet {
+    let mut plan = FleetBuilder::new(server, password, 3, "");
     plan.model.deployments[0].topology = Topology::Replicated { primary: 0 };
     plan.start()
 }
@@ -337,13 +327,13 @@ fn replicated(server: &'static Server, engine: Engine, password: Option<&'static
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn replication_is_set_up_and_failovers_are_kept() {
-    for (server, engine) in supported() {
-        let mangles_quotes = match engine {
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let mangles_quotes = match server.catalog_engine() {
             Engine::Valkey => server.version == Version(8, 1, 1),
             _ => server.version < Version(6, 2, 0),
         };
         for password in [None, Some(if mangles_quotes { PLAIN_PASSWORD } else { PASSWORD })] {
-            let mut fleet = replicated(server, engine, password);
+            let mut fleet = replicated(server, password);
             fleet.assert_exit(&fleet.run(), 0, "follow one primary");
             fleet.nodes[0].command(&["SET", "key", "value"]);
             fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
@@ -371,30 +361,29 @@ fn replication_is_set_up_and_failovers_are_kept() {
             fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
             eprintln!("{server}, password: {}: in place, and left alone afterwards", password.is_some());
         }
-    }
+    });
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn no_server_with_keys_becomes_a_replica() {
-    for (server, engine) in supported() {
-        let fleet = replicated(server, engine, None);
+    in_parallel(Servers::redis_and_valkey(), |server| {
+        let fleet = replicated(server, None);
         fleet.nodes[2].command(&["SET", "key", "value"]);
         fleet.assert_exit(&fleet.run(), 1, "would lose their keys");
         assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("master"));
         assert_eq!(fleet.nodes[2].info("role").as_deref(), Some("master"));
-    }
+    });
 }
 
 /// Replaces the client with one that loses a response.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_missing_response_does_not_mean_no_keys() {
-    let (server, engine) = supported().next().expect("a server");
-    for (sections, fleet) in [
-        (["keyspace", "memory"], replicated(server, engine, None)),
-        (["keyspace", "memory"], cluster(server, engine, None)),
-    ] {
+    let server = Servers::redis_and_valkey().next().expect("a server");
+    for (sections, fleet) in
+        [(["keyspace", "memory"], replicated(server, None)), (["keyspace", "memory"], cluster(server, None))]
+    {
         let roles = || fleet.nodes.iter().map(|node| node.info("role")).collect::<Vec<_>>();
         let before = roles();
         for section in sections {

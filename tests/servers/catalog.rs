@@ -95,10 +95,10 @@ fn removed_facts_are_learned_again() {
         for name in commands.keys() {
             let (command, sub) =
                 name.split_once('|').map_or((name.as_str(), None), |(name, sub)| (name, Some(sub)));
-            let of = |catalog: Catalog| {
+            let categories = |catalog: Catalog| {
                 acl::command(catalog, command, sub).unwrap().at(version).unwrap().categories
             };
-            assert_eq!(of(again), of(engine.into()), "{server} {name}");
+            assert_eq!(categories(again), categories(engine.into()), "{server} {name}");
         }
     }
 }

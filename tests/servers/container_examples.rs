@@ -91,10 +91,10 @@ fn pods_mount_what_is_rendered() {
     }
     let resources = texts(&kustomization["resources"]);
     let objects: Vec<Value> = resources.iter().flat_map(|file| documents(&example.join(file))).collect();
-    let of = |kind: &str| objects.iter().find(|object| object["kind"].as_str() == Some(kind)).unwrap();
-    let set = &of("StatefulSet")["spec"];
-    assert_eq!(set["serviceName"], of("Service")["metadata"]["name"]);
-    assert_eq!(of("Service")["spec"]["selector"], set["selector"]["matchLabels"]);
+    let by_kind = |kind: &str| objects.iter().find(|object| object["kind"].as_str() == Some(kind)).unwrap();
+    let set = &by_kind("StatefulSet")["spec"];
+    assert_eq!(set["serviceName"], by_kind("Service")["metadata"]["name"]);
+    assert_eq!(by_kind("Service")["spec"]["selector"], set["selector"]["matchLabels"]);
     let pod = &set["template"]["spec"];
     let mut mounted = BTreeSet::new();
     for source in pod["volumes"][0]["projected"]["sources"].as_sequence().unwrap() {

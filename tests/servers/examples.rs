@@ -308,9 +308,9 @@ fn expected_user(running: &RunningServer, user: &User, passwords: &Passwords) ->
         command.arg(format!(">{}", passwords.value(&password.value.secret)));
     }
     command.query::<()>(&mut running.connect().unwrap()).unwrap();
-    let made = acl_list(running).remove(PROBE).unwrap();
+    let listed = acl_list(running).remove(PROBE).unwrap();
     running.command(&["ACL", "DELUSER", PROBE]);
-    made
+    listed
 }
 
 /// SENTINEL MASTERS matches the deployments of the set. Returns the number of fields.

@@ -334,7 +334,7 @@ fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec
         return (Vec::new(), 0);
     }
     let rows = running.memcached("stats settings");
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     let mut compared = 0;
     for (name, value) in &canonical {
         let Some((row, text)) = printed(option(name).unwrap().at(target.versions.first).unwrap(), value)
@@ -347,10 +347,10 @@ fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec
         // An option can change the row of another one (`no_modern`); single options must match.
         let wrapped = text.parse::<i32>().is_ok_and(|number| number.cast_unsigned().to_string() == line);
         if !line.eq_ignore_ascii_case(&text) && !wrapped && command_line.len() == 1 {
-            wrong.push(format!("{server}: {command_line:?}: {row} is {line:?}, we say {text:?}"));
+            mismatches.push(format!("{server}: {command_line:?}: {row} is {line:?}, we say {text:?}"));
         }
     }
-    (wrong, compared)
+    (mismatches, compared)
 }
 
 #[test]
@@ -364,29 +364,29 @@ fn starts_and_settings_agree() {
         let tried: Vec<&CommandLine> =
             all.iter().filter(|command_line| !needs_too_much(command_line)).collect();
         let (next, compared) = (AtomicUsize::new(0), AtomicUsize::new(0));
-        let wrong = Mutex::new(Vec::new());
+        let mismatches = Mutex::new(Vec::new());
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
                     while let Some(command_line) = tried.get(next.fetch_add(1, Ordering::Relaxed)) {
                         let (found, values) = attempt(server, &target, command_line);
-                        wrong.lock().unwrap().extend(found);
+                        mismatches.lock().unwrap().extend(found);
                         compared.fetch_add(values, Ordering::Relaxed);
                     }
                 });
             }
         });
-        let mut wrong = wrong.into_inner().unwrap();
-        wrong.sort();
+        let mut mismatches = mismatches.into_inner().unwrap();
+        mismatches.sort();
         eprintln!(
             "{server}: {} starts tried, {} left out (too much for a test), {} values compared, {} disagreements, {:?}",
             tried.len(),
             all.len() - tried.len(),
             compared.into_inner(),
-            wrong.len(),
+            mismatches.len(),
             started.elapsed()
         );
-        disagreements.extend(wrong);
+        disagreements.extend(mismatches);
     }
     assert!(disagreements.is_empty(), "{} disagreements:\n{}", disagreements.len(), disagreements.join("\n"));
 }

@@ -36,7 +36,7 @@ struct Stats {
     started: usize,
     rows: usize,
     set: usize,
-    wrong: Vec<String>,
+    mismatches: Vec<String>,
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn valid_specs_start_and_match_the_model() {
     let cases = number("PROPERTY_CASES").unwrap_or(usual);
     let mut seeds = number("PROPERTY_SEED").unwrap_or(1) as u64..;
     let certificates = Arc::new(Certificates::generate());
-    let (mut specs, mut refused, mut wrong) = (0, 0, 0);
+    let (mut specs, mut refused, mut mismatches) = (0, 0, 0);
     for server in Servers::redis_and_valkey() {
         let exact = crate::support::target::target(server);
         let mut stats = Stats::default();
@@ -62,14 +62,14 @@ fn valid_specs_start_and_match_the_model() {
             stats.started,
             stats.rows,
             stats.set,
-            stats.wrong.len()
+            stats.mismatches.len()
         );
-        stats.refused.iter().chain(&stats.wrong).for_each(|details| println!("    {details}"));
+        stats.refused.iter().chain(&stats.mismatches).for_each(|details| println!("    {details}"));
         specs += stats.specs;
         refused += stats.refused.len();
-        wrong += stats.wrong.len();
+        mismatches += stats.mismatches.len();
     }
-    assert_eq!(wrong, 0, "see above");
+    assert_eq!(mismatches, 0, "see above");
     assert!(refused * 100 <= specs * MAX_REJECTED_PERCENT, "{refused} of {specs} specs were refused");
 }
 
@@ -92,7 +92,7 @@ fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certif
             return;
         }
         Err(SiteError::Render(cause)) => {
-            stats.wrong.push(format!("seed {seed} is not rendered: {cause}"));
+            stats.mismatches.push(format!("seed {seed} is not rendered: {cause}"));
             return;
         }
     };
@@ -102,18 +102,18 @@ fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certif
             Err(refusal) => {
                 let reason = refusal.reason();
                 stats
-                    .wrong
+                    .mismatches
                     .push(format!("seed {seed}, {}: does not start: {reason}\n{}", node.id, spec.text));
             }
             Ok(running) => {
-                let ConfigComparison { rows, set, mismatches: wrong } =
+                let ConfigComparison { rows, set, mismatches } =
                     compare::config(&running, deployment, node, site.passwords.as_ref());
                 stats.started += 1;
                 stats.rows += rows;
                 stats.set += set;
-                stats
-                    .wrong
-                    .extend(wrong.into_iter().map(|details| format!("seed {seed}, {}: {details}", node.id)));
+                stats.mismatches.extend(
+                    mismatches.into_iter().map(|details| format!("seed {seed}, {}: {details}", node.id)),
+                );
             }
         }
     }

@@ -68,8 +68,8 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
     if !known {
         return Prediction::Refused;
     }
-    let (fewest, most) = facts.arity();
-    if (fewest..=most).contains(&args.len()) && depends_on_host(facts, args, names, target) {
+    let (min_count, max_count) = facts.arity();
+    if (min_count..=max_count).contains(&args.len()) && depends_on_host(facts, args, names, target) {
         return Prediction::Skipped;
     }
     match judge_sentinel(directive, args, names, target).verdict {
@@ -376,17 +376,17 @@ fn try_chunk(
     let texts: Vec<&str> = tried.iter().map(|&index| lines[index].as_str()).collect();
     let preamble: Vec<&str> = preamble.iter().map(String::as_str).collect();
     let theirs = probe::sentinel_each_line(server, &preamble, &texts);
-    let wrong = tried
+    let mismatches = tried
         .iter()
         .zip(theirs)
         .filter(|(index, theirs)| (predictions[**index] == Prediction::Accepted) != theirs.is_accepted());
-    let wrong = wrong.map(|(index, theirs)| {
+    let mismatches = mismatches.map(|(index, theirs)| {
         format!(
             "{server}: {} ({:?}): we say {:?}, it says {theirs:?}",
             lines[*index], cases[*index].names, predictions[*index]
         )
     });
-    (tried.len(), lines.len() - tried.len(), wrong.collect())
+    (tried.len(), lines.len() - tried.len(), mismatches.collect())
 }
 
 #[test]
@@ -411,10 +411,10 @@ fn verdicts_agree() {
             for _ in 0..std::thread::available_parallelism().map_or(2, usize::from) {
                 scope.spawn(|| {
                     while let Some(chunk) = chunks.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        let (count, left, wrong) = try_chunk(server, offset, &target, chunk);
+                        let (count, left, mismatches) = try_chunk(server, offset, &target, chunk);
                         tried.fetch_add(count, Ordering::Relaxed);
                         skipped.fetch_add(left, Ordering::Relaxed);
-                        disagreements.lock().unwrap().extend(wrong);
+                        disagreements.lock().unwrap().extend(mismatches);
                     }
                 });
             }
@@ -427,8 +427,8 @@ fn verdicts_agree() {
             started.elapsed()
         );
     }
-    let wrong = disagreements.into_inner().unwrap();
-    assert!(wrong.is_empty(), "{} disagreements:\n{}", wrong.len(), wrong.join("\n"));
+    let mismatches = disagreements.into_inner().unwrap();
+    assert!(mismatches.is_empty(), "{} disagreements:\n{}", mismatches.len(), mismatches.join("\n"));
 }
 
 /// The primaries of a sentinel, as name and fields.

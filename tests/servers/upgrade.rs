@@ -97,13 +97,13 @@ fn upgrades_go_as_reported() {
         .filter(|server| is_redis_or_valkey(&server))
         .map(|server| ServerRun::new(server, &port))
         .collect();
-    let of = |engine: Engine, start: &str| {
+    let find_run = |engine: Engine, start: &str| {
         all.iter()
             .find(|run| run.server.engine == engine && run.server.version.to_string().starts_with(start))
     };
     let neighbours = all.windows(2).map(|pair| (&pair[0], &pair[1]));
-    let before_valkey = of(Engine::Redis, "7.2");
-    let moves = ["8.", "9."].map(|valkey| before_valkey.zip(of(Engine::Valkey, valkey)));
+    let before_valkey = find_run(Engine::Redis, "7.2");
+    let moves = ["8.", "9."].map(|valkey| before_valkey.zip(find_run(Engine::Valkey, valkey)));
     let (mut pairs, mut differing) = (0, 0);
     for (old, new) in neighbours.chain(moves.map(Option::unwrap)) {
         for (old, new) in [(old, new), (new, old)] {

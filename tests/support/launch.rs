@@ -233,8 +233,6 @@ impl<'a> Launch<'a> {
     pub(crate) fn try_start(self) -> Result<RunningServer, Box<StartFailure>> {
         let config = self.config_file();
         let mut command = match &self.script {
-            // Run through a shell: the system refuses to run the file directly while a newly forked process still has
-            // it open for writing.
             Some(script) => {
                 let mut command = Command::new("sh");
                 command.arg(script).arg(&self.server.binary).args(&self.arguments);

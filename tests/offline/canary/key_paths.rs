@@ -76,20 +76,20 @@ fn walk(shape: &Shape, path: &mut KeyPath, found: &mut dyn FnMut(&[String], Secr
 
 /// The secret directives that a table can have.
 fn names(engine: Engine, versions: VersionRange, scope: Scope, path: &[String]) -> Vec<String> {
-    let of_sentinel = |wanted: sentinel::Scope| {
+    let sentinel_directives = |wanted: sentinel::Scope| {
         let all = sentinel::directives(engine).iter().filter(move |directive| directive.secret);
         all.filter(move |directive| directive.scope == wanted)
             .flat_map(move |directive| directive.within(versions).map(|facts| facts.name.to_owned()))
     };
-    let of_servers = || secret_directives(engine, versions).into_iter();
+    let server_directives = || secret_directives(engine, versions).into_iter();
     match (scope, path.first().map(String::as_str)) {
-        (Scope::WatchedPrimary, _) => of_sentinel(sentinel::Scope::Primary).collect(),
+        (Scope::WatchedPrimary, _) => sentinel_directives(sentinel::Scope::Primary).collect(),
         // memcached has no secret options: see the test below.
         (Scope::Config, Some("memcached")) => Vec::new(),
         (Scope::Config, Some("sentinels")) => {
-            of_servers().chain(of_sentinel(sentinel::Scope::Global)).collect()
+            server_directives().chain(sentinel_directives(sentinel::Scope::Global)).collect()
         }
-        (Scope::Config, _) => of_servers().collect(),
+        (Scope::Config, _) => server_directives().collect(),
     }
 }
 

@@ -126,9 +126,10 @@ fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
     all.sort_by_key(|reference| reference.value.start);
     all.retain(|reference| {
         let above = &canary_spec.text[..reference.key.start];
-        let of_sentinels = above.rfind("\n[").is_some_and(|index| above[index..].starts_with("\n[sentinels"));
+        let for_sentinels =
+            above.rfind("\n[").is_some_and(|index| above[index..].starts_with("\n[sentinels"));
         let line = above.rsplit('\n').next().unwrap_or("").split(' ').next().unwrap_or("");
-        seen.insert(format!("{of_sentinels} {line} {}", &canary_spec.text[reference.key.clone()]))
+        seen.insert(format!("{for_sentinels} {line} {}", &canary_spec.text[reference.key.clone()]))
     });
     all
 }

@@ -135,7 +135,7 @@ impl CanarySpec {
             let in_table = |key_path: &&KeyPath| key_path[..key_path.len() - 1].iter().eq(table);
             places.iter().filter(in_table).filter_map(|key_path| key_path.last().cloned()).collect()
         };
-        let of_sentinels = below(&["sentinels", "*", "config"]);
+        let for_sentinels = below(&["sentinels", "*", "config"]);
         let mut text = String::from("format = 1\nname = \"canary\"\n[hosts]\n");
         for host in 1..=3 {
             writeln!(text, "h{host} = {{ address = \"127.0.9.{host}\" }}").unwrap();
@@ -198,10 +198,10 @@ impl CanarySpec {
             text += &format!("sentinel.{name} = {shared}\n");
         }
         text += &set("named", 26002);
-        text += &self.directives(&of_sentinels, "sentinels.named.config");
+        text += &self.directives(&for_sentinels, "sentinels.named.config");
         text += &set("noded", 26003);
         text += &format!("auth.password = {}\n", self.plant());
-        text += &self.directives(&of_sentinels, "sentinels.noded.nodes.h1.config");
+        text += &self.directives(&for_sentinels, "sentinels.noded.nodes.h1.config");
         text += &watched("third", "noded", 6006);
         text += &format!("replication.password = {}\n", self.plant());
         text
@@ -219,11 +219,11 @@ impl CanarySpec {
                 toml::Value::Table(table)
                     if table.len() == 1 && table.keys().all(|k| k == "env" || k == "file") =>
                 {
-                    let is = |key_path: &&KeyPath| {
+                    let matches = |key_path: &&KeyPath| {
                         key_path.len() == path.len()
                             && key_path.iter().zip(path.iter()).all(|(part, key)| part == "*" || part == key)
                     };
-                    let key_path = declared.iter().find(is);
+                    let key_path = declared.iter().find(matches);
                     found.insert(key_path.unwrap_or_else(|| panic!("{path:?} is not declared")).clone());
                 }
                 toml::Value::Table(table) => {
@@ -252,8 +252,8 @@ impl CanarySpec {
         let observes = versions.first >= WITH_SENTINEL_USERS;
         let needed = |key_path: &&KeyPath| {
             let key = key_path.last().map(String::as_str);
-            let of_sentinels = key_path[0] == "sentinels" && key_path.contains(&"observer".to_owned());
-            (protects_keys || key != Some("key-file-password")) && (observes || !of_sentinels)
+            let for_sentinels = key_path[0] == "sentinels" && key_path.contains(&"observer".to_owned());
+            (protects_keys || key != Some("key-file-password")) && (observes || !for_sentinels)
         };
         let missing: Vec<_> = declared.difference(&found).filter(needed).collect();
         assert!(missing.is_empty(), "no canary is in {missing:?} of\n{}", self.text);

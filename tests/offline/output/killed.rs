@@ -8,17 +8,6 @@ use std::time::{Duration, Instant};
 use super::{Tree, WORK_DIR, Workspace, spec};
 use crate::support::cli::{cachewright, capture};
 
-/// Pseudo-random numbers, the same in every run.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, limit: u64) -> u64 {
-        // Knuth's MMIX constants; the upper bits are the most random ones.
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % limit
-    }
-}
-
 fn start(workspace: &Workspace, spec: &Path) -> Child {
     let mut command = cachewright();
     command.arg("render").arg(spec).arg("-o").arg(workspace.out());
@@ -67,7 +56,7 @@ fn assert_old_or_new(now: &Tree, all: &[&Tree]) {
 #[test]
 fn killed_at_random_every_file_is_old_or_new() {
     let workspace = Workspace::new();
-    let mut rng = Rng(7);
+    let mut rng = fastrand::Rng::with_seed(7);
     // The same nodes with other settings, more and fewer nodes, and a different deployment.
     let texts = [spec(80, 10), spec(80, 20), spec(50, 30), super::deployment("other", 30, 10)];
     let specs: Vec<PathBuf> = texts
@@ -89,12 +78,12 @@ fn killed_at_random_every_file_is_old_or_new() {
         assert!(round < 1000, "{killed} {left_work} {mixed}: too few to tell");
         // Sometimes kill several in a row before one can finish.
         let mut touched = vec![now];
-        for _ in 0..=rng.below(2) {
-            let next = usize::try_from(rng.below(4)).unwrap();
+        for _ in 0..=rng.u64(..2) {
+            let next = rng.usize(..4);
             let moment = if round % 2 == 0 {
-                KillPoint::After(Duration::from_micros(rng.below(whole)))
+                KillPoint::After(Duration::from_micros(rng.u64(..whole)))
             } else {
-                KillPoint::Moving(Duration::from_micros(rng.below(2000)))
+                KillPoint::Moving(Duration::from_micros(rng.u64(..2000)))
             };
             killed += usize::from(kill(&workspace, &specs[next], &moment));
             touched.push(next);
@@ -109,7 +98,7 @@ fn killed_at_random_every_file_is_old_or_new() {
             assert_eq!(code, Some(i32::from(visible != clean[next])));
         }
         // The next run always succeeds, with the same spec or another one.
-        now = usize::try_from(rng.below(4)).unwrap();
+        now = rng.usize(..4);
         workspace.rendered(&specs[now]);
         assert_eq!(workspace.tree(), clean[now]);
     }

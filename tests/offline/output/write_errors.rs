@@ -270,9 +270,9 @@ fn links_in_the_work_dir_are_not_followed() {
     for name in ["staged", ".gitignore", "pending-0.json"] {
         let workspace = Workspace::new();
         let first_spec = workspace.spec("one.toml", &spec(2, 10));
-        let precious = workspace.spec("precious", "mine\n");
+        let foreign_file = workspace.spec("precious", "mine\n");
         let work = workspace.out().join(WORK_DIR);
-        for (target, content) in [(precious.clone(), Some("mine\n")), (workspace.path("made"), None)] {
+        for (target, content) in [(foreign_file.clone(), Some("mine\n")), (workspace.path("made"), None)] {
             std::fs::create_dir_all(&work).unwrap();
             symlink(&target, work.join(name)).unwrap();
             let run = workspace.render(&first_spec);

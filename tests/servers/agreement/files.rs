@@ -56,7 +56,7 @@ const FILES: &[&[&str]] = &[
 
 /// The differences between the verdicts, and the number of tested files.
 pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) {
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for lines in FILES {
         let mut launch = server.launch();
         if lines.contains(&"cluster-enabled yes") {
@@ -78,10 +78,10 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
             Ok(running) => ours.as_deref().and_then(|ours| wait_for_crash(&running, ours)),
         };
         if ours.is_some() != theirs.is_some() {
-            wrong.push(format!("{lines:?}: we say {ours:?}, the server {theirs:?}"));
+            mismatches.push(format!("{lines:?}: we say {ours:?}, the server {theirs:?}"));
         }
     }
-    (FILES.len(), wrong)
+    (FILES.len(), mismatches)
 }
 
 /// Whether a server crashes as expected after its first response: this happens at its first background work, which

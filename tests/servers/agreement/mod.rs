@@ -26,12 +26,16 @@ fn the_parsers_agree() {
         let lines = lines(&target, offset);
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
         let verdicts = probe::each_line(server, &texts);
-        let wrong: Vec<String> =
+        let mismatches: Vec<String> =
             lines.iter().zip(&verdicts).filter_map(|(line, verdict)| disagreement(line, verdict)).collect();
         let refused = verdicts.iter().filter(|verdict| !verdict.is_accepted()).count();
-        println!("{server}: {} lines tried, {refused} refused, {} disagreements", lines.len(), wrong.len());
-        wrong.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
-        disagreements += wrong.len();
+        println!(
+            "{server}: {} lines tried, {refused} refused, {} disagreements",
+            lines.len(),
+            mismatches.len()
+        );
+        mismatches.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
+        disagreements += mismatches.len();
     }
     assert_eq!(disagreements, 0, "see above");
 }
@@ -68,10 +72,10 @@ fn the_servers_print_our_canonical_form() {
             "{server}: {} values started in {} runs, {} printed differently",
             report.tried,
             report.starts,
-            report.wrong.len()
+            report.mismatches.len()
         );
-        report.wrong.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
-        disagreements += report.wrong.len();
+        report.mismatches.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
+        disagreements += report.mismatches.len();
     }
     assert_eq!(disagreements, 0, "see above");
 }
@@ -81,10 +85,10 @@ fn the_servers_print_our_canonical_form() {
 fn verdicts_on_whole_files_match_real_starts() {
     let mut disagreements = 0;
     for server in Servers::redis_and_valkey() {
-        let (tried, wrong) = files::compare(server, &target(server));
-        println!("{server}: {tried} files tried, {} disagreements", wrong.len());
-        wrong.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
-        disagreements += wrong.len();
+        let (tried, mismatches) = files::compare(server, &target(server));
+        println!("{server}: {tried} files tried, {} disagreements", mismatches.len());
+        mismatches.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
+        disagreements += mismatches.len();
     }
     assert_eq!(disagreements, 0, "see above");
 }

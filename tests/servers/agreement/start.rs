@@ -14,7 +14,7 @@ use crate::support::servers::Server;
 pub(crate) struct Report {
     pub(crate) tried: usize,
     pub(crate) starts: usize,
-    pub(crate) wrong: Vec<String>,
+    pub(crate) mismatches: Vec<String>,
 }
 
 /// Directives that cannot be set freely in these tests, and why.
@@ -80,13 +80,15 @@ fn compare_batch(server: &Server, target: &Target, batch: &[Item<'_>], report: &
                 if printed != *expected {
                     let (printed, expected) =
                         (String::from_utf8_lossy(&printed), String::from_utf8_lossy(expected));
-                    report.wrong.push(format!("{:?} prints {printed:?}, we say {expected:?}", line.text));
+                    report
+                        .mismatches
+                        .push(format!("{:?} prints {printed:?}, we say {expected:?}", line.text));
                 }
             }
         }
         Err(details) if batch.len() == 1 => {
             report.tried += 1;
-            report.wrong.push(format!("{:?} does not start: {details}", batch[0].1.0.text));
+            report.mismatches.push(format!("{:?} does not start: {details}", batch[0].1.0.text));
         }
         Err(_) => {
             let (first, second) = batch.split_at(batch.len() / 2);

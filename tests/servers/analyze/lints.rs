@@ -1,10 +1,12 @@
 //! `[lints]` sets the levels of the rules of `analyze`.
 
-use super::{analyze, cachewright, findings, on_each, run, spec_for};
+use super::{analyze, command_with, findings, run, spec_for};
+use crate::support::servers::{Servers, in_parallel};
 
 #[test]
+#[ignore = "needs servers: run scripts/test"]
 fn lints_set_the_level_and_the_exit_code() {
-    on_each(|server| {
+    in_parallel(Servers::redis_and_valkey(), |server| {
         let running = server.launch().start();
         run(&running, "SETRANGE report 2000000 x");
         run(&running, "CONFIG SET min-replicas-to-write 1");
@@ -28,7 +30,7 @@ fn lints_set_the_level_and_the_exit_code() {
                 .collect();
             assert_eq!((code, actual.join(" ").as_str()), (exit, expected), "{lints}");
 
-            let check = String::from_utf8(cachewright(&["check", &spec]).output().unwrap().stdout).unwrap();
+            let check = String::from_utf8(command_with(&["check", &spec]).output().unwrap().stdout).unwrap();
             assert!(check.contains("shop.toml") && !check.contains("unused-lint-level"), "{check}");
         }
     });

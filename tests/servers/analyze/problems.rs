@@ -2,14 +2,12 @@
 
 use std::io::Write;
 use std::net::TcpStream;
-use std::process::Command;
 
 use super::{assert_fires, assert_fires_with, assert_healthy, repeat, run, spec_for};
 use crate::support::fleet::{cluster_nodes, join, replicated, sentinels, wait_for_cluster, wait_for_replica};
 use crate::support::port::Port;
 use crate::support::servers::{Servers, in_parallel};
 use crate::support::tls::Certificates;
-use crate::support::tools::succeed;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
@@ -48,9 +46,7 @@ fn a_full_disk_stops_the_append_only_file() {
         let start = format!(
             "#!/bin/sh\ntrap '' XFSZ\nulimit -f 200\nexec \"$1\" --bind 127.0.0.1 --port {port} --dir {dir} --appendonly yes\n"
         );
-        // A copy, because another thread's child may still hold the written file open.
-        let script = launch.dir().join("limited");
-        succeed(Command::new("install").arg(launch.write("text", &start)).arg(&script));
+        let script = launch.write("limited", &start);
         let node = launch.via_script(script).start();
         node.command(&["SET", "big", &"x".repeat(500_000)]);
         assert_fires(&node, "writes-refused", "append-only file");

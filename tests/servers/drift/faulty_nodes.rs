@@ -63,12 +63,12 @@ fn errors_are_distinguished() {
     assert_eq!(error_with_limits(silent, SHORT), Error::NoAnswer);
 
     // One byte from time to time, forever: the timeout applies to the whole response.
-    let dribbling = fake(|mut stream| {
+    let slow_sender = fake(|mut stream| {
         while stream.write_all(b"$").is_ok() {
             std::thread::sleep(Duration::from_millis(50));
         }
     });
-    assert!(matches!(error_with_limits(dribbling, SHORT), Error::NoAnswer | Error::UnknownServer(_)));
+    assert!(matches!(error_with_limits(slow_sender, SHORT), Error::NoAnswer | Error::UnknownServer(_)));
 
     let closing = fake(|stream| drop(stream.shutdown(Shutdown::Both)));
     assert!(matches!(error(closing), Error::Lost(_)), "{:?}", error(closing));
@@ -134,8 +134,8 @@ fn errors_of_real_servers() {
 
         // A password for a server without one: it responds, and its users show that it is open.
         let open = server.launch().line("lua-time-limit 100").start();
-        let needless = Server { login: password("needless"), ..server_at(open.port()) };
-        let replies = observe(&needless, LONG);
+        let unneeded_login = Server { login: password("needless"), ..server_at(open.port()) };
+        let replies = observe(&unneeded_login, LONG);
         assert!(replies.is_ok(), "{server}: {replies:?}");
 
         // A script that never ends.

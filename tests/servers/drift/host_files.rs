@@ -32,11 +32,11 @@ fn working(rendered: &str) -> String {
 
 /// The reported settings: name, class and state of the files.
 fn settings(outcome: &[Change]) -> Vec<(String, Class, Option<Standing>)> {
-    let of = |change: &Change| match &change.subject {
+    let summarize = |change: &Change| match &change.subject {
         Subject::Setting(name) => (name.clone(), change.class, change.standing),
         other => (other.to_string(), change.class, change.standing),
     };
-    outcome.iter().map(of).collect()
+    outcome.iter().map(summarize).collect()
 }
 
 struct Host {

@@ -38,11 +38,12 @@ fn certificates_are_checked() {
         assert_eq!(soon.len(), 1, "{server}: {soon:?}");
         assert!(soon[0].contains("one/a: moved certificate") && soon[0].contains("it expires"), "{soon:?}");
         let now = time::OffsetDateTime::now_utc();
-        let young =
+        let month_ago =
             DriftOptions { now: Some(now - Duration::from_hours(24 * 30)), ..DriftOptions::default() };
-        assert_eq!(differences(&site, &young), [""; 0], "{server}");
-        let old = DriftOptions { now: Some(now + Duration::from_hours(24 * 30)), ..DriftOptions::default() };
-        let reported = differences(&site, &old);
+        assert_eq!(differences(&site, &month_ago), [""; 0], "{server}");
+        let next_month =
+            DriftOptions { now: Some(now + Duration::from_hours(24 * 30)), ..DriftOptions::default() };
+        let reported = differences(&site, &next_month);
         assert!(
             reported.len() == 1
                 && reported[0].contains("changed certificate")
@@ -54,7 +55,7 @@ fn certificates_are_checked() {
         let copies = |_: &str, path: &str| {
             (path == certificates.cert()).then(|| std::fs::read(others.cert()).unwrap())
         };
-        let outcome = drift_with(&site, &young, Some(&copies)).remove("one/a").unwrap().unwrap();
+        let outcome = drift_with(&site, &month_ago, Some(&copies)).remove("one/a").unwrap().unwrap();
         let text: Vec<String> = outcome.iter().filter_map(|change| change.note.clone()).collect();
         assert!(text.iter().any(|note| note.contains("it has not reloaded the file")), "{server}: {text:?}");
 
@@ -71,7 +72,7 @@ fn certificates_are_checked() {
         );
         let insecure = DriftOptions {
             tls: TlsSettings { insecure: true, ..TlsSettings::default() },
-            now: young.now,
+            now: month_ago.now,
             ..DriftOptions::default()
         };
         assert_eq!(differences(&site, &insecure), [""; 0], "{server}");

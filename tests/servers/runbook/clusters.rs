@@ -184,10 +184,10 @@ fn restart_all(cluster: &mut Cluster) {
     assert_eq!((primaries.len(), replicas.len()), (3, 3), "{}", cluster.server);
     // The primary of each of them.
     let primary_of = |replica: &String| {
-        let of = ["master_host", "master_port"]
+        let address = ["master_host", "master_port"]
             .map(|name| field(&cluster.running[replica], name).unwrap())
             .join(":");
-        primaries.iter().find(|name| cluster.running[*name].socket().to_string() == of).unwrap().clone()
+        primaries.iter().find(|name| cluster.running[*name].socket().to_string() == address).unwrap().clone()
     };
     let shards: Vec<_> = replicas.iter().map(|replica| (primary_of(replica), replica.clone())).collect();
     for replica in &replicas {

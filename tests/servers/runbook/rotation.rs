@@ -46,8 +46,8 @@ fn restart_each(testbed: &mut Testbed, verify: impl Fn(bool, &RunningServer)) {
     for (index, host) in REPLICAS_FIRST.into_iter().enumerate() {
         testbed.start(SERVERS, host);
         replication::reconnect(testbed, "a");
-        for (of, running) in testbed.servers() {
-            verify(REPLICAS_FIRST[..=index].contains(&of), running);
+        for (other_host, running) in testbed.servers() {
+            verify(REPLICAS_FIRST[..=index].contains(&other_host), running);
         }
     }
 }
@@ -62,7 +62,7 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
                  {ADMIN}[ENGINE.cache.users.app]\npasswords = [{passwords}]\nrules = \"~app:* +@read\"\n"
             )
         };
-        let one = spec("{ env = \"APP_PASSWORD\" }");
+        let single = spec("{ env = \"APP_PASSWORD\" }");
         let two = spec("{ env = \"APP_PASSWORD\" }, { env = \"APP_PASSWORD_NEXT\" }");
         let mut testbed = with_admin(server);
         let replica = ("REPLICA_PASSWORD", "its own");
@@ -75,7 +75,7 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         let (only_old, both, only_new) =
             (accepts([true, false]), accepts([true, true]), accepts([false, true]));
 
-        testbed.roll_out(&one);
+        testbed.roll_out(&single);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD)]);
         testbed.start_all(SERVERS, &HOSTS);
         testbed.servers().for_each(|(_, running)| only_old(running));
@@ -91,7 +91,7 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         restart_each(&mut testbed, |_, running| both(running));
 
         // Step 3 is for clients. Step 4: the new one always works on every server.
-        testbed.roll_out(&one);
+        testbed.roll_out(&single);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", NEW)]);
         restart_each(
             &mut testbed,
@@ -117,18 +117,13 @@ const TWO: &str = "[ENGINE.cache.users.replica]\n\
 #[ignore = "needs servers: run scripts/test"]
 fn replicas_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut testbed = with_admin(server);
-        let both = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
-        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
-        install_secrets(&testbed, &both[..1]);
-        testbed.start_all(SERVERS, &HOSTS);
-        replication::reconnect(&testbed, "a");
+        let mut testbed = start_with_old_password(server);
 
         let sent = |running: &RunningServer, password: &str| {
             assert_eq!(masterauth(running), password, "{server}");
         };
         testbed.roll_out(&replicas("REPLICA_PASSWORD", TWO));
-        install_secrets(&testbed, &both);
+        install_secrets(&testbed, &BOTH);
         restart_each(&mut testbed, |_, running| sent(running, OLD));
         testbed.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
         restart_each(&mut testbed, |restarted, running| sent(running, if restarted { NEW } else { OLD }));
@@ -170,12 +165,7 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
 #[ignore = "needs servers: run scripts/test"]
 fn passwords_are_rotated_without_a_restart() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut testbed = with_admin(server);
-        let both = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
-        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
-        install_secrets(&testbed, &both[..1]);
-        testbed.start_all(SERVERS, &HOSTS);
-        replication::reconnect(&testbed, "a");
+        let mut testbed = start_with_old_password(server);
         let each = |testbed: &Testbed, command: &[&str]| {
             for (_, running) in testbed.servers() {
                 running.command(command);
@@ -184,7 +174,7 @@ fn passwords_are_rotated_without_a_restart() {
         };
         let (add, take) = (format!(">{NEW}"), format!("<{OLD}"));
         testbed.roll_out(&replicas("REPLICA_PASSWORD", TWO));
-        install_secrets(&testbed, &both);
+        install_secrets(&testbed, &BOTH);
         each(&testbed, &["ACL", "SETUSER", "replica", &add]);
         testbed.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
         each(&testbed, &["CONFIG", "SET", "masterauth", NEW]);
@@ -197,7 +187,11 @@ fn passwords_are_rotated_without_a_restart() {
         assert!(command(&mut logged_in, &["PING"]).is_ok(), "{server}");
         // After a restart, the files give the same result.
         let rotated = |running: &RunningServer| {
-            assert_eq!([OLD, NEW].map(|one| can_log_in(running, "replica", one)), [false, true], "{server}");
+            assert_eq!(
+                [OLD, NEW].map(|single| can_log_in(running, "replica", single)),
+                [false, true],
+                "{server}"
+            );
             assert_eq!(masterauth(running), NEW, "{server}");
         };
         testbed.servers().for_each(|(_, running)| rotated(running));
@@ -226,7 +220,7 @@ fn one_password_for_all_is_rotated_through_the_default_user() {
         testbed.start_all(SERVERS, &HOSTS);
         replication::reconnect(&testbed, "a");
         let passwords = |running: &RunningServer, expected: [bool; 2]| {
-            assert_eq!([OLD, NEW].map(|one| can_log_in(running, "default", one)), expected, "{server}");
+            assert_eq!([OLD, NEW].map(|single| can_log_in(running, "default", single)), expected, "{server}");
         };
 
         testbed.roll_out(&spec("SHARED", &two));
@@ -249,4 +243,15 @@ fn masterauth(running: &RunningServer) -> String {
     let printed: Vec<String> =
         redis::from_redis_value(running.command(&["CONFIG", "GET", "masterauth"])).unwrap();
     printed[1].clone()
+}
+
+const BOTH: [(&str, &str); 2] = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
+
+fn start_with_old_password(server: &'static Server) -> Testbed {
+    let mut testbed = with_admin(server);
+    testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+    install_secrets(&testbed, &BOTH[..1]);
+    testbed.start_all(SERVERS, &HOSTS);
+    replication::reconnect(&testbed, "a");
+    testbed
 }

@@ -219,7 +219,10 @@ impl Testbed {
 
     /// All running servers with files in a directory, by host.
     pub(crate) fn all(&self, dir: &'static str) -> impl Iterator<Item = (&'static str, &RunningServer)> {
-        self.running.iter().filter(move |((of, _), _)| *of == dir).map(|((_, host), one)| (*host, one))
+        self.running
+            .iter()
+            .filter(move |((group, _), _)| *group == dir)
+            .map(|((_, host), running)| (*host, running))
     }
 
     /// Runs the deployment's script as this user and returns its output. It must succeed.

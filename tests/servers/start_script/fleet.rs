@@ -207,9 +207,9 @@ impl<'s> Fleet<'s> {
                 Expected::Kept(users) => users.clone(),
             };
             // Users without an ACL file are in the working file, and survive a rewrite.
-            let kept_otherwise =
+            let users_in_working_file =
                 self.testbed.auth == AuthMode::Password && matches!(known.settings, Expected::Kept(_));
-            if !kept_otherwise && users != verify::users(running) {
+            if !users_in_working_file && users != verify::users(running) {
                 return Err(format!("users: {:?} instead of {users:?}", verify::users(running)));
             }
         }

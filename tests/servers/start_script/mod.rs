@@ -45,12 +45,12 @@ fn every_sequence_converges_to_the_rendered_state() {
         .flat_map(|(number, server)| sequences::batches(number).into_iter().map(move |batch| (server, batch)))
         .collect();
     assert!(!tasks.is_empty(), "SEQUENCES_ON matches no server");
-    let (next, tallies, started) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()), Instant::now());
+    let (next, stats_by_server, started) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()), Instant::now());
     let work = || {
         while let Some((server, batch)) = tasks.get(next.fetch_add(1, Ordering::Relaxed)) {
             let stats = try_batch(server, batch);
-            let mut tallies = tallies.lock().unwrap();
-            let sum: &mut Stats = tallies.entry(server.to_string()).or_default();
+            let mut stats_by_server = stats_by_server.lock().unwrap();
+            let sum: &mut Stats = stats_by_server.entry(server.to_string()).or_default();
             sum.tried += stats.tried;
             sum.failed.extend(stats.failed);
         }
@@ -59,7 +59,7 @@ fn every_sequence_converges_to_the_rendered_state() {
     let workers = 2 * std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| (0..workers).for_each(|_| drop(scope.spawn(work))));
     let mut failures = 0;
-    for (server, stats) in tallies.into_inner().unwrap() {
+    for (server, stats) in stats_by_server.into_inner().unwrap() {
         println!("{server}: {} sequences tried, {} failed", stats.tried, stats.failed.len());
         failures += stats.failed.len();
         stats.failed.iter().take(5).for_each(|reason| println!("    {reason}"));

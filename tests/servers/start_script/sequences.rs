@@ -48,9 +48,9 @@ pub(crate) fn batches(server: u64) -> Vec<Batch> {
             Vec::new()
         };
         let mut random = Random::new(seed + 10 * server + index as u64);
-        let fewest = if is_exhaustive() { 1 } else { RANDOM };
+        let min_count = if is_exhaustive() { 1 } else { RANDOM };
         operations.extend(
-            (fewest..=RANDOM).map(|rounds| (0..rounds).flat_map(|_| shuffled(&mut random)).collect()),
+            (min_count..=RANDOM).map(|rounds| (0..rounds).flat_map(|_| shuffled(&mut random)).collect()),
         );
         let sequences: Vec<Sequence> =
             operations.into_iter().map(|operations| Sequence { auth, operations }).collect();

@@ -16,8 +16,12 @@ use cachewright::model::Deployment;
 /// The oldest and the newest Redis and the newest Valkey with TLS: they differ most.
 fn three_servers_with_tls() -> Vec<&'static Server> {
     let all: Vec<_> = Servers::with_tls().collect();
-    let of = |engine| all.iter().copied().filter(move |server| server.engine == engine);
-    let chosen = [of(Engine::Redis).next(), of(Engine::Redis).next_back(), of(Engine::Valkey).next_back()];
+    let by_engine = |engine| all.iter().copied().filter(move |server| server.engine == engine);
+    let chosen = [
+        by_engine(Engine::Redis).next(),
+        by_engine(Engine::Redis).next_back(),
+        by_engine(Engine::Valkey).next_back(),
+    ];
     let mut seen = BTreeSet::new();
     chosen.into_iter().flatten().filter(|server| seen.insert(server.to_string())).collect()
 }

@@ -59,7 +59,7 @@ pub(crate) fn tables(
             keys.push(format!("cluster-bus = {}", random.once_in(2)));
         }
     }
-    let of_sentinels = format!(
+    let for_sentinels = format!(
         "tls = {{ cert-file = {:?}, key-file = {:?}, ca-cert-file = {:?} }}",
         certificates.cert(),
         certificates.key(),
@@ -67,6 +67,6 @@ pub(crate) fn tables(
     );
     Some(TlsTables {
         deployment: format!("tls = {{ {} }}", keys.join(", ")),
-        sentinels: links.then_some(of_sentinels),
+        sentinels: links.then_some(for_sentinels),
     })
 }

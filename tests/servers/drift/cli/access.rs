@@ -147,9 +147,10 @@ fn tls_errors_suggest_options() {
         )
     };
     let [cert, key, ca] = [own.cert(), own.key(), own.ca_cert()];
-    let here = format!("cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca:?}");
+    let local_files = format!("cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca:?}");
     // This machine does not need the files of the servers.
-    let there = "cert-file = \"/srv/cert.pem\", key-file = \"/srv/key.pem\", ca-cert-file = \"/srv/ca.pem\"";
+    let remote_files =
+        "cert-file = \"/srv/cert.pem\", key-file = \"/srv/key.pem\", ca-cert-file = \"/srv/ca.pem\"";
     let number = port.number();
     let lines = [
         format!("tls-port {number}"),
@@ -170,7 +171,7 @@ fn tls_errors_suggest_options() {
     let with = |ca_cert: &str| [&pair[..], &["--cacert", ca_cert]].concat().join("\n");
     // Suggested commands connect in the same way.
     running.command(&["CONFIG", "SET", "hz", "20"]);
-    let (_, out) = drift(&here, &["--format", "json"]);
+    let (_, out) = drift(&local_files, &["--format", "json"]);
     let lines = fixes::commands(&out).unwrap();
     let tls = format!("--tls --cacert {ca} --cert {cert} --key {key} CONFIG SET");
     assert!(!lines.is_empty() && lines.iter().all(|line| line.contains(&tls)), "{lines:?}");
@@ -178,26 +179,28 @@ fn tls_errors_suggest_options() {
     assert_eq!(running.config_get_all()["hz"], "10");
     for args in [String::new(), with(&ca), [&pair[..], &["--insecure"]].concat().join("\n")] {
         let args: Vec<&str> = args.lines().collect();
-        let files = if args.is_empty() { here.as_str() } else { there };
+        let files = if args.is_empty() { local_files.as_str() } else { remote_files };
         let (code, out) = drift(files, &args);
         assert!(matches!(code, Some(0 | 1)) && !out.is_empty(), "{args:?}: {code:?} {out}");
     }
     let foreign = with(&other.ca_cert());
-    let (code, out) = drift(there, &foreign.lines().collect::<Vec<_>>());
+    let (code, out) = drift(remote_files, &foreign.lines().collect::<Vec<_>>());
     assert_eq!(code, Some(3), "{out}");
     assert!(
         out.contains("its certificate authority is not trusted: name the right one with --cacert"),
         "{out}"
     );
-    let (code, out) = drift(there, &["--cacert", &ca]);
+    let (code, out) = drift(remote_files, &["--cacert", &ca]);
     assert_eq!(code, Some(3), "{out}");
     assert!(out.contains("it requires a client certificate"), "{out}");
     // The certificate must be for the server in the spec, whatever address is used.
-    let named = format!("{there}, server-name = \"elsewhere.example.org\"");
+    let named = format!("{remote_files}, server-name = \"elsewhere.example.org\"");
     let ours = [&["--cacert", &ca], &pair[..]].concat();
-    let also =
+    let with_args =
         |extra: &[&'static str]| -> Vec<&str> { ours.iter().copied().chain(extra.iter().copied()).collect() };
-    for (files, args) in [(there, also(&["--sni", "elsewhere.example.org"])), (&named, also(&[]))] {
+    for (files, args) in
+        [(remote_files, with_args(&["--sni", "elsewhere.example.org"])), (&named, with_args(&[]))]
+    {
         let (code, out) = drift(files, &args);
         assert_eq!(code, Some(3), "{out}");
         for reported in [
@@ -208,15 +211,15 @@ fn tls_errors_suggest_options() {
             assert!(out.contains(reported), "no {reported}: {out}");
         }
     }
-    let (code, out) = drift(&named, &also(&["--no-verify-name"]));
+    let (code, out) = drift(&named, &with_args(&["--no-verify-name"]));
     assert!(matches!(code, Some(0 | 1)), "{out}");
-    let (code, out) = drift(there, &["--no-verify-name"]);
+    let (code, out) = drift(remote_files, &["--no-verify-name"]);
     assert!(
         code == Some(3) && out.contains("`--no-verify-name` needs your own certificate authority"),
         "{out}"
     );
     let via = format!("127.0.0.1:{number}=localhost:{number}");
-    let (code, out) = drift(there, &[&ours[..], &["--via", &via]].concat());
+    let (code, out) = drift(remote_files, &[&ours[..], &["--via", &via]].concat());
     assert!(matches!(code, Some(0 | 1)), "{out}");
     drop(running);
 }

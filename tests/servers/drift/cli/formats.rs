@@ -11,27 +11,28 @@ fn metrics_are_valid_and_zero_without_drift() {
     let mut fixture = Fixture::start(server);
     fixture.servers[0].command(&["CONFIG", "SET", "hz", "20"]);
     let series = metrics(&fixture.drift(&["--format", "prometheus"]).out);
-    let of = |name: &str, index: usize, extra: &str| {
+    let metric = |name: &str, index: usize, extra: &str| {
         let node = fixture.node(index).replace("one/", "");
         series[&format!("{name}{{spec=\"drift\",deployment=\"one\",node=\"{node}\"{extra}}}")]
     };
     let differences =
-        |index, class: &str| of("cachewright_drift_differences", index, &format!(",class=\"{class}\""));
+        |index, class: &str| metric("cachewright_drift_differences", index, &format!(",class=\"{class}\""));
     assert_eq!((differences(0, "not-in-spec"), differences(1, "not-in-spec")), (1.0, 0.0));
     for index in [0, 1] {
         for class in ["changed", "at-restart", "moved", "unreadable"] {
             assert!(differences(index, class).abs() < 0.5);
         }
-        assert!((of("cachewright_drift_node_observed", index, "") - 1.0).abs() < 0.5);
+        assert!((metric("cachewright_drift_node_observed", index, "") - 1.0).abs() < 0.5);
     }
     assert!(series["cachewright_drift_last_run_timestamp_seconds{spec=\"drift\"}"] > 1_700_000_000.0);
     let gone = fixture.servers.remove(1);
     gone.stop();
     let series = metrics(&fixture.drift(&["--format", "prometheus"]).out);
     let node = fixture.node(1).replace("one/", "");
-    let of_gone: Vec<(&String, &f64)> = series.iter().filter(|(name, _)| name.contains(&node)).collect();
-    assert_eq!(of_gone.len(), 1, "{of_gone:?}");
-    assert!(of_gone[0].0.starts_with("cachewright_drift_node_observed") && *of_gone[0].1 < 0.5);
+    let stopped_series: Vec<(&String, &f64)> =
+        series.iter().filter(|(name, _)| name.contains(&node)).collect();
+    assert_eq!(stopped_series.len(), 1, "{stopped_series:?}");
+    assert!(stopped_series[0].0.starts_with("cachewright_drift_node_observed") && *stopped_series[0].1 < 0.5);
 }
 
 /// Reads Prometheus's text format as strictly as its own parser, for the parts that are used here.

@@ -98,14 +98,13 @@ fn secrets_can_come_from_the_file_of_start_sh() {
     std::fs::create_dir(path("data")).unwrap();
     std::fs::write(path("spec.toml"), spec).unwrap();
     std::fs::write(path("secrets.env"), format!("# of one\nPASSWORD=old\nPASSWORD={password}\n")).unwrap();
-    let may_read =
-        |mode| std::fs::set_permissions(path("secrets.env"), Permissions::from_mode(mode)).unwrap();
+    let chmod = |mode| std::fs::set_permissions(path("secrets.env"), Permissions::from_mode(mode)).unwrap();
     let run_cli = |args: &[&str]| {
         let mut program = cachewright();
         program.args(args).current_dir(dir.path()).env_remove("PASSWORD");
         capture(program.env("CACHEWRIGHT_SECRETS", "secrets.env"))
     };
-    may_read(0o600);
+    chmod(0o600);
     let rendered = run_cli(&["render", "spec.toml", "--with-secrets", "-o", "out"]);
     assert_eq!(rendered.code, Some(0), "{}", rendered.err);
     let launch = server.launch().file(path("out/one/a/redis.conf"));
@@ -114,7 +113,7 @@ fn secrets_can_come_from_the_file_of_start_sh() {
     let run = run_cli(&["drift", "spec.toml"]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 1 node compared\n"), "{}", run.err);
     assert!(!path("x").exists());
-    may_read(0o644);
+    chmod(0o644);
     let run = run_cli(&["drift", "spec.toml"]);
     assert!(run.code == Some(2) && run.err.contains("chmod 0600"), "{}", run.err);
 }
