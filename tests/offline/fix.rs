@@ -1,7 +1,6 @@
 //! `check --fix` on the command line: what it changes, what it does not touch, and what it prints.
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 

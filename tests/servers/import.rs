@@ -17,7 +17,7 @@ use cachewright::pipeline::example::compile_example;
 use cachewright::pipeline::import::import;
 use cachewright::render::{RenderOptions, Secret, SecretSource, emit, sha256_hex};
 use cachewright::servers::text::conf::{ConfDoc, write_directive};
-use cachewright::spec::{Date, ReadText, SecretRef};
+use cachewright::spec::{Date, SecretRef};
 
 const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
 

@@ -172,10 +172,10 @@ fn in_every_form() {
 fn in_files_that_do_not_parse() {
     for form in ["note = @", "note = '@'\n!", "@", "'@' = 1\n'@' = 2", "{\"@\": 1, \"@\": 2}"] {
         let text = form.replace('@', &CANARY.value());
-        look_at(&compile(&text), form);
+        assert_no_leak(&compile(&text), form);
         for (key, file) in [("extends", "a.toml"), ("extends", "a.json"), ("facts", "a.toml")] {
             let spec = format!("format = 1\nname = 'x'\n{key} = ['{file}']\n");
-            look_at(&pipeline::example::compile_example(&spec, &[(file, &text)]), form);
+            assert_no_leak(&pipeline::example::compile_example(&spec, &[(file, &text)]), form);
         }
     }
 }

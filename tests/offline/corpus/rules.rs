@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use cachewright::import::{Files, Kind};
 use cachewright::pipeline::existing::check_existing;
 use cachewright::report::{self, Options};
-use cachewright::spec::{Date, ReadText};
+use cachewright::spec::Date;
 
 use crate::support::corpus::Corpus;
 use crate::support::spec_files::SpecFiles;

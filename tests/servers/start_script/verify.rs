@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use sha2::Digest;
-
 use super::testbed::{AuthMode, SECRETS, SpecState, Testbed};
 use crate::support::files::sha256;
 use crate::support::running::RunningServer;
