@@ -66,7 +66,8 @@ fn check(server: &Server) {
     wait::until("the replica is primary", || info(&replica, "role:master"));
     wait::until("the old primary is a replica", || info(&primary, "role:slave"));
     wait::until("it is in sync", || info(&primary, "master_link_status:up"));
-    if engine == catalog::Engine::Valkey && version >= catalog::Version::new(9, 1, 0) {
+    // A coordinated failover can crash the sentinel of 9.1.0.
+    if engine == catalog::Engine::Valkey && version >= catalog::Version::new(9, 1, 1) {
         let back = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m", "COORDINATED"]).is_ok();
         wait::until("the sentinel begins a coordinated failover", back);
         let is_primary = wait::try_until(wait::TIMEOUT, || info(&primary, "role:master").then_some(()));

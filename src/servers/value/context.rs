@@ -27,6 +27,14 @@ impl ServerVersion {
         self.engine == Engine::Valkey && self.version >= Version::new(major, minor, 0)
     }
 
+    /// Valkey rejects delimiters in node names since 9.1.1. 9.0.3 accepts them; later patches of 9.0 were not measured,
+    /// and are assumed to have the fix.
+    pub(super) fn has_strict_valkey_node_names(self) -> bool {
+        self.engine == Engine::Valkey
+            && self.version > Version::new(9, 0, 3)
+            && self.version != Version::new(9, 1, 0)
+    }
+
     /// Redis of this version or later.
     pub(super) fn is_redis_from(self, major: u8, minor: u8, patch: u16) -> bool {
         self.engine == Engine::Redis && self.version >= Version::new(major, minor, patch)

@@ -54,7 +54,7 @@ fn check_rule(context: ParseContext<'_>, rule: TextRule, text: &[u8], raw: &[u8]
             check_length(text, HOST_NAME_LIMIT)?;
             check_bytes(text, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.'))
         }
-        TextRule::AnnouncedNodename if context.server.is_valkey_from(9, 0) => {
+        TextRule::AnnouncedNodename if context.server.has_strict_valkey_node_names() => {
             check_bytes(raw, is_announce_char)
         }
         TextRule::AnnouncedNodename if context.server.is_redis_from(8, 6, 3) => {

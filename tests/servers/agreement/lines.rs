@@ -7,7 +7,10 @@ use cachewright::servers::text::conf::ConfDoc;
 use cachewright::servers::value::{Judgement, Stage, Unknown, judge, unknown_directive};
 
 use super::values::{RAW, values_for_kind};
+use crate::support::probe;
+use crate::support::probe::ParseResult;
 use crate::support::sampling::is_sampled;
+use crate::support::servers::Server;
 
 /// One line of a file.
 pub(crate) struct LineCase {
@@ -25,7 +28,7 @@ pub(crate) struct LineCase {
 const SAMPLE_ONE_IN: usize = 32;
 
 /// The lines to test on the server with this index.
-pub(crate) fn lines(target: &Target, offset: usize) -> Vec<LineCase> {
+pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<LineCase> {
     let version = target.versions.first;
     let mut texts = Vec::new();
     for directive in directives(target.engine) {
@@ -50,6 +53,11 @@ pub(crate) fn lines(target: &Target, offset: usize) -> Vec<LineCase> {
     }
     texts.extend(["nosuch", "nosuch 1", "no.such", "no.such 1", "nosuch 1 2", "\"\" 1"].map(str::to_owned));
     texts.retain(|text| !opens_unwritable_log(text) && !reads_quotes_differently(text, target));
+    // Builds against old kernel headers lack MPTCP, which a spec cannot declare.
+    if matches!(probe::file(server, &["mptcp yes"]), ParseResult::Rejected { message, .. } if message.contains("MPTCP"))
+    {
+        texts.retain(|text| !text.to_lowercase().replace('"', "").contains("mptcp yes"));
+    }
     texts.sort();
     texts.dedup();
     let lines = texts.into_iter().map(|text| line(text, target)).enumerate();

@@ -23,7 +23,7 @@ fn the_parsers_agree() {
     let mut disagreements = 0;
     for (offset, server) in servers().enumerate() {
         let target = target(server);
-        let lines = lines(&target, offset);
+        let lines = lines(server, &target, offset);
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
         let verdicts = probe::each_line(server, &texts);
         let mismatches: Vec<String> =
@@ -67,7 +67,7 @@ fn the_servers_print_our_canonical_form() {
     let mut disagreements = 0;
     for (offset, server) in servers().enumerate() {
         let target = target(server);
-        let report = start::compare(server, &target, &lines(&target, offset), offset);
+        let report = start::compare(server, &target, &lines(server, &target, offset), offset);
         println!(
             "{server}: {} values started in {} runs, {} printed differently",
             report.tried,

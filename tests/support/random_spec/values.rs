@@ -18,6 +18,8 @@ const EXCLUDED: &[(&str, &str)] = &[
     ("hash-seed", "is printed as a derived number"),
     ("loadmodule", "needs a module"),
     ("include", "needs a file"),
+    ("mptcp", "some builds lack it"),
+    ("repl-mptcp", "some builds lack it"),
     ("oom-score-adj", "needs privileges"),
     ("preload-file", "needs a file"),
     ("rdma-bind", "needs hardware"),
