@@ -298,9 +298,15 @@ impl SkeletonBuilder<'_, '_> {
             }
             table.set("auth", Raw::Table(auth), span);
         }
-        for (host, index) in hosts.iter().zip(&members) {
-            let is_only_node = hosts.iter().filter(|other| *other == host).count() == 1;
-            let id = if is_only_node { host.clone() } else { format!("{host}-{}", instances[*index].port) };
+        for (position, (host, index)) in hosts.iter().zip(&members).enumerate() {
+            let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
+            let derived_port =
+                first.port.saturating_add(nodes_on_host(&hosts[..position]).try_into().unwrap_or(0));
+            let id = if nodes_on_host(&hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
+            let port = instances[*index].port;
+            if port != derived_port {
+                set_path(&mut table, &["nodes", &id], single_entry_table("port", Raw::Integer(port.into())));
+            }
             self.fleet.nodes.insert(("sentinels", "main".to_owned(), id), *index);
         }
         set_path(&mut self.fleet.root, &["sentinels", "main"], Raw::Table(table));

@@ -49,6 +49,8 @@ pub(crate) fn sentinels(
 ) -> Vec<RunningServer> {
     let sentinels: Vec<RunningServer> = (0..count)
         .map(|_| {
+            // Skip a port: existing sentinels need not have the consecutive ports that a spec assigns.
+            let _gap = Port::reserve();
             server
                 .launch_sentinel()
                 .line(format!("sentinel monitor {name} 127.0.0.1 {} {quorum}", watched.primary.port()))
