@@ -17,8 +17,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cachewright::live::Question;
-use cachewright::model::hidden;
+use cachewright::live::Request;
+use cachewright::model::hidden_directives;
 use cachewright::servers::catalog::{Build, Engine, Modules, Target};
 
 const SERVERS: u16 = 64;
@@ -219,11 +219,11 @@ fn pump(mut from: TcpStream, mut to: TcpStream) {
 }
 
 /// The requests that drift sends for a server outside a cluster.
-fn requests(version: &str) -> Vec<Question> {
+fn requests(version: &str) -> Vec<Request> {
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let target = Target::new(Engine::Redis, version.parse().unwrap(), build);
-    let mut requests = vec![Question::Info, Question::Users, Question::Settings];
-    requests.extend(hidden(&target).into_iter().map(Question::Setting));
+    let mut requests = vec![Request::Info, Request::Users, Request::Settings];
+    requests.extend(hidden_directives(&target).into_iter().map(Request::Setting));
     requests
 }
 
@@ -232,7 +232,7 @@ fn baseline(args: &[String]) {
     let first: u16 = args[0].parse().unwrap();
     let mut pipeline = redis::pipe();
     for request in requests(&args[1]) {
-        let words = request.words();
+        let words = request.args();
         pipeline.cmd(&words[0]).arg(&words[1..]);
     }
     thread::scope(|scope| {

@@ -11,7 +11,7 @@ use std::path::Path;
 use cachewright::check::{self, Checked};
 use cachewright::diagnostic::Diagnostics;
 use cachewright::model;
-use cachewright::render::{RenderOptions, emit};
+use cachewright::render::{RenderOptions, render_all};
 use cachewright::spec::{self, ReadText};
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fleet::Fleet;
@@ -56,7 +56,11 @@ fn bench_fleet(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize
     });
     let checked = Checked::new(lowered, &findings).unwrap();
     group.bench_with_input(BenchmarkId::new("emit", nodes), &checked, |bencher, checked| {
-        bencher.iter_batched(|| (), |()| emit(checked, &RenderOptions::default()), BatchSize::PerIteration);
+        bencher.iter_batched(
+            || (),
+            |()| render_all(checked, &RenderOptions::default()),
+            BatchSize::PerIteration,
+        );
     });
     group.finish();
 }

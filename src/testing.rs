@@ -8,7 +8,7 @@ use crate::spec::{self, ReadText, Spec};
 
 /// Compiles a spec, and returns its diagnostics in source order.
 pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {
-    compile_example(spec, &[]).findings.into_iter().collect()
+    compile_example(spec, &[]).diagnostics.into_iter().collect()
 }
 
 /// The names of the rules that a spec violates, in source order.
@@ -47,9 +47,9 @@ pub(crate) fn decode_spec(text: &str) -> (Spec, Sources) {
         }
     }
 
-    let mut findings = Diagnostics::default();
-    let layers = spec::load(Path::new("spec.toml"), &SingleFile(text), &mut findings);
-    let spec = spec::decode(&layers, &mut findings);
-    assert!(findings.is_empty(), "{findings:?}\n{text}");
+    let mut diagnostics = Diagnostics::default();
+    let layers = spec::load(Path::new("spec.toml"), &SingleFile(text), &mut diagnostics);
+    let spec = spec::decode(&layers, &mut diagnostics);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}\n{text}");
     (spec.unwrap(), layers.sources)
 }

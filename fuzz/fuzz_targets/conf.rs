@@ -2,7 +2,7 @@
 
 #![no_main]
 
-use cachewright::check::conf::{ConfReader, judge_conf};
+use cachewright::check::conf::{ServerMode, validate_conf};
 use cachewright::servers::catalog::{Build, Modules, Release, Target};
 use cachewright::servers::text::conf::ConfDoc;
 
@@ -12,8 +12,8 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     for release in ["6.0", "8.10", "valkey-9.1"] {
         let Release { engine, versions } = release.parse().unwrap();
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
-        for reader in [ConfReader::Server, ConfReader::Sentinel] {
-            judge_conf(&doc, &Target::new(engine, versions, build), reader);
+        for mode in [ServerMode::Server, ServerMode::Sentinel] {
+            validate_conf(&doc, &Target::new(engine, versions, build), mode);
         }
     }
 });

@@ -2,9 +2,9 @@
 
 #![no_main]
 
-use cachewright::import::contained;
+use cachewright::import::servers_in_manifest;
 use cachewright::spec::NoFiles;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    let _ = contained("a.yaml".as_ref(), text, &NoFiles);
+    let _ = servers_in_manifest("a.yaml".as_ref(), text, &NoFiles);
 });

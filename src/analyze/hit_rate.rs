@@ -1,9 +1,9 @@
 //! Predicts the hit rate with more or less memory. docs/hit-rate.md explains the method.
 
 use super::metrics::{MIN_READS, Metrics};
-use super::node::{Node, Role, number, subfield};
+use super::node::{LiveRole, MeasuredNode, number, subfield};
 use super::replay::{EvictionPolicy, replay};
-use crate::live::{Key, Sample};
+use crate::live::{KeySample, SampledKey};
 
 /// The sizes to predict: (multiple of `maxmemory`, uncertainty with one sample, uncertainty with many). Uncertainties
 /// are percentage points, measured by `benches/hit_rate.rs`.
@@ -27,7 +27,7 @@ const MAX_OVERHEAD_FRACTION: f64 = 0.3;
 
 /// A predicted hit rate.
 #[derive(Debug, Clone, Copy)]
-pub struct Estimate {
+pub struct HitRateEstimate {
     /// The memory, as a factor of the current one.
     pub factor: f64,
     /// Whether it is for an LFU policy.
@@ -35,7 +35,7 @@ pub struct Estimate {
     /// The hit rate in percent.
     pub hit_rate: f64,
     /// In percentage points.
-    pub error: f64,
+    pub uncertainty: f64,
 }
 
 /// The hit rates of a deployment with other sizes.
@@ -48,8 +48,8 @@ pub struct Prediction {
     /// How many seconds a key survives without being read.
     pub survival: f64,
     /// Whether keys were watched for long enough. If not, the estimates for more memory are guesses.
-    pub watched: bool,
-    pub estimates: Vec<Estimate>,
+    pub observed_long_enough: bool,
+    pub estimates: Vec<HitRateEstimate>,
     /// Reads per second.
     reads: f64,
 }
@@ -64,16 +64,16 @@ impl Prediction {
     fn merge(self, other: Prediction) -> Prediction {
         let reads = self.reads + other.reads;
         let mean = |a: f64, b: f64| (a * self.reads + b * other.reads) / reads;
-        let both = |(a, b): (Estimate, Estimate)| Estimate {
+        let both = |(a, b): (HitRateEstimate, HitRateEstimate)| HitRateEstimate {
             hit_rate: mean(a.hit_rate, b.hit_rate),
-            error: mean(a.error, b.error),
+            uncertainty: mean(a.uncertainty, b.uncertainty),
             ..a
         };
         Prediction {
             hit_rate: mean(self.hit_rate, other.hit_rate),
             memory: self.memory + other.memory,
             survival: self.survival.max(other.survival),
-            watched: self.watched && other.watched,
+            observed_long_enough: self.observed_long_enough && other.observed_long_enough,
             estimates: self.estimates.into_iter().zip(other.estimates).map(both).collect(),
             reads,
         }
@@ -81,8 +81,8 @@ impl Prediction {
 }
 
 /// The prediction for the primaries among some nodes, or why we cannot tell.
-pub(super) fn predict(nodes: &[Node<'_>]) -> Option<Result<Prediction, String>> {
-    let primaries = nodes.iter().filter(|node| node.role() == Role::Primary);
+pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, String>> {
+    let primaries = nodes.iter().filter(|node| node.role() == LiveRole::Primary);
     let predictions: Vec<_> =
         primaries.map(|node| LruCache::new(node).map(|cache| cache.predict())).collect();
     let Some(reason) = predictions.iter().find_map(|prediction| prediction.as_ref().err()) else {
@@ -93,12 +93,12 @@ pub(super) fn predict(nodes: &[Node<'_>]) -> Option<Result<Prediction, String>> 
 }
 
 /// How long a key survives without being read: the 90th percentile of idle times.
-pub(super) fn survival(sample: &Sample) -> f64 {
+pub(super) fn survival_seconds(sample: &KeySample) -> f64 {
     by_age(sample).get(sample.keys.len() * 9 / 10).map_or(0.0, |key| key.usage)
 }
 
-fn by_age(sample: &Sample) -> Vec<&Key> {
-    let mut keys: Vec<&Key> = sample.keys.iter().collect();
+fn by_age(sample: &KeySample) -> Vec<&SampledKey> {
+    let mut keys: Vec<&SampledKey> = sample.keys.iter().collect();
     keys.sort_by(|a, b| a.usage.total_cmp(&b.usage));
     keys
 }
@@ -106,7 +106,7 @@ fn by_age(sample: &Sample) -> Vec<&Key> {
 /// A full LRU cache that is filled after each miss.
 struct LruCache<'s> {
     /// At least one sample.
-    samples: &'s [Sample],
+    samples: &'s [KeySample],
     keys: f64,
     limit: f64,
     /// The memory that the server needs without any keys.
@@ -121,12 +121,12 @@ struct LruCache<'s> {
 
 impl<'s> LruCache<'s> {
     /// The cache of a node, or why the method does not apply to it.
-    fn new(node: &'s Node<'_>) -> Result<Self, String> {
+    fn new(node: &'s MeasuredNode<'_>) -> Result<Self, String> {
         let require = |condition: bool, reason: &str| if condition { Ok(()) } else { Err(reason.to_owned()) };
         let metrics = Metrics::new(node, &[]);
         let (evicted, expired) = (metrics.evictions.unwrap_or(0.0), metrics.expirations.unwrap_or(0.0));
         require(evicted > 0.0, "nothing is being evicted")?;
-        let ((keys, expiring), policy) = (node.keys(), node.policy());
+        let ((keys, expiring), policy) = (node.key_counts(), node.policy());
         require(policy.ends_with("-lru"), &format!("it needs an LRU policy, not {policy}"))?;
         require(
             policy == "allkeys-lru" || expiring >= NEARLY_ALL * keys,
@@ -136,7 +136,7 @@ impl<'s> LruCache<'s> {
         require(keys_in_db0 >= NEARLY_ALL * keys, "there are keys outside database 0")?;
         let (hits, misses) = metrics.recent.unwrap_or_default();
         require(hits + misses >= MIN_READS, "there were fewer than 1,000 reads; try `--for 60s`")?;
-        let seconds = node.seconds();
+        let seconds = node.elapsed_seconds();
         // Connection buffers, including ours, cause a few evictions of their own.
         let displaced = CONNECTION_BUFFER_BYTES * keys / metrics.used.unwrap_or(f64::MAX);
         let is_cache_aside =
@@ -152,7 +152,7 @@ impl<'s> LruCache<'s> {
         let samples = node.samples.as_deref().unwrap_or_default();
         let last = samples.last().ok_or("no keys were sampled")?;
         require(last.keys.len() >= MIN_SAMPLED_KEYS, "the sample has fewer than 1,000 keys")?;
-        require(survival(last) >= MIN_SURVIVAL_SECONDS, "unread keys survive less than 20 seconds")?;
+        require(survival_seconds(last) >= MIN_SURVIVAL_SECONDS, "unread keys survive less than 20 seconds")?;
         let fixed = ["used_memory_startup", "mem_replication_backlog"];
         let (overhead, limit) =
             (fixed.iter().filter_map(|name| node.number(name)).sum(), metrics.limit.unwrap_or(0.0));
@@ -172,17 +172,17 @@ impl<'s> LruCache<'s> {
 
     fn predict(&self) -> Prediction {
         let (first, last) = (&self.samples[0], &self.samples[self.samples.len() - 1]);
-        let survival = survival(last);
-        let watched =
-            last.at.duration_since(first.at).as_secs_f64() >= MIN_SURVIVAL_TIMES_OBSERVED * survival;
+        let survival = survival_seconds(last);
+        let watched = last.taken_at.duration_since(first.taken_at).as_secs_f64()
+            >= MIN_SURVIVAL_TIMES_OBSERVED * survival;
         // The measured hit rate is itself uncertain if there were few reads.
         let sampling_error =
             200.0 * (self.miss_ratio * (1.0 - self.miss_ratio) / (self.reads * self.seconds)).sqrt();
-        let estimate = |factor, lfu, miss_ratio: f64, error: f64| Estimate {
+        let estimate = |factor, lfu, miss_ratio: f64, error: f64| HitRateEstimate {
             factor,
             lfu,
             hit_rate: 100.0 * (1.0 - miss_ratio).clamp(0.0, 1.0),
-            error: error.hypot(sampling_error),
+            uncertainty: error.hypot(sampling_error),
         };
         let estimates = if watched {
             // Samples miss some reads. The known misses of the real cache correct for that.
@@ -202,7 +202,14 @@ impl<'s> LruCache<'s> {
             SIZES.map(|(factor, error, _)| estimate(factor, false, miss_ratio(factor), error)).into()
         };
         let hit_rate = 100.0 * (1.0 - self.miss_ratio);
-        Prediction { hit_rate, memory: self.limit, survival, watched, estimates, reads: self.reads }
+        Prediction {
+            hit_rate,
+            memory: self.limit,
+            survival,
+            observed_long_enough: watched,
+            estimates,
+            reads: self.reads,
+        }
     }
 
     /// Converts a multiple of `maxmemory` to a multiple of the space available for keys.
@@ -213,7 +220,7 @@ impl<'s> LruCache<'s> {
     /// How the hit rate grows with the logarithm of the capacity. A smaller cache would evict keys at a lower age, and would
     /// miss once for each key that reaches that age here. Only sizes around one half count: the server's LRU is not exact,
     /// and evicts some older keys early.
-    fn slope(&self, sample: &Sample) -> f64 {
+    fn slope(&self, sample: &KeySample) -> f64 {
         let keys = by_age(sample);
         let bytes: f64 = keys.iter().map(|key| key.bytes).sum();
         let slopes = [0.35, 0.4, 0.45, 0.5, 0.55, 0.6, 0.65].map(|factor| {
@@ -244,7 +251,7 @@ mod tests {
     const KEYS: f64 = 4000.0;
 
     /// Five minutes of an exact LRU cache under Zipf's law: its share of misses, and a sample every ten seconds.
-    fn simulate(size: f64) -> (f64, Vec<Sample>) {
+    fn simulate(size: f64) -> (f64, Vec<KeySample>) {
         let (mut random, start) = (fastrand::Rng::with_seed(7), Instant::now());
         let (mut used, mut order) = (BTreeMap::new(), BTreeMap::new());
         let (mut misses, mut samples) = (0.0, Vec::new());
@@ -259,14 +266,14 @@ mod tests {
                 used.remove(&order.pop_first().unwrap().1);
             }
             if is_warm && read % (10 * READS) == 0 {
-                let key = |(at, id): (&u32, &u64)| Key {
+                let key = |(at, id): (&u32, &u64)| SampledKey {
                     id: *id,
                     bytes: 1.0,
                     usage: ((read - at) / READS).into(),
-                    ..Key::default()
+                    ..SampledKey::default()
                 };
                 let at = start + Duration::from_secs((read / READS).into());
-                samples.push(Sample { at, keys: order.iter().map(key).collect(), end: 0 });
+                samples.push(KeySample { taken_at: at, keys: order.iter().map(key).collect(), end: 0 });
             }
         }
         (misses / f64::from(300 * READS), samples)
@@ -289,9 +296,12 @@ mod tests {
                 expired: 0.0,
             };
             let prediction = cache.predict();
-            assert_eq!(prediction.watched, watched);
+            assert_eq!(prediction.observed_long_enough, watched);
             for (estimate, actual) in prediction.estimates.iter().zip(actual_rates) {
-                assert!((estimate.hit_rate - actual).abs() <= estimate.error, "{estimate:?}, but {actual}");
+                assert!(
+                    (estimate.hit_rate - actual).abs() <= estimate.uncertainty,
+                    "{estimate:?}, but {actual}"
+                );
             }
         }
     }
@@ -299,8 +309,8 @@ mod tests {
     #[test]
     fn primaries_are_weighted_by_reads() {
         let primary = |hit_rate, reads| {
-            let estimates = vec![Estimate { factor: 2.0, lfu: false, hit_rate, error: 1.0 }];
-            Prediction { hit_rate, memory: 1.0, survival: 30.0, watched: true, estimates, reads }
+            let estimates = vec![HitRateEstimate { factor: 2.0, lfu: false, hit_rate, uncertainty: 1.0 }];
+            Prediction { hit_rate, memory: 1.0, survival: 30.0, observed_long_enough: true, estimates, reads }
         };
         let both = primary(90.0, 3000.0).merge(primary(50.0, 1000.0));
         assert_eq!((both.hit_rate, both.estimates[0].hit_rate, both.memory), (80.0, 80.0, 2.0));

@@ -1,7 +1,7 @@
 //! The metrics of a node or a deployment.
 
 use super::NodeAnalysis;
-use super::node::{Node, Role, hits, misses, operations};
+use super::node::{LiveRole, MeasuredNode, hits, misses, operations};
 
 /// With fewer reads between two readings, their hit rate is mostly chance.
 pub(super) const MIN_READS: f64 = 1000.0;
@@ -31,14 +31,14 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    pub(super) fn new(node: &Node<'_>, group: &[Node<'_>]) -> Self {
-        let has_keys = node.role() != Role::Sentinel;
+    pub(super) fn new(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Self {
+        let has_keys = node.role() != LiveRole::Sentinel;
         // memcached finds expired items when they are read, reused or crawled.
         let reclaimed = ["get_expired", "reclaimed", "crawler_reclaimed"].iter().map(|name| node.rate(name));
         Metrics {
-            recent: node.growth(hits).zip(node.growth(misses)),
+            recent: node.counter_delta(hits).zip(node.counter_delta(misses)),
             since_start: hits(&node.last).zip(misses(&node.last)),
-            operations: node.growth(operations).map(|count| count / node.seconds()),
+            operations: node.counter_delta(operations).map(|count| count / node.elapsed_seconds()),
             evictions: node.rate("evicted_keys").or(node.rate("evictions")).filter(|_| has_keys),
             expirations: node.rate("expired_keys").or(reclaimed.sum()).filter(|_| has_keys),
             used: node.number("used_memory").or(node.number("bytes")),
@@ -53,14 +53,14 @@ impl Metrics {
 
     /// The sum of the nodes that answered. Replicas hold the same data again, so only their clients count.
     pub(super) fn total(nodes: &[NodeAnalysis<'_>]) -> Self {
-        let without = |roles: &[Role]| -> Vec<Metrics> {
+        let without = |roles: &[LiveRole]| -> Vec<Metrics> {
             nodes
                 .iter()
                 .filter(|analysis| !roles.contains(&analysis.node.role()))
                 .map(|analysis| analysis.metrics)
                 .collect()
         };
-        let (all, data) = (without(&[Role::Unknown]), without(&[Role::Unknown, Role::Replica]));
+        let (all, data) = (without(&[LiveRole::Unknown]), without(&[LiveRole::Unknown, LiveRole::Replica]));
         let data = if data.is_empty() { &all } else { &data };
         let sum = |nodes: &[Metrics], metric: fn(&Metrics) -> Option<f64>| {
             nodes.iter().map(metric).reduce(|a, b| Some(a? + b?)).flatten()
@@ -94,8 +94,8 @@ impl Metrics {
     }
 }
 
-fn lag(node: &Node<'_>, group: &[Node<'_>]) -> Option<f64> {
-    let Some(primary) = group.iter().find(|other| node.follows(other)) else {
+fn lag(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Option<f64> {
+    let Some(primary) = group.iter().find(|other| node.replicates_from(other)) else {
         return node.replicas().map(|(.., lag)| lag).reduce(f64::max);
     };
     let address = &node.route.address;
@@ -106,7 +106,7 @@ fn lag(node: &Node<'_>, group: &[Node<'_>]) -> Option<f64> {
 }
 
 /// Formats a byte count: `3.2GB`, `4GB`.
-pub fn size(bytes: f64) -> String {
+pub fn format_bytes(bytes: f64) -> String {
     let units =
         [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)].map(|(name, power)| (name, 2_f64.powi(power)));
     let (name, unit) = units.into_iter().find(|(_, unit)| bytes >= *unit).unwrap_or(("B", 1.0));

@@ -10,9 +10,9 @@ mod replay;
 mod rules;
 pub(crate) mod sampling;
 
-pub use hit_rate::{Estimate, Prediction};
-pub use metrics::{Metrics, size};
-pub use node::{Node, Role};
+pub use hit_rate::{HitRateEstimate, Prediction};
+pub use metrics::{Metrics, format_bytes};
+pub use node::{LiveRole, MeasuredNode};
 pub use rules::{category, is_problem};
 
 use crate::check::lint_level;
@@ -34,7 +34,7 @@ pub struct Analysis<'a> {
 
 #[derive(Debug)]
 pub struct NodeAnalysis<'a> {
-    pub node: &'a Node<'a>,
+    pub node: &'a MeasuredNode<'a>,
     pub metrics: Metrics,
     /// The rules that ran, with their levels after `[lints]`.
     pub rules: Vec<(&'static Rule, Level)>,
@@ -43,7 +43,12 @@ pub struct NodeAnalysis<'a> {
 }
 
 impl<'a> NodeAnalysis<'a> {
-    fn new(node: &'a Node<'a>, peers: &[Node<'_>], model: Option<&Model>, today: Date) -> Self {
+    fn new(
+        node: &'a MeasuredNode<'a>,
+        peers: &[MeasuredNode<'_>],
+        model: Option<&Model>,
+        today: Date,
+    ) -> Self {
         let (mut rules, mut diagnostics) = (Vec::new(), Vec::new());
         for check in inventory::iter::<NodeCheck> {
             let level = match model.zip(node.declared) {
@@ -65,8 +70,8 @@ impl<'a> NodeAnalysis<'a> {
 }
 
 /// Runs the rules at the levels that the model's `[lints]` sets. The nodes of a deployment must be consecutive.
-pub fn analyze<'a>(nodes: &'a [Node<'a>], model: Option<&Model>, today: Date) -> Vec<Analysis<'a>> {
-    let analysis = |group: &'a [Node<'a>]| {
+pub fn analyze<'a>(nodes: &'a [MeasuredNode<'a>], model: Option<&Model>, today: Date) -> Vec<Analysis<'a>> {
+    let analysis = |group: &'a [MeasuredNode<'a>]| {
         let nodes: Vec<_> = group.iter().map(|node| NodeAnalysis::new(node, group, model, today)).collect();
         Analysis {
             name: &group[0].group,

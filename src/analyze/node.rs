@@ -2,9 +2,9 @@
 
 use time::OffsetDateTime;
 
-use crate::diagnostic::{Diagnostic, Place, Rule, Syntax};
-use crate::live::{Error, Key, Reading, Refusal, Route, Sample, ServerState, State};
-use crate::model::{AnyNode, Deployment, Running};
+use crate::diagnostic::{Diagnostic, Location, Rule, Syntax};
+use crate::live::{Error, KeySample, NodeState, Reading, RequestError, Route, SampledKey, ServerState};
+use crate::model::{AnyNode, Deployment, EffectiveConfig};
 
 /// With a smaller share of expiring keys, a `volatile-*` policy frees too little memory.
 const MIN_EVICTABLE_FRACTION: f64 = 0.1;
@@ -13,7 +13,7 @@ const MIN_WRITE_RATE: f64 = 1e5;
 
 /// Two readings of a node, and what else was measured between them.
 #[derive(Debug)]
-pub struct Node<'m> {
+pub struct MeasuredNode<'m> {
     /// The name of its deployment.
     pub group: String,
     pub name: String,
@@ -25,16 +25,16 @@ pub struct Node<'m> {
     /// The date and time of the readings.
     pub now: OffsetDateTime,
     /// Samples of the same slice of its keys, oldest first.
-    pub samples: Result<Vec<Sample>, Error>,
+    pub samples: Result<Vec<KeySample>, Error>,
     /// Key names from HOTKEYS, each with its share of the CPU time.
-    pub tracked: Result<Vec<(String, f64)>, Error>,
+    pub hot_keys: Result<Vec<(String, f64)>, Error>,
 }
 
 /// The role that a node reports, which may differ from the spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, strum::Display, serde::Serialize)]
 #[strum(serialize_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
-pub enum Role {
+pub enum LiveRole {
     Primary,
     Replica,
     Sentinel,
@@ -44,47 +44,47 @@ pub enum Role {
     Unknown,
 }
 
-impl Node<'_> {
+impl MeasuredNode<'_> {
     /// `deployment/node`, or the address if there is no spec.
     pub fn full_name(&self) -> String {
         self.declared.map_or_else(|| self.name.clone(), |declared| declared.name())
     }
 
-    pub fn role(&self) -> Role {
+    pub fn role(&self) -> LiveRole {
         match self.last.state {
-            State::Server(_) if self.field_is("role", "master") => Role::Primary,
-            State::Server(_) => Role::Replica,
-            State::Sentinel(_) => Role::Sentinel,
-            State::Memcached(_) => Role::Memcached,
-            State::Unknown(_) => Role::Unknown,
+            NodeState::Server(_) if self.field_is("role", "master") => LiveRole::Primary,
+            NodeState::Server(_) => LiveRole::Replica,
+            NodeState::Sentinel(_) => LiveRole::Sentinel,
+            NodeState::Memcached(_) => LiveRole::Memcached,
+            NodeState::Unknown(_) => LiveRole::Unknown,
         }
     }
 
     /// Why it could not be checked.
     pub fn error(&self) -> Option<&Error> {
-        if let State::Unknown(error) = &self.last.state { Some(error) } else { None }
+        if let NodeState::Unknown(error) = &self.last.state { Some(error) } else { None }
     }
 
     /// Whether it did not answer at all.
     pub fn is_down(&self) -> bool {
-        matches!(self.error(), Some(Error::NoConnection(_) | Error::NoAnswer))
+        matches!(self.error(), Some(Error::NoConnection(_) | Error::Timeout))
     }
 
     /// `None` unless it is a Redis or Valkey server.
     pub fn server(&self) -> Option<&ServerState> {
-        if let State::Server(state) = &self.last.state { Some(state) } else { None }
+        if let NodeState::Server(state) = &self.last.state { Some(state) } else { None }
     }
 
     /// Failed requests that the rules depend on, each with the ACL permission that it needs.
-    pub fn unanswered(&self) -> Vec<(&'static str, &Refusal)> {
+    pub fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
         let all = match &self.last.state {
-            State::Server(state) => vec![
+            NodeState::Server(state) => vec![
                 ("config|get", state.settings.as_ref().err()),
-                ("cluster|info", state.cluster_state.as_ref().and_then(|answer| answer.as_ref().err())),
+                ("cluster|info", state.cluster_info.as_ref().and_then(|answer| answer.as_ref().err())),
                 ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|answer| answer.as_ref().err())),
             ],
-            State::Sentinel(state) => {
-                let mut quorums = state.around.values().filter_map(|peers| peers.quorum.as_ref().err());
+            NodeState::Sentinel(state) => {
+                let mut quorums = state.peers.values().filter_map(|peers| peers.quorum.as_ref().err());
                 let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
                 vec![("sentinel|masters", state.watched.as_ref().err()), ("sentinel|ckquorum", refused)]
             }
@@ -95,13 +95,13 @@ impl Node<'_> {
 
     /// Whether all data needed to detect problems could be read.
     pub fn is_checked(&self) -> bool {
-        self.error().is_none() && self.unanswered().is_empty()
+        self.error().is_none() && self.failed_requests().is_empty()
     }
 
     /// Whether it is a connected replica of another node.
-    pub fn follows(&self, primary: &Node<'_>) -> bool {
+    pub fn replicates_from(&self, primary: &MeasuredNode<'_>) -> bool {
         self.field_is("master_link_status", "up")
-            && primary.role() == Role::Primary
+            && primary.role() == LiveRole::Primary
             && self.field("master_replid") == primary.field("master_replid")
     }
 
@@ -115,16 +115,17 @@ impl Node<'_> {
     }
 
     /// The seconds between the readings.
-    pub fn seconds(&self) -> f64 {
-        self.last.at.duration_since(self.first.at).as_secs_f64()
+    pub fn elapsed_seconds(&self) -> f64 {
+        self.last.taken_at.duration_since(self.first.taken_at).as_secs_f64()
     }
 
     /// A diagnostic for this node, located at its deployment in the spec.
     pub(crate) fn diagnostic(&self, rule: &'static Rule, title: impl Into<String>) -> Diagnostic {
-        let syntax = if self.role() == Role::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+        let syntax =
+            if self.role() == LiveRole::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
         let place = match self.declared {
-            Some(declared) => Place::Span(declared.declared().span),
-            None => Place::Server { address: self.name.clone(), syntax },
+            Some(declared) => Location::Span(declared.group_name().span),
+            None => Location::Server { address: self.name.clone(), syntax },
         };
         Diagnostic::at(rule, place, title).on_nodes([self.full_name()])
     }
@@ -137,11 +138,11 @@ impl Node<'_> {
         title: impl Into<String>,
     ) -> Diagnostic {
         let span = self.declared.and_then(|declared| match declared {
-            AnyNode::Server(deployment, node) => Running::of_server(deployment, node).place(setting),
-            _ => declared.node().own.get(setting)?.origin.span(),
+            AnyNode::Server(deployment, node) => EffectiveConfig::for_server(deployment, node).span(setting),
+            _ => declared.node().overrides.get(setting)?.origin.span(),
         });
         let diagnostic = self.diagnostic(rule, title);
-        Diagnostic { place: span.map_or(diagnostic.place, Place::Span), ..diagnostic }
+        Diagnostic { location: span.map_or(diagnostic.location, Location::Span), ..diagnostic }
     }
 
     pub(super) fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
@@ -161,14 +162,14 @@ impl Node<'_> {
     }
 
     /// How much a counter grew between the readings. `None` after a restart or `CONFIG RESETSTAT`.
-    pub(super) fn growth(&self, counter: impl Fn(&Reading) -> Option<f64>) -> Option<f64> {
+    pub(super) fn counter_delta(&self, counter: impl Fn(&Reading) -> Option<f64>) -> Option<f64> {
         let same_run = self.first.state.fields()?.get("run_id").map(String::as_str) == self.field("run_id");
         Some(counter(&self.last)? - counter(&self.first)?).filter(|growth| same_run && *growth >= 0.0)
     }
 
     /// How much a counter grows per second.
     pub(super) fn rate(&self, name: &str) -> Option<f64> {
-        Some(self.growth(|reading| number(reading, name))? / self.seconds())
+        Some(self.counter_delta(|reading| number(reading, name))? / self.elapsed_seconds())
     }
 
     /// The memory that counts against the limit, and the limit, if there is one.
@@ -188,7 +189,7 @@ impl Node<'_> {
     }
 
     /// The number of keys in all databases, and of those with a TTL.
-    pub fn keys(&self) -> (f64, f64) {
+    pub fn key_counts(&self) -> (f64, f64) {
         let databases = || self.fields().filter(|(name, _)| name.starts_with("db"));
         let sum = |name| databases().filter_map(|(_, line)| subfield::<f64>(line, name)).sum();
         (sum("keys"), sum("expires"))
@@ -196,13 +197,13 @@ impl Node<'_> {
 
     /// Whether its policy finds enough keys to evict.
     pub(super) fn can_evict(&self) -> bool {
-        let (keys, expiring) = self.keys();
+        let (keys, expiring) = self.key_counts();
         self.policy().starts_with("allkeys")
             || (self.policy().starts_with("volatile") && expiring >= MIN_EVICTABLE_FRACTION * keys)
     }
 
     /// The keys of the first sample.
-    pub(super) fn sampled_keys(&self) -> &[Key] {
+    pub(super) fn sampled_keys(&self) -> &[SampledKey] {
         self.samples.iter().flatten().next().map_or(&[], |sample| &sample.keys)
     }
 
@@ -267,7 +268,7 @@ pub(super) fn misses(reading: &Reading) -> Option<f64> {
 /// The commands of clients, without those of samples and monitoring.
 pub(super) fn operations(reading: &Reading) -> Option<f64> {
     match reading.state {
-        State::Server(_) => {
+        NodeState::Server(_) => {
             let monitoring =
                 ["auth", "cluster", "config", "info", "memory", "object"].map(|name| calls(reading, name));
             Some(

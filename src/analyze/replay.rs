@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use crate::live::{Key, Sample};
+use crate::live::{KeySample, SampledKey};
 
 /// The defaults of `maxmemory-samples` and `lfu-log-factor`, `EVPOOL_SIZE`, and `LFU_INIT_VAL`.
 const CANDIDATES: usize = 5;
@@ -18,7 +18,7 @@ pub(super) enum EvictionPolicy {
 
 /// Counts the misses of a cache with `capacity_factor` times the real capacity. The first half of the samples only
 /// warms it up.
-pub(super) fn replay(samples: &[Sample], capacity_factor: f64, policy: EvictionPolicy) -> f64 {
+pub(super) fn replay(samples: &[KeySample], capacity_factor: f64, policy: EvictionPolicy) -> f64 {
     let bytes: f64 = samples.iter().flat_map(|sample| &sample.keys).map(|key| key.bytes).sum();
     let mut cache = SimulatedCache {
         policy,
@@ -31,13 +31,14 @@ pub(super) fn replay(samples: &[Sample], capacity_factor: f64, policy: EvictionP
     let mut lifetimes: HashMap<u64, f64> = HashMap::new();
     let (mut misses, mut previous_time) = (0.0, f64::MIN);
     for (index, sample) in samples.iter().enumerate() {
-        let now = sample.at.duration_since(samples[0].at).as_secs_f64();
+        let now = sample.taken_at.duration_since(samples[0].taken_at).as_secs_f64();
         let expired =
             cache.entries.iter().filter(|entry| entry.expires < previous_time).map(|entry| entry.id);
         for id in expired.collect::<Vec<_>>() {
             cache.remove(id);
         }
-        let mut read: Vec<&Key> = sample.keys.iter().filter(|key| now - key.usage > previous_time).collect();
+        let mut read: Vec<&SampledKey> =
+            sample.keys.iter().filter(|key| now - key.usage > previous_time).collect();
         read.sort_by(|a, b| b.usage.total_cmp(&a.usage));
         for key in read {
             // The longest observed TTL is the best estimate of the TTL that the key is stored with.
@@ -80,7 +81,7 @@ struct SimulatedCache {
 
 impl SimulatedCache {
     /// Reads a key, and stores it if it is missing. Returns whether it was a hit.
-    fn read(&mut self, key: &Key, now: f64, lifetime: f64) -> bool {
+    fn read(&mut self, key: &SampledKey, now: f64, lifetime: f64) -> bool {
         let entry = self.indexes.get(&key.id).map(|index| &mut self.entries[*index]);
         if let Some(entry) = entry.filter(|entry| entry.expires >= now) {
             let counter = entry.frequency(now);

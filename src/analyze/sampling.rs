@@ -1,7 +1,7 @@
 //! Decides when to sample a primary's keys, and on which server.
 
-use super::hit_rate::{FULL, survival};
-use super::{Node, Role};
+use super::hit_rate::{FULL, survival_seconds};
+use super::{LiveRole, MeasuredNode};
 
 /// The minimum time between two samples of a server, which limits the load that they cause.
 pub(crate) const MIN_INTERVAL_SECONDS: f64 = 7.0;
@@ -11,25 +11,29 @@ const SAMPLES_PER_SURVIVAL_TIME: f64 = 3.0;
 const MAX_SAMPLES: usize = 30;
 
 /// Every primary with keys is sampled once. A full LRU cache is sampled repeatedly, to predict its hit rate.
-pub(crate) fn is_due(node: &Node<'_>) -> bool {
+pub(crate) fn is_due(node: &MeasuredNode<'_>) -> bool {
     let Ok(samples) = &node.samples else { return false };
-    let Some(last) = samples.last() else { return node.role() == Role::Primary && node.keys().0 > 0.0 };
-    let interval = || (survival(last) / SAMPLES_PER_SURVIVAL_TIME).max(MIN_INTERVAL_SECONDS);
-    is_full_lru_cache(node) && samples.len() < MAX_SAMPLES && last.at.elapsed().as_secs_f64() >= interval()
+    let Some(last) = samples.last() else {
+        return node.role() == LiveRole::Primary && node.key_counts().0 > 0.0;
+    };
+    let interval = || (survival_seconds(last) / SAMPLES_PER_SURVIVAL_TIME).max(MIN_INTERVAL_SECONDS);
+    is_full_lru_cache(node)
+        && samples.len() < MAX_SAMPLES
+        && last.taken_at.elapsed().as_secs_f64() >= interval()
 }
 
 /// The index of a replica to sample instead of `primary`, to take load off it. That is not possible if idle times or
 /// LFU counters matter, which are not replicated, or in a cluster, where replicas redirect.
-pub(crate) fn replica_to_sample(primary: &Node<'_>, nodes: &[Node<'_>]) -> Option<usize> {
+pub(crate) fn replica_to_sample(primary: &MeasuredNode<'_>, nodes: &[MeasuredNode<'_>]) -> Option<usize> {
     if is_full_lru_cache(primary)
         || primary.policy().ends_with("lfu")
-        || primary.server()?.cluster_state.is_some()
+        || primary.server()?.cluster_info.is_some()
     {
         return None;
     }
-    nodes.iter().position(|node| node.follows(primary))
+    nodes.iter().position(|node| node.replicates_from(primary))
 }
 
-fn is_full_lru_cache(node: &Node<'_>) -> bool {
+fn is_full_lru_cache(node: &MeasuredNode<'_>) -> bool {
     node.policy().ends_with("lru") && node.memory().is_some_and(|(used, limit)| used > FULL * limit)
 }

@@ -5,29 +5,29 @@ use rustls::pki_types::pem::PemObject;
 use time::{Date, OffsetDateTime};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use crate::diagnostic::At;
-use crate::live::Served;
+use crate::diagnostic::Spanned;
+use crate::live::PeerCertificate;
 use crate::spec::TlsSpec;
 
-use super::types::{Action, Change, Class, Side, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Report a certificate if it is valid for fewer days than this, so that it can be renewed in time.
-pub const SOON: i64 = 14;
+pub const EXPIRY_WARNING_DAYS: i64 = 14;
 
 /// Checks the date of a server's certificate, and compares it with a copy of its file if there is one.
 pub(super) fn compare(
-    spec: &At<TlsSpec>,
-    served: &Served,
+    spec: &Spanned<TlsSpec>,
+    served: &PeerCertificate,
     read_copy: impl Fn(&str) -> Option<Vec<u8>>,
     has_config: bool,
     now: OffsetDateTime,
 ) -> Option<Change> {
     let Some(until) = valid_until(&served.der) else {
         let reason = "could not parse its certificate";
-        return Some(Change::unreadable(Subject::Certificate, reason).at(Some(spec.span)));
+        return Some(Change::unreadable(Subject::Certificate, reason).with_span(Some(spec.span)));
     };
     let path = spec.value.cert_file.as_ref();
-    let text = |until: OffsetDateTime| Side::Text(format!("valid until {}", until.date()));
+    let text = |until: OffsetDateTime| ComparedValue::Text(format!("valid until {}", until.date()));
     // Redis and Valkey reload certificates when the path is set, even to the same value. Sentinels have no CONFIG
     // command.
     let reload = |path: &str| {
@@ -35,27 +35,27 @@ pub(super) fn compare(
     };
     let on_disk = path.and_then(|path| read_copy(&path.value)).and_then(|pem| first_certificate(&pem));
     if let (Some(path), Some(on_disk)) = (path, on_disk.filter(|on_disk| *on_disk != served.der)) {
-        let wanted = valid_until(&on_disk).map_or(Side::Unknown, text);
+        let wanted = valid_until(&on_disk).map_or(ComparedValue::Unknown, text);
         let note = format!(
             "it uses another certificate than the one in {}: it has not reloaded the file",
             path.value
         );
-        let difference = Change::new(Subject::Certificate, Class::Changed, wanted, text(until));
-        return Some(difference.action(reload(&path.value)).at(Some(path.span)).note(note));
+        let difference = Change::new(Subject::Certificate, ChangeClass::Changed, wanted, text(until));
+        return Some(difference.action(reload(&path.value)).with_span(Some(path.span)).note(note));
     }
     let days = days_between(now.date(), until.date());
-    if days >= SOON {
+    if days >= EXPIRY_WARNING_DAYS {
         return None;
     }
     let (class, note) = match days {
-        _ if until < now => (Class::Changed, "it has expired".to_owned()),
-        0 => (Class::Moved, "it expires today".to_owned()),
-        1 => (Class::Moved, "it expires tomorrow".to_owned()),
-        days => (Class::Moved, format!("it expires in {days} days")),
+        _ if until < now => (ChangeClass::Changed, "it has expired".to_owned()),
+        0 => (ChangeClass::Expected, "it expires today".to_owned()),
+        1 => (ChangeClass::Expected, "it expires tomorrow".to_owned()),
+        days => (ChangeClass::Expected, format!("it expires in {days} days")),
     };
-    let action = Action::ByHand("renew it, and make the server reload it".to_owned());
-    let difference = Change::new(Subject::Certificate, class, Side::Unknown, text(until));
-    Some(difference.action(action).at(path.map(|path| path.span)).note(note))
+    let action = Action::Manual("renew it, and make the server reload it".to_owned());
+    let difference = Change::new(Subject::Certificate, class, ComparedValue::Unknown, text(until));
+    Some(difference.action(action).with_span(path.map(|path| path.span)).note(note))
 }
 
 fn days_between(from: Date, to: Date) -> i64 {

@@ -3,15 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use crate::live::{Identity, MemcachedState, SentinelState, ServerState, Settings, State};
-use crate::model::{AnyNode, Deployment, Expected, Model, Node, Sentinel, SentinelSet, Setting, readable};
-use crate::servers::catalog::sentinel::{Scope, behaviour, directives};
+use crate::live::{Identity, LiveSettings, MemcachedState, NodeState, SentinelState, ServerState};
+use crate::model::{
+    AnyNode, Deployment, ExpectedValue, Model, Node, Sentinel, SentinelSet, Setting, readable_config,
+};
+use crate::servers::catalog::sentinel::{SentinelScope, behaviour, directives};
 use crate::servers::catalog::{Target, Version, directive};
 use crate::servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
 use super::group::roles;
 use super::memcached;
-use super::secrets::Secrets;
+use super::secrets::SecretCache;
 use super::sentinel::{LOGLEVEL, has_name, loglevel, value_or_default};
 use super::users::{DeclaredUsers, channels_open, wanted};
 
@@ -21,8 +23,8 @@ pub(super) fn expected(
     model: &Model,
     node: &AnyNode<'_>,
     compared_with: &AnyNode<'_>,
-    secrets: &Secrets<'_>,
-) -> State {
+    secrets: &SecretCache<'_>,
+) -> NodeState {
     let target = match compared_with {
         AnyNode::Server(deployment, _) => deployment.target,
         AnyNode::Sentinel(set, _) => set.target,
@@ -33,17 +35,17 @@ pub(super) fn expected(
     match node {
         AnyNode::Server(deployment, node) => {
             let channels = compared_with.setting("acl-pubsub-default");
-            State::Server(Box::new(server(deployment, node, target, identity, channels, secrets)))
+            NodeState::Server(Box::new(server(deployment, node, target, identity, channels, secrets)))
         }
         AnyNode::Sentinel(set, node) => {
-            State::Sentinel(Box::new(self::sentinel(model, set, node, identity, secrets)))
+            NodeState::Sentinel(Box::new(self::sentinel(model, set, node, identity, secrets)))
         }
         AnyNode::Memcached(deployment, node) => {
             // Defaults differ between versions.
             let rows = memcached::expected(node, deployment.target.versions.last).into_iter();
             let settings = Some(rows.map(|(name, row)| (name.to_owned(), row.printed)).collect());
             let stats = BTreeMap::new();
-            State::Memcached(Box::new(MemcachedState { stats, settings, served: None, identity }))
+            NodeState::Memcached(Box::new(MemcachedState { stats, settings, certificate: None, identity }))
         }
     }
 }
@@ -54,18 +56,20 @@ fn server(
     target: Target,
     identity: Identity,
     channels: Option<&Setting>,
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
 ) -> ServerState {
     let mut settings = Vec::new();
-    for row in readable(deployment, node, deployment.target.versions.last) {
+    for row in readable_config(deployment, node, deployment.target.versions.last) {
         // Another engine may not have the old one's version numbers.
         let directive = directive(target, row.directive.name).unwrap_or(row.directive);
         let printed = match &row.expected {
-            Expected::Value(value) | Expected::Local(_, Some(value)) => {
+            ExpectedValue::Value(value) | ExpectedValue::RuntimeDependent(_, Some(value)) => {
                 value.printed(directive, identity.version)
             }
-            Expected::Secret(reference) => secrets.get(reference).map(|secret| secret.0).unwrap_or_default(),
-            Expected::Local(_, None) => continue,
+            ExpectedValue::Secret(reference) => {
+                secrets.get(reference).map(|secret| secret.0).unwrap_or_default()
+            }
+            ExpectedValue::RuntimeDependent(_, None) => continue,
         };
         // Other versions may use another name.
         let names = row.directive.revisions.iter().map(|facts| facts.name);
@@ -83,8 +87,8 @@ fn server(
         settings: Ok(settings.into_iter().collect()),
         users: Ok(acl_list(&users, identity.version, channels.as_ref(), secrets)),
         cluster_nodes: None,
-        cluster_state: None,
-        served: None,
+        cluster_info: None,
+        certificate: None,
         identity,
     }
 }
@@ -94,7 +98,7 @@ fn acl_list(
     users: &DeclaredUsers<'_>,
     version: Version,
     channels: Option<&AclRule>,
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
 ) -> Sensitive<Vec<Vec<u8>>> {
     let accounts = wanted(users, version, secrets).into_iter();
     let lines = accounts.filter_map(|(name, account)| {
@@ -112,7 +116,7 @@ fn sentinel(
     set: &SentinelSet,
     sentinel: &Sentinel,
     identity: Identity,
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
 ) -> SentinelState {
     let version = identity.version;
     let known =
@@ -120,7 +124,7 @@ fn sentinel(
     let globals = set.globals(sentinel);
     let mut settings: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
     for (directive, facts) in
-        known().filter(|(directive, facts)| directive.scope == Scope::Global && facts.config_set)
+        known().filter(|(directive, facts)| directive.scope == SentinelScope::Global && facts.config_set)
     {
         let declared = globals.iter().find(|setting| has_name(directive, &setting.name)).copied();
         let secret = declared.and_then(Setting::secret).and_then(|reference| secrets.get(reference));
@@ -140,7 +144,7 @@ fn sentinel(
             ("quorum".to_owned(), watch.quorum.value.to_string()),
         ]);
         for (directive, facts) in
-            known().filter(|(directive, facts)| directive.scope == Scope::Primary && facts.shown)
+            known().filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
         {
             let declared = watch.settings.list().find(|setting| has_name(directive, &setting.name));
             fields
@@ -154,10 +158,10 @@ fn sentinel(
     SentinelState {
         info: BTreeMap::new(),
         watched: Ok(watched),
-        around: BTreeMap::new(),
-        settings: Ok(settings.into_iter().collect::<Settings>()),
+        peers: BTreeMap::new(),
+        settings: Ok(settings.into_iter().collect::<LiveSettings>()),
         users: Ok(if has_users { acl_list(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),
-        served: None,
+        certificate: None,
         identity,
     }
 }

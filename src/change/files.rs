@@ -3,21 +3,23 @@
 
 use std::collections::BTreeMap;
 
-use crate::check::conf::{ConfReader, judge_conf};
-use crate::live::{ServerState, State};
-use crate::model::{AnyNode, Deployment, Expected, Model, Node, Row, Surroundings, readable};
+use crate::check::conf::{ServerMode, validate_conf};
+use crate::live::{NodeState, ServerState};
+use crate::model::{
+    AnyNode, ConfigRow, Deployment, ExpectedValue, Model, Node, RuntimeFactor, readable_config,
+};
 use crate::render::{conf_file, sha256_hex, text_setting};
 use crate::servers::catalog::{Target, VersionRange};
 use crate::servers::text::conf::ConfDoc;
-use crate::servers::value::{Defaults, Value, observed};
+use crate::servers::value::{Defaults, Value, parse_config_get};
 use crate::spec::SecretRef;
 
 use super::NodeReport;
-use super::secrets::Secrets;
-use super::types::{Action, Change, Class, Side, Standing, Subject};
+use super::secrets::SecretCache;
+use super::types::{Action, Change, ChangeClass, ComparedValue, DriftSource, Subject};
 
 /// Reads copies of the hosts' files, by the name of the host in the spec and the path on it.
-pub type Copies<'a> = &'a dyn Fn(&str, &str) -> Option<Vec<u8>>;
+pub type HostFileReader<'a> = &'a dyn Fn(&str, &str) -> Option<Vec<u8>>;
 
 /// The start of the first line of a working file, followed by the SHA-256 of the rendered file.
 const CHECKSUM_PREFIX: &str = "# Working file, made by start.sh of the SHA-256 ";
@@ -26,13 +28,15 @@ const CHECKSUM_PREFIX: &str = "# Working file, made by start.sh of the SHA-256 "
 /// files.
 pub(super) fn add(
     model: &Model,
-    states: &[(AnyNode<'_>, State)],
+    states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
-    copies: Copies<'_>,
-    secrets: &Secrets<'_>,
+    copies: HostFileReader<'_>,
+    secrets: &SecretCache<'_>,
 ) {
     for ((node, state), report) in states.iter().zip(reports) {
-        let (AnyNode::Server(deployment, node), State::Server(reported)) = (node, state) else { continue };
+        let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state) else {
+            continue;
+        };
         let Ok(differences) = &mut report.outcome else { continue };
         let host = &model.host(node.host).name.value;
         let Some(paths) = ConfPaths::new(deployment, node) else { continue };
@@ -94,7 +98,7 @@ impl HostFiles {
         let target =
             Target { versions: VersionRange::exactly(reported.identity.version), ..deployment.target };
         let load = |bytes: &[u8]| {
-            ConfValues(judge_conf(&ConfDoc::parse(bytes), &target, ConfReader::Server).settings.values)
+            ConfValues(validate_conf(&ConfDoc::parse(bytes), &target, ServerMode::Server).settings.values)
         };
         let (rendered, working) = (read_copy(&paths.rendered), read_copy(&paths.working));
         let current = match (&rendered, &working) {
@@ -126,14 +130,14 @@ struct FileComparison<'s> {
     node: &'s Node,
     reported: &'s ServerState,
     files: HostFiles,
-    secrets: &'s Secrets<'s>,
+    secrets: &'s SecretCache<'s>,
 }
 
 impl FileComparison<'_> {
     fn compare(&self, differences: &mut Vec<Change>) {
         let Ok(printed) = &self.reported.settings else { return };
-        for row in readable(self.deployment, self.node, self.reported.identity.version) {
-            if matches!(row.expected, Expected::Local(Surroundings::Role, _)) {
+        for row in readable_config(self.deployment, self.node, self.reported.identity.version) {
+            if matches!(row.expected, ExpectedValue::RuntimeDependent(RuntimeFactor::Role, _)) {
                 continue;
             }
             let live = row.facts.names().find_map(|name| printed.get(name));
@@ -143,65 +147,68 @@ impl FileComparison<'_> {
                 .find(|change| change.subject == Subject::Setting(row.facts.name.to_owned()));
             let Some((source, in_file)) = self.drift_source(&row, live) else { continue };
             match known {
-                Some(difference) => difference.standing = Some(source),
+                Some(difference) => difference.source = Some(source),
                 None => differences.extend(at_restart(&row, source, in_file)),
             }
         }
         // CONFIG REWRITE would also save the settings that differ.
         let others_differ = differences.iter().any(|change| {
             matches!(change.subject, Subject::Setting(_))
-                && matches!(change.class, Class::Changed | Class::NotInSpec)
+                && matches!(change.class, ChangeClass::Changed | ChangeClass::NotInSpec)
         });
         let rewrite = Some(Action::command(["CONFIG", "REWRITE"]));
         for difference in differences.iter_mut().filter(|change| others_differ && change.action == rewrite) {
             let advice = "run CONFIG REWRITE once the server's other settings match the spec";
-            difference.action = Some(Action::ByHand(advice.to_owned()));
+            difference.action = Some(Action::Manual(advice.to_owned()));
         }
     }
 
     /// The first of rendered file, working file and server that differs from the spec, and the value in the file.
-    fn drift_source(&self, row: &Row<'_>, live: &[u8]) -> Option<(Standing, Side)> {
+    fn drift_source(&self, row: &ConfigRow<'_>, live: &[u8]) -> Option<(DriftSource, ComparedValue)> {
         if row.directive.secret {
             return self.secret_drift_source(row, live);
         }
-        let (Expected::Value(wanted) | Expected::Local(_, Some(wanted))) = &row.expected else { return None };
-        let shown = |value: &Value| Side::Text(value.to_string());
+        let (ExpectedValue::Value(wanted) | ExpectedValue::RuntimeDependent(_, Some(wanted))) = &row.expected
+        else {
+            return None;
+        };
+        let shown = |value: &Value| ComparedValue::Text(value.to_string());
         let wanted = self.canonical(row, wanted);
         let rendered = self.files.rendered.as_ref().map(|file| self.value_in(row, file));
         if let Some(rendered) = rendered.flatten().filter(|rendered| *rendered != wanted) {
-            return Some((Standing::NotRolledOut, shown(&rendered)));
+            return Some((DriftSource::NotRolledOut, shown(&rendered)));
         }
         let working = self.value_in(row, self.files.working.as_ref()?)?;
         if working != wanted {
             let source = match self.files.current {
-                Some(true) => Standing::Rewritten,
-                Some(false) => Standing::Pending,
-                None => Standing::PendingOrRewritten,
+                Some(true) => DriftSource::Rewritten,
+                Some(false) => DriftSource::Pending,
+                None => DriftSource::PendingOrRewritten,
             };
             return Some((source, shown(&working)));
         }
         let (engine, version) = (self.reported.identity.engine, self.reported.identity.version);
-        let live = observed(row.directive, engine, version, live)?;
-        (live != working).then(|| (Standing::RunningOnly, shown(&working)))
+        let live = parse_config_get(row.directive, engine, version, live)?;
+        (live != working).then(|| (DriftSource::RunningOnly, shown(&working)))
     }
 
     /// The same for a secret, which only the working file contains.
-    fn secret_drift_source(&self, row: &Row<'_>, live: &[u8]) -> Option<(Standing, Side)> {
+    fn secret_drift_source(&self, row: &ConfigRow<'_>, live: &[u8]) -> Option<(DriftSource, ComparedValue)> {
         let working = self.files.working.as_ref()?;
         let in_file = match working.0.get(row.facts.name) {
             Some(Value::Text(text)) => text.as_slice(),
             Some(_) => return None,
             None => &[],
         };
-        let side = if in_file.is_empty() { Side::Absent } else { Side::Secret };
+        let side = if in_file.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
         let wanted = match &row.expected {
-            Expected::Secret(reference) => self.secret(reference)?,
+            ExpectedValue::Secret(reference) => self.secret(reference)?,
             _ => Vec::new(),
         };
         if in_file != wanted {
-            return Some((Standing::PendingOrRewritten, side));
+            return Some((DriftSource::PendingOrRewritten, side));
         }
-        (in_file != live).then_some((Standing::RunningOnly, side))
+        (in_file != live).then_some((DriftSource::RunningOnly, side))
     }
 
     fn secret(&self, reference: &SecretRef) -> Option<Vec<u8>> {
@@ -209,50 +216,53 @@ impl FileComparison<'_> {
     }
 
     /// The value after a start with this file: the one in the file, or the default.
-    fn value_in(&self, row: &Row<'_>, file: &ConfValues) -> Option<Value> {
+    fn value_in(&self, row: &ConfigRow<'_>, file: &ConfValues) -> Option<Value> {
         if let Some(value) = file.0.get(row.facts.name) {
             return Some(self.canonical(row, value));
         }
         let identity = &self.reported.identity;
-        let defaults = Defaults::of(self.deployment.target, VersionRange::exactly(identity.version));
+        let defaults =
+            Defaults::for_versions(self.deployment.target, VersionRange::exactly(identity.version));
         Some(self.canonical(row, defaults.get(row.directive)?))
     }
 
     /// A value as a running server reports it: with defaults for classes that the file does not name, and with one
     /// database in a cluster.
-    fn canonical(&self, row: &Row<'_>, value: &Value) -> Value {
+    fn canonical(&self, row: &ConfigRow<'_>, value: &Value) -> Value {
         let identity = &self.reported.identity;
         let target = Target { versions: VersionRange::exactly(identity.version), ..self.deployment.target };
         let in_cluster = matches!(self.deployment.topology, crate::model::Topology::Cluster { .. });
         let value = crate::servers::value::runtime_value(row.directive.name, value, in_cluster, &target);
         let printed = value.printed(row.directive, identity.version);
-        observed(row.directive, identity.engine, identity.version, &printed).unwrap_or(value)
+        parse_config_get(row.directive, identity.engine, identity.version, &printed).unwrap_or(value)
     }
 }
 
 /// A difference that is only in the files: the running server matches the spec.
-fn at_restart(row: &Row<'_>, source: Standing, in_file: Side) -> Option<Change> {
+fn at_restart(row: &ConfigRow<'_>, source: DriftSource, in_file: ComparedValue) -> Option<Change> {
     let subject = Subject::Setting(row.facts.name.to_owned());
     let wanted = match &row.expected {
-        _ if row.directive.secret => Side::Secret,
-        Expected::Value(value) | Expected::Local(_, Some(value)) => Side::Text(value.to_string()),
-        Expected::Secret(_) => Side::Secret,
-        Expected::Local(_, None) => return None,
+        _ if row.directive.secret => ComparedValue::Secret,
+        ExpectedValue::Value(value) | ExpectedValue::RuntimeDependent(_, Some(value)) => {
+            ComparedValue::Text(value.to_string())
+        }
+        ExpectedValue::Secret(_) => ComparedValue::Secret,
+        ExpectedValue::RuntimeDependent(_, None) => return None,
     };
     let action = match source {
-        Standing::NotRolledOut => Action::ByHand("roll out the rendered files".to_owned()),
-        Standing::Pending => {
-            Action::ByHand("nothing to do: the next start creates a new working file".to_owned())
+        DriftSource::NotRolledOut => Action::Manual("roll out the rendered files".to_owned()),
+        DriftSource::Pending => {
+            Action::Manual("nothing to do: the next start creates a new working file".to_owned())
         }
-        Standing::Rewritten | Standing::RunningOnly | Standing::PendingOrRewritten => {
+        DriftSource::Rewritten | DriftSource::RunningOnly | DriftSource::PendingOrRewritten => {
             Action::command(["CONFIG", "REWRITE"])
         }
     };
     // The next start fixes this, so it is not drift.
-    let class = if source == Standing::Pending { Class::Moved } else { Class::AtRestart };
+    let class = if source == DriftSource::Pending { ChangeClass::Expected } else { ChangeClass::AtRestart };
     let span = row.setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));
-    let mut difference = Change::new(subject, class, wanted, in_file).action(action).at(span);
-    difference.standing = Some(source);
+    let mut difference = Change::new(subject, class, wanted, in_file).action(action).with_span(span);
+    difference.source = Some(source);
     Some(difference)
 }
 

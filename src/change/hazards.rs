@@ -60,7 +60,7 @@ pub(super) fn rises(live: &str, wanted: &str) -> bool {
 /// Whether the limit of open files allows this many clients, even if it was rendered for fewer. Servers do not report
 /// the limit.
 fn fits_min_file_limit(clients: &str) -> bool {
-    clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FILES <= Service::LEAST_FILES)
+    clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FILES <= Service::MIN_OPEN_FILES)
 }
 
 /// Whether as many writes survive a crash as before.

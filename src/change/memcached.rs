@@ -6,11 +6,11 @@ use crate::live::MemcachedState;
 use crate::model::{Memcached, Node};
 use crate::servers::catalog::Version;
 use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, StatFormat, option, options};
-use crate::servers::value::{option_of_row, printed_option};
+use crate::servers::value::{option_value_from_stat, printed_option};
 
 use super::hazards::rises;
 use super::server;
-use super::types::{Action, Change, Class, Command, Side, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
 /// Rows of `stats` with the same values as rows of `stats settings`, which is unsafe in old versions.
 const STATS_FALLBACK: [(&str, &str); 3] =
@@ -66,7 +66,7 @@ pub(super) struct ExpectedStat {
 /// All rows whose value is known, by name.
 pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, ExpectedStat> {
     let mut rows: BTreeMap<&'static str, ExpectedStat> = BTreeMap::new();
-    for (name, value) in node.own.given() {
+    for (name, value) in node.overrides.arguments() {
         let Some((option, facts)) = option(name).and_then(|option| Some((option, option.at(version)?)))
         else {
             continue;
@@ -84,10 +84,10 @@ pub(super) fn expected(node: &Node, version: Version) -> BTreeMap<&'static str, 
             ),
         }
     }
-    if node.own.get(NO_MODERN).is_some() {
+    if node.overrides.get(NO_MODERN).is_some() {
         return rows;
     }
-    let has_storage = node.own.get("ext_path").is_some();
+    let has_storage = node.overrides.get("ext_path").is_some();
     for option in options() {
         let Some(facts) = option.at(version).filter(|facts| facts.negates.is_none()) else { continue };
         let (Some(stat), false) = (facts.stat, has_storage && STORAGE_DEPENDENT.contains(&option.name))
@@ -119,7 +119,7 @@ impl MemcachedComparison<'_> {
     fn difference(&self, row: &ExpectedStat, rows: &BTreeMap<String, String>) -> Option<Change> {
         let subject = Subject::Setting(row.option.name.to_owned());
         let span = row.declared.as_ref().and_then(|_| {
-            let given = self.node.own.get(row.option.name)?;
+            let given = self.node.overrides.get(row.option.name)?;
             given.origin.span()
         });
         let wanted = match (&row.declared, row.facts.default) {
@@ -130,16 +130,17 @@ impl MemcachedComparison<'_> {
             // Some builds lack the row. If the spec does not set the option, this is no difference.
             row.declared.as_ref()?;
             let reason = "the server does not show it: its build may lack it";
-            return Some(Change::unreadable(subject, reason).at(span));
+            return Some(Change::unreadable(subject, reason).with_span(span));
         };
         let shown = match is_same(&row.printed, live) {
             true if Self::is_turned_off(row, rows) => "off".to_owned(),
             true => return None,
-            false => option_of_row(row.facts, live),
+            false => option_value_from_stat(row.facts, live),
         };
-        let class = if row.declared.is_some() { Class::Changed } else { Class::NotInSpec };
-        let difference = Change::new(subject, class, Side::Text(wanted.clone()), Side::Text(shown));
-        Some(difference.action(self.action(row, live, &wanted)).at(span))
+        let class = if row.declared.is_some() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
+        let difference =
+            Change::new(subject, class, ComparedValue::Text(wanted.clone()), ComparedValue::Text(shown));
+        Some(difference.action(self.action(row, live, &wanted)).with_span(span))
     }
 
     /// Whether `lru temp_ttl -1` turned the option off. This does not change the option's own row.
@@ -151,7 +152,7 @@ impl MemcachedComparison<'_> {
     /// Changes that only commands can make: a separate segment for short-lived items, the kind of LRU lists, and
     /// statistics by prefix (`process_lru_command`, `process_stats_detail`).
     fn runtime_only_changes(&self, rows: &BTreeMap<String, String>) -> Vec<Change> {
-        let has = |name: &str| self.node.own.get(name).is_some();
+        let has = |name: &str| self.node.overrides.get(name).is_some();
         let row = |name: &str| rows.get(name).map(String::as_str);
         let mut found = Vec::new();
         if !has(TEMPORARY_TTL) && row(TEMP_LRU) == Some("yes") {
@@ -165,8 +166,8 @@ impl MemcachedComparison<'_> {
             found.push(("detail_enabled", "no", "yes", "stats detail off"));
         }
         let difference = |(name, wanted, live, command): (&str, &str, &str, &str)| {
-            let side = |text: &str| Side::Text(text.to_owned());
-            Change::new(Subject::Setting(name.to_owned()), Class::NotInSpec, side(wanted), side(live))
+            let side = |text: &str| ComparedValue::Text(text.to_owned());
+            Change::new(Subject::Setting(name.to_owned()), ChangeClass::NotInSpec, side(wanted), side(live))
                 .action(Action::command([command]))
         };
         found.into_iter().map(difference).collect()
@@ -177,7 +178,7 @@ impl MemcachedComparison<'_> {
         let Some(command) = row.facts.runtime else { return Action::Restart };
         if command == "cache_memlimit" && !rises(live, &row.printed) {
             let risk = "if more memory is in use, items are evicted; compare `bytes` in `stats`".to_owned();
-            let commands = vec![Command::new([format!("{command} {wanted}").as_str()])];
+            let commands = vec![ServerCommand::new([format!("{command} {wanted}").as_str()])];
             return Action::AfterCheck { risk, user: None, commands };
         }
         let on = |wanted: &str| wanted == "on";
@@ -200,7 +201,7 @@ impl MemcachedComparison<'_> {
 
     /// The wanted value of an option.
     fn wanted(&self, name: &str) -> String {
-        let given = self.node.own.get(name).and_then(|option| option.text());
+        let given = self.node.overrides.get(name).and_then(|option| option.text());
         let default = || option(name).and_then(|option| option.at(self.reported.identity.version)?.default);
         given.or_else(default).unwrap_or_default().to_owned()
     }

@@ -22,19 +22,21 @@ mod types;
 mod users;
 mod versions;
 
-pub use baseline::{Accepted, Baseline};
-pub use diff::{Diff, NodeDiff, Rendered, Summary, UpgradeDiagnostics, diff};
-pub use files::Copies;
-pub use secrets::Secrets;
+pub use baseline::{AcceptedChange, Baseline};
+pub use diff::{Diff, DiffSide, DiffSummary, NodeDiff, UpgradeDiagnostics, diff};
+pub use files::HostFileReader;
+pub use secrets::SecretCache;
 pub use serving::refused_writes;
-pub use tally::Tally;
-pub use types::{Action, Change, Class, Command, PasswordWord, Side, Standing, Subject};
-pub use versions::warnings;
+pub use tally::DriftTotals;
+pub use types::{
+    Action, Change, ChangeClass, ComparedValue, DriftSource, PasswordArgument, ServerCommand, Subject,
+};
+pub use versions::version_warnings;
 
 use std::collections::BTreeMap;
 
 use crate::check::Checked;
-use crate::live::{self, Identity, State};
+use crate::live::{self, Identity, NodeState};
 use crate::model::{AnyNode, Model};
 use crate::render::SecretSource;
 
@@ -45,7 +47,7 @@ pub struct NodeReport<'m> {
     /// The differences, or why the node could not be checked.
     pub outcome: Result<Vec<Change>, live::Error>,
     /// Differences that a baseline accepts: [`Baseline::apply`] moves them here.
-    pub accepted: Vec<Accepted>,
+    pub accepted: Vec<AcceptedChange>,
 }
 
 impl NodeReport<'_> {
@@ -57,11 +59,11 @@ impl NodeReport<'_> {
 
 /// What the comparison needs besides the spec and the states.
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct DriftContext<'a> {
     /// The secrets that the spec refers to.
     pub secrets: &'a dyn SecretSource,
     /// Copies of the hosts' files, if there are any.
-    pub copies: Option<Copies<'a>>,
+    pub copies: Option<HostFileReader<'a>>,
     /// The current time, to check what expires.
     pub now: time::OffsetDateTime,
 }
@@ -69,13 +71,13 @@ pub struct Context<'a> {
 /// Compares the states of nodes with the model. The reports are in the order of `states`.
 pub fn compare<'m>(
     model: &'m Checked<Model>,
-    states: &[(AnyNode<'m>, State)],
-    context: &Context<'_>,
+    states: &[(AnyNode<'m>, NodeState)],
+    context: &DriftContext<'_>,
 ) -> Vec<NodeReport<'m>> {
-    let secrets = Secrets::new(context.secrets);
+    let secrets = SecretCache::new(context.secrets);
     let distinct = without_duplicates(states);
     let states = distinct.as_deref().unwrap_or(states);
-    let compare = |(node, state): &(AnyNode<'m>, State)| NodeReport {
+    let compare = |(node, state): &(AnyNode<'m>, NodeState)| NodeReport {
         node: *node,
         outcome: compare_node(model, node, state, &secrets),
         accepted: Vec::new(),
@@ -89,7 +91,9 @@ pub fn compare<'m>(
     }
     for report in &mut reports {
         if let Ok(differences) = &mut report.outcome {
-            differences.sort_by(|a, b| (!a.lets_in, &a.subject).cmp(&(!b.lets_in, &b.subject)));
+            differences.sort_by(|a, b| {
+                (!a.allows_anonymous_access, &a.subject).cmp(&(!b.allows_anonymous_access, &b.subject))
+            });
         }
     }
     reports
@@ -99,37 +103,37 @@ pub fn compare<'m>(
 fn compare_node(
     model: &Model,
     node: &AnyNode<'_>,
-    state: &State,
-    secrets: &Secrets<'_>,
+    state: &NodeState,
+    secrets: &SecretCache<'_>,
 ) -> Result<Vec<Change>, live::Error> {
     let unexpected = |identity: &Identity| Err(live::Error::UnknownServer(identity.to_string()));
     match (node, state) {
-        (_, State::Unknown(error)) => Err(error.clone()),
-        (AnyNode::Server(deployment, node), State::Server(reported)) if !reported.identity.sentinel => {
+        (_, NodeState::Unknown(error)) => Err(error.clone()),
+        (AnyNode::Server(deployment, node), NodeState::Server(reported)) if !reported.identity.sentinel => {
             Ok(server::compare(deployment, node, reported, secrets))
         }
-        (AnyNode::Sentinel(set, node), State::Sentinel(reported)) if reported.identity.sentinel => {
+        (AnyNode::Sentinel(set, node), NodeState::Sentinel(reported)) if reported.identity.sentinel => {
             Ok(sentinel::compare(model, set, node, reported, secrets))
         }
-        (AnyNode::Memcached(deployment, node), State::Memcached(reported)) => {
+        (AnyNode::Memcached(deployment, node), NodeState::Memcached(reported)) => {
             Ok(memcached::compare(deployment, node, reported))
         }
-        (_, State::Server(reported)) => unexpected(&reported.identity),
-        (_, State::Sentinel(reported)) => unexpected(&reported.identity),
-        (_, State::Memcached(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Server(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Sentinel(reported)) => unexpected(&reported.identity),
+        (_, NodeState::Memcached(reported)) => unexpected(&reported.identity),
     }
 }
 
 /// Replaces the states of nodes that turned out to be the same server with errors, because it is unclear which of them
 /// it is. Returns `None` if all are different.
-fn without_duplicates<'m>(states: &[(AnyNode<'m>, State)]) -> Option<Vec<(AnyNode<'m>, State)>> {
+fn without_duplicates<'m>(states: &[(AnyNode<'m>, NodeState)]) -> Option<Vec<(AnyNode<'m>, NodeState)>> {
     let mut by_run_id: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, (_, state)) in states.iter().enumerate() {
         if let Some(run_id) = state.fields().and_then(|fields| fields.get("run_id")) {
             by_run_id.entry(run_id).or_default().push(index);
         }
     }
-    let mut distinct: Option<Vec<(AnyNode<'m>, State)>> = None;
+    let mut distinct: Option<Vec<(AnyNode<'m>, NodeState)>> = None;
     for indexes in by_run_id.into_values().filter(|indexes| indexes.len() > 1) {
         let all = distinct.get_or_insert_with(|| states.to_vec());
         for index in &indexes {
@@ -137,7 +141,7 @@ fn without_duplicates<'m>(states: &[(AnyNode<'m>, State)]) -> Option<Vec<(AnyNod
             let others: Vec<String> = others.collect();
             let reason =
                 format!("it is the same server as {}: check the addresses and `--via`", others.join(", "));
-            all[*index].1 = State::Unknown(live::Error::UnknownServer(reason));
+            all[*index].1 = NodeState::Unknown(live::Error::UnknownServer(reason));
         }
     }
     distinct
@@ -146,12 +150,12 @@ fn without_duplicates<'m>(states: &[(AnyNode<'m>, State)]) -> Option<Vec<(AnyNod
 /// Adds differences of the servers' certificates.
 fn certificates(
     model: &Model,
-    states: &[(AnyNode<'_>, State)],
+    states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
-    context: &Context<'_>,
+    context: &DriftContext<'_>,
 ) {
     for ((node, state), report) in states.iter().zip(reports) {
-        let (Some(served), Some(spec)) = (state.served(), node.tls()) else { continue };
+        let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
         let Ok(differences) = &mut report.outcome else { continue };
         let host = &model.host(node.host()).name.value;
         let has_config = matches!(node, AnyNode::Server(..));

@@ -72,7 +72,7 @@ fn may_contain_secrets(old: &ExistingFile, new: &Artifact, model: &Model) -> boo
     old.has_secrets
         || is_private(old.mode)
         || new.secrets.iter().any(|slot| slot.filled)
-        || model.own.artifacts.iter().any(|custom| path_ends_with(new, &custom.path.value))
+        || model.templates.artifacts.iter().any(|custom| path_ends_with(new, &custom.path.value))
 }
 
 fn path_ends_with(file: &Artifact, suffix: &str) -> bool {

@@ -1,15 +1,15 @@
 //! The order in which the changes of one server can be made, and how they affect each other.
 
 use super::hazards::{ENABLE_AOF_FIRST, rises};
-use super::types::{Action, Change, Class, Side, Subject};
-use crate::live::State;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
+use crate::live::NodeState;
 use crate::model::AnyNode;
 
 /// Puts the changes of a server into an order in which each can be made. `state` is the server as it runs now.
-pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &State) {
+pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeState) {
     let restarts = changes.iter().any(Change::needs_restart);
     let new_limit = changes.iter().any(|change| {
-        matches!((&change.subject, &change.wanted), (Subject::File(_), Side::Text(lines)) if lines.contains("LimitNOFILE"))
+        matches!((&change.subject, &change.wanted), (Subject::File(_), ComparedValue::Text(lines)) if lines.contains("LimitNOFILE"))
     });
     for change in &mut *changes {
         let Subject::Setting(name) = &change.subject else { continue };
@@ -18,23 +18,27 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &State
             // A server refuses more clients than its limit of open files allows. The unit raises that limit.
             "maxclients" if new_limit && rises(&live, &wanted) => change.action = Some(Action::Restart),
             "appendonly" if restarts && wanted == "yes" => change.note = Some(ENABLE_AOF_FIRST.to_owned()),
-            "rename-command" => change.action = Some(Action::restart_after(RENAME_COMMAND_RISK)),
+            "rename-command" => change.action = Some(Action::restart_after_check(RENAME_COMMAND_RISK)),
             _ => {}
         }
     }
     if let Some(risk) = restart_data_loss(node, state).filter(|_| restarts) {
-        let side = |text: &str| Side::Text(text.to_owned());
-        let change =
-            Change::new(Subject::Data, Class::Changed, side("lost at the restart"), side("in memory only"));
-        changes.push(change.action(Action::restart_after(risk)));
+        let side = |text: &str| ComparedValue::Text(text.to_owned());
+        let change = Change::new(
+            Subject::Data,
+            ChangeClass::Changed,
+            side("lost at the restart"),
+            side("in memory only"),
+        );
+        changes.push(change.action(Action::restart_after_check(risk)));
     }
     changes.sort_by_key(|change| {
         let is_last =
             matches!(&change.subject, Subject::Setting(name) if APPLY_LAST.contains(&name.as_str()));
         // Create users before the settings that log in as them, and delete users last.
         let user_rank = match (&change.subject, &change.live, &change.wanted) {
-            (Subject::User(_), Side::Absent, _) | (Subject::Password(_), ..) => 0,
-            (Subject::User(_), _, Side::Absent) => 2,
+            (Subject::User(_), ComparedValue::Absent, _) | (Subject::Password(_), ..) => 0,
+            (Subject::User(_), _, ComparedValue::Absent) => 2,
             _ => 1,
         };
         (change.subject == Subject::Files, change.needs_restart(), user_rank, is_last, change.subject.clone())
@@ -42,9 +46,9 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &State
 }
 
 /// Why a restart loses data, if it does.
-fn restart_data_loss(node: &AnyNode<'_>, state: &State) -> Option<&'static str> {
+fn restart_data_loss(node: &AnyNode<'_>, state: &NodeState) -> Option<&'static str> {
     match state {
-        State::Server(server) => {
+        NodeState::Server(server) => {
             let settings = server.settings.as_ref().ok()?;
             let saves = settings.get("appendonly") == Some(b"yes")
                 || settings.get("save").is_none_or(|save| !save.is_empty());
@@ -56,8 +60,8 @@ fn restart_data_loss(node: &AnyNode<'_>, state: &State) -> Option<&'static str> 
                 "this server saves nothing, so it comes back empty"
             })
         }
-        State::Memcached(_) => Some("memcached comes back empty; restart one server at a time"),
-        State::Sentinel(_) | State::Unknown(_) => None,
+        NodeState::Memcached(_) => Some("memcached comes back empty; restart one server at a time"),
+        NodeState::Sentinel(_) | NodeState::Unknown(_) => None,
     }
 }
 

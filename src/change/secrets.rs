@@ -6,14 +6,14 @@ use std::sync::{Mutex, PoisonError};
 use crate::render::{Secret, SecretSource};
 use crate::spec::SecretRef;
 
-pub struct Secrets<'s> {
+pub struct SecretCache<'s> {
     source: &'s dyn SecretSource,
     cache: Mutex<BTreeMap<SecretRef, Option<Secret>>>,
 }
 
-impl<'s> Secrets<'s> {
+impl<'s> SecretCache<'s> {
     pub fn new(source: &'s dyn SecretSource) -> Self {
-        Secrets { source, cache: Mutex::new(BTreeMap::new()) }
+        SecretCache { source, cache: Mutex::new(BTreeMap::new()) }
     }
 
     /// The value of a reference, or `None` if the variable or file is missing or empty.

@@ -1,14 +1,16 @@
 //! Compares a sentinel with the model: its version, its own settings, its users, and what it should not watch.
 
 use crate::diagnostic::Span;
-use crate::live::{Identity, SentinelState, Settings};
-use crate::model::{Assigned, Model, Sentinel, SentinelSet, Setting};
-use crate::servers::catalog::sentinel::{Scope, SentinelDirective, SentinelFacts, behaviour, directives};
+use crate::live::{Identity, LiveSettings, SentinelState};
+use crate::model::{Model, Sentinel, SentinelSet, Setting, SettingValue};
+use crate::servers::catalog::sentinel::{
+    SentinelDirective, SentinelFacts, SentinelScope, behaviour, directives,
+};
 use crate::servers::catalog::{Version, directive};
 
-use super::secrets::{Secrets, missing};
+use super::secrets::{SecretCache, missing};
 use super::server;
-use super::types::{Action, Change, Class, Command, Side, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use super::users::{self, quote_arg};
 
 /// The only server directive that `SENTINEL CONFIG GET` reports.
@@ -20,7 +22,7 @@ pub(super) fn compare(
     set: &SentinelSet,
     sentinel: &Sentinel,
     reported: &SentinelState,
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
     let identity = &reported.identity;
     let mut differences = Vec::new();
@@ -55,14 +57,14 @@ fn unknown_primaries(
             continue;
         }
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
-        let live = Side::Text(format!("{} {}", field("ip"), field("port")));
+        let live = ComparedValue::Text(format!("{} {}", field("ip"), field("port")));
         differences.push(
-            Change::new(Subject::Watch(name.clone()), Class::NotInSpec, Side::Absent, live)
-                .action(Action::ByHand(format!(
+            Change::new(Subject::Watch(name.clone()), ChangeClass::NotInSpec, ComparedValue::Absent, live)
+                .action(Action::Manual(format!(
                     "declare it, or run `SENTINEL REMOVE {}` if no client uses it",
                     quote_arg(name)
                 )))
-                .at(Some(set.name.span)),
+                .with_span(Some(set.name.span)),
         );
     }
 }
@@ -71,7 +73,7 @@ struct SentinelComparison<'s> {
     set: &'s SentinelSet,
     sentinel: &'s Sentinel,
     identity: &'s Identity,
-    secrets: &'s Secrets<'s>,
+    secrets: &'s SecretCache<'s>,
 }
 
 impl SentinelComparison<'_> {
@@ -92,7 +94,7 @@ impl SentinelComparison<'_> {
         let declared = self.set.globals(self.sentinel);
         for directive in directives(self.identity.engine) {
             let Some(facts) = directive.at(self.identity.version) else { continue };
-            if directive.scope != Scope::Global || !facts.config_set {
+            if directive.scope != SentinelScope::Global || !facts.config_set {
                 continue;
             }
             let setting = declared.iter().find(|setting| has_name(directive, &setting.name)).copied();
@@ -107,20 +109,20 @@ impl SentinelComparison<'_> {
         directive: &SentinelDirective,
         facts: &SentinelFacts,
         setting: Option<&Setting>,
-        printed: &Settings,
+        printed: &LiveSettings,
     ) -> Option<Change> {
         let live = printed.get(facts.name)?;
         let span = setting.and_then(|setting| setting.origin.span());
         if let Some(reference) = setting.and_then(Setting::secret) {
             let Some(wanted) = self.secrets.get(reference) else {
                 let subject = Subject::Setting(facts.name.to_owned());
-                return Some(Change::unreadable(subject, missing(reference)).at(span));
+                return Some(Change::unreadable(subject, missing(reference)).with_span(span));
             };
-            let side = if live.is_empty() { Side::Absent } else { Side::Secret };
+            let side = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
             return (wanted.0 != live).then(|| {
-                let set = Command::new(["SENTINEL", "CONFIG", "SET", facts.name]);
+                let set = ServerCommand::new(["SENTINEL", "CONFIG", "SET", facts.name]);
                 let action = Action::Commands(vec![set.password("", reference)]);
-                changed(facts.name, span, Side::Secret, side, "").action(action)
+                changed(facts.name, span, ComparedValue::Secret, side, "").action(action)
             });
         }
         let wanted = value_or_default(setting, facts);
@@ -128,28 +130,28 @@ impl SentinelComparison<'_> {
             return None;
         }
         let live = match (directive.secret, live.is_empty()) {
-            (true, false) => Side::Secret,
-            _ => Side::Text(String::from_utf8_lossy(live).into_owned()),
+            (true, false) => ComparedValue::Secret,
+            _ => ComparedValue::Text(String::from_utf8_lossy(live).into_owned()),
         };
-        let difference = changed(facts.name, span, Side::Text(wanted.to_owned()), live, wanted);
+        let difference = changed(facts.name, span, ComparedValue::Text(wanted.to_owned()), live, wanted);
         Some(if directive.secret {
             let risk =
                 "sentinels that require a password then refuse this one; check their ACL LIST".to_owned();
-            let commands = vec![Command::new(["SENTINEL", "CONFIG", "SET", facts.name, wanted])];
+            let commands = vec![ServerCommand::new(["SENTINEL", "CONFIG", "SET", facts.name, wanted])];
             difference.action(Action::AfterCheck { risk, user: None, commands })
         } else {
             difference
         })
     }
 
-    fn loglevel(&self, printed: &Settings) -> Option<Change> {
+    fn loglevel(&self, printed: &LiveSettings) -> Option<Change> {
         let live = printed.get(LOGLEVEL)?;
         let setting = self.set.setting(self.sentinel, LOGLEVEL);
         let wanted = loglevel(self.set, self.sentinel, self.identity.version)?;
         let span = setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));
-        let live_side = Side::Text(String::from_utf8_lossy(live).into_owned());
+        let live_side = ComparedValue::Text(String::from_utf8_lossy(live).into_owned());
         let differs = wanted.as_bytes() != live;
-        differs.then(|| changed(LOGLEVEL, span, Side::Text(wanted.clone()), live_side, &wanted))
+        differs.then(|| changed(LOGLEVEL, span, ComparedValue::Text(wanted.clone()), live_side, &wanted))
     }
 
     /// Compares its users, if the version has any. Users in `user` lines or an `aclfile` are not compared.
@@ -183,7 +185,7 @@ pub(super) fn has_name(directive: &SentinelDirective, name: &str) -> bool {
 /// The declared log level, or the default.
 pub(super) fn loglevel(set: &SentinelSet, sentinel: &Sentinel, version: Version) -> Option<String> {
     match set.setting(sentinel, LOGLEVEL).map(|setting| &setting.value) {
-        Some(Assigned::Value(value)) => Some(value.to_string()),
+        Some(SettingValue::Value(value)) => Some(value.to_string()),
         _ => Some(directive(set.target, LOGLEVEL)?.at(version)?.default?.to_owned()),
     }
 }
@@ -194,9 +196,15 @@ pub(super) fn value_or_default<'v>(declared: Option<&'v Setting>, facts: &Sentin
 }
 
 /// A setting that differs. `span` is where it is declared, or `None` for a default.
-fn changed(name: &str, span: Option<Span>, wanted: Side, live: Side, argument: &str) -> Change {
-    let class = if span.is_some() { Class::Changed } else { Class::NotInSpec };
+fn changed(
+    name: &str,
+    span: Option<Span>,
+    wanted: ComparedValue,
+    live: ComparedValue,
+    argument: &str,
+) -> Change {
+    let class = if span.is_some() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
     Change::new(Subject::Setting(name.to_owned()), class, wanted, live)
         .action(Action::command(["SENTINEL", "CONFIG", "SET", name, argument]))
-        .at(span)
+        .with_span(span)
 }

@@ -5,8 +5,8 @@ use crate::live::{Identity, ServerState};
 use crate::model::{Deployment, Node};
 use crate::servers::catalog::Target;
 
-use super::secrets::Secrets;
-use super::types::{Action, Change, Class, Side, Subject};
+use super::secrets::SecretCache;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use super::{serving, settings, users};
 
 /// The password of the default user.
@@ -17,7 +17,7 @@ pub(super) fn compare(
     deployment: &Deployment,
     node: &Node,
     server: &ServerState,
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
     let identity = &server.identity;
     let mut changes = Vec::new();
@@ -59,8 +59,13 @@ pub(super) fn version(identity: &Identity, target: &Target, span: Span) -> Optio
     if declared {
         return None;
     }
-    let wanted = Side::Text(format!("{} {}", target.engine, target.versions));
-    let action = Action::ByHand("install the declared version, or declare this one".to_owned());
-    let difference = Change::new(Subject::Version, Class::Changed, wanted, Side::Text(identity.to_string()));
-    Some(difference.action(action).at(Some(span)))
+    let wanted = ComparedValue::Text(format!("{} {}", target.engine, target.versions));
+    let action = Action::Manual("install the declared version, or declare this one".to_owned());
+    let difference = Change::new(
+        Subject::Version,
+        ChangeClass::Changed,
+        wanted,
+        ComparedValue::Text(identity.to_string()),
+    );
+    Some(difference.action(action).with_span(Some(span)))
 }

@@ -1,9 +1,9 @@
 //! Reports servers that are still loading or refuse writes. They need attention even if all settings match the spec.
 
-use crate::live::{Fields, ServerState};
+use crate::live::{InfoFields, ServerState};
 use crate::servers::errors::see_page;
 
-use super::types::{Action, Change, Class, Side, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Why a server does not serve its clients.
 pub(super) fn compare(reported: &ServerState) -> Vec<Change> {
@@ -64,17 +64,18 @@ pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, Stri
 /// A server that refuses writes with an error.
 fn write_error_change(error: &str, reason: String, fix: &str) -> Change {
     let fix = format!("{fix}{}", see_page(error));
-    let [wanted, live] = ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(Side::Text);
-    Change::new(Subject::State, Class::Changed, wanted, live).note(reason).action(Action::ByHand(fix))
+    let [wanted, live] =
+        ["accepts writes".to_owned(), format!("refuses writes ({error})")].map(ComparedValue::Text);
+    Change::new(Subject::State, ChangeClass::Changed, wanted, live).note(reason).action(Action::Manual(fix))
 }
 
 /// Whether the memory is full, calculated as the server does before a write (`getMaxmemoryState` in evict.c).
-fn is_full(info: &Fields) -> bool {
+fn is_full(info: &InfoFields) -> bool {
     let limit = number(info, "maxmemory").filter(|limit| *limit > 0);
     let used = number(info, "used_memory").zip(number(info, "mem_not_counted_for_evict"));
     limit.zip(used).is_some_and(|(limit, (used, not_counted))| used.saturating_sub(not_counted) > limit)
 }
 
-fn number(info: &Fields, name: &str) -> Option<u64> {
+fn number(info: &InfoFields, name: &str) -> Option<u64> {
     info.get(name)?.parse().ok()
 }

@@ -1,15 +1,17 @@
 //! Compares the settings in `CONFIG GET` with the model, by canonical values.
 
 use crate::diagnostic::Span;
-use crate::live::{Identity, Settings};
-use crate::model::{Assigned, Deployment, Expected, Node, Row, Service, Surroundings, readable};
-use crate::servers::catalog::{Facts, Version};
-use crate::servers::value::{Value, observed};
+use crate::live::{Identity, LiveSettings};
+use crate::model::{
+    ConfigRow, Deployment, ExpectedValue, Node, RuntimeFactor, Service, SettingValue, readable_config,
+};
+use crate::servers::catalog::{DirectiveFacts, Version};
+use crate::servers::value::{Value, parse_config_get};
 use crate::spec::SecretRef;
 
 use super::hazards::hazard;
-use super::secrets::{Secrets, missing};
-use super::types::{Action, Change, Class, Command, Side, Subject};
+use super::secrets::{SecretCache, missing};
+use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
 /// The lowest default limit of open files, that of macOS.
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
@@ -21,13 +23,13 @@ pub(super) struct SettingsComparison<'s> {
     pub(super) deployment: &'s Deployment,
     pub(super) node: &'s Node,
     pub(super) identity: &'s Identity,
-    pub(super) secrets: &'s Secrets<'s>,
+    pub(super) secrets: &'s SecretCache<'s>,
 }
 
 impl SettingsComparison<'_> {
     /// Adds a change for each setting that differs. Settings that the catalogue does not know (of modules or patched
     /// builds) are not compared.
-    pub(super) fn compare(&self, printed: &Settings, changes: &mut Vec<Change>) {
+    pub(super) fn compare(&self, printed: &LiveSettings, changes: &mut Vec<Change>) {
         // The spec has settings for another engine.
         if self.identity.engine != self.deployment.target.engine {
             let reason =
@@ -35,9 +37,9 @@ impl SettingsComparison<'_> {
             changes.push(Change::unreadable(Subject::Setting("*".to_owned()), reason));
             return;
         }
-        for row in readable(self.deployment, self.node, self.identity.version) {
+        for row in readable_config(self.deployment, self.node, self.identity.version) {
             // `roles` compares these.
-            if matches!(row.expected, Expected::Local(Surroundings::Role, _)) {
+            if matches!(row.expected, ExpectedValue::RuntimeDependent(RuntimeFactor::Role, _)) {
                 continue;
             }
             changes.extend(match live_value(row.facts, printed) {
@@ -47,8 +49,8 @@ impl SettingsComparison<'_> {
         }
     }
 
-    fn difference(&self, row: &Row<'_>, live: &[u8]) -> Option<Change> {
-        let display = |value: &Value| Side::Text(self.display(row, value));
+    fn difference(&self, row: &ConfigRow<'_>, live: &[u8]) -> Option<Change> {
+        let display = |value: &Value| ComparedValue::Text(self.display(row, value));
         let compare_value = |value: &Value| {
             let differs = !self.equals(row, value, live);
             differs.then(|| {
@@ -58,20 +60,20 @@ impl SettingsComparison<'_> {
         };
         match &row.expected {
             // Without a reference, a secret can only be unset.
-            Expected::Value(value) if row.directive.secret => {
+            ExpectedValue::Value(value) if row.directive.secret => {
                 let differs = !self.equals(row, value, live);
-                let side = if live.is_empty() { Side::Absent } else { Side::Secret };
+                let side = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
                 differs.then(|| {
                     // CONFIG SET would remove all passwords of the default user, and let everyone in.
                     let users = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
                     let action =
                         if users { Action::Restart } else { action(row, live, value, self.identity.version) };
-                    setting_change(row, Side::Absent, side, action)
+                    setting_change(row, ComparedValue::Absent, side, action)
                 })
             }
-            Expected::Value(value) => compare_value(value),
-            Expected::Secret(reference) => self.secret(row, reference, live),
-            Expected::Local(Surroundings::Folder, Some(value)) => {
+            ExpectedValue::Value(value) => compare_value(value),
+            ExpectedValue::Secret(reference) => self.secret(row, reference, live),
+            ExpectedValue::RuntimeDependent(RuntimeFactor::ResolvedDir, Some(value)) => {
                 compare_value(value).map(|difference| match row.setting {
                     Some(_) => difference.note(
                         "servers report the folder with symbolic links resolved: if this is a link to it, declare the folder itself",
@@ -79,35 +81,35 @@ impl SettingsComparison<'_> {
                     None => difference,
                 })
             }
-            Expected::Local(Surroundings::OpenFiles, Some(value)) => {
+            ExpectedValue::RuntimeDependent(RuntimeFactor::OpenFiles, Some(value)) => {
                 compare_value(value).map(|difference| lowered_maxclients(value, live, difference))
             }
             // Names that the server chooses itself, and values that depend on the machine.
-            Expected::Local(..) => None,
+            ExpectedValue::RuntimeDependent(..) => None,
         }
     }
 
-    fn equals(&self, row: &Row<'_>, value: &Value, live: &[u8]) -> bool {
+    fn equals(&self, row: &ConfigRow<'_>, value: &Value, live: &[u8]) -> bool {
         let (engine, version) = (self.identity.engine, self.identity.version);
         let printed = value.printed(row.directive, version);
         if printed == live {
             return true;
         }
-        let read = |bytes: &[u8]| observed(row.directive, engine, version, bytes);
+        let read = |bytes: &[u8]| parse_config_get(row.directive, engine, version, bytes);
         matches!((read(&printed), read(live)), (Some(wanted), Some(live)) if wanted == live)
     }
 
     /// The live value, as people write it.
-    fn live_side(&self, row: &Row<'_>, live: &[u8]) -> Side {
-        let value = observed(row.directive, self.identity.engine, self.identity.version, live);
-        Side::Text(match value {
+    fn live_side(&self, row: &ConfigRow<'_>, live: &[u8]) -> ComparedValue {
+        let value = parse_config_get(row.directive, self.identity.engine, self.identity.version, live);
+        ComparedValue::Text(match value {
             Some(value) => self.display(row, &value),
             None => String::from_utf8_lossy(live).into_owned(),
         })
     }
 
     /// A value as people write it. Classes of events are shown as servers print them, with `A` for most of them.
-    fn display(&self, row: &Row<'_>, value: &Value) -> String {
+    fn display(&self, row: &ConfigRow<'_>, value: &Value) -> String {
         match value {
             Value::Events(_) => {
                 let printed = value.printed(row.directive, self.identity.version);
@@ -117,60 +119,62 @@ impl SettingsComparison<'_> {
         }
     }
 
-    fn secret(&self, row: &Row<'_>, reference: &SecretRef, live: &[u8]) -> Option<Change> {
+    fn secret(&self, row: &ConfigRow<'_>, reference: &SecretRef, live: &[u8]) -> Option<Change> {
         let is_set = !live.is_empty();
         match self.secrets.get(reference) {
             Some(wanted) if wanted.0 == live => None,
             // If no password is set, the server differs whatever the secret is.
             None if is_set => {
                 let subject = Subject::Setting(row.facts.name.to_owned());
-                Some(Change::unreadable(subject, missing(reference)).at(span(row)))
+                Some(Change::unreadable(subject, missing(reference)).with_span(span(row)))
             }
             _ => {
-                let set = Command::new(["CONFIG", "SET", row.facts.name]).password("", reference);
+                let set = ServerCommand::new(["CONFIG", "SET", row.facts.name]).password("", reference);
                 // With declared users, the ACL file decides who gets in.
                 if row.directive.name == "requirepass" && !is_set && self.deployment.users.is_empty() {
                     return Some(missing_requirepass(row, set));
                 }
                 let action = guarded_action(row, "", "a password", set);
-                let side = if is_set { Side::Secret } else { Side::Absent };
-                Some(setting_change(row, Side::Secret, side, action))
+                let side = if is_set { ComparedValue::Secret } else { ComparedValue::Absent };
+                Some(setting_change(row, ComparedValue::Secret, side, action))
             }
         }
     }
 }
 
 /// A server without the password that it should have; the command sets it.
-fn missing_requirepass(row: &Row<'_>, set: Command) -> Change {
+fn missing_requirepass(row: &ConfigRow<'_>, set: ServerCommand) -> Change {
     let action = Action::AfterCheck {
         risk: "clients that send no password can then no longer connect. See who is connected".to_owned(),
         user: Some("default".to_owned()),
-        commands: vec![Command { without_login: true, ..set }],
+        commands: vec![ServerCommand { without_login: true, ..set }],
     };
-    let difference = setting_change(row, Side::Secret, Side::Absent, action).note(ANONYMOUS_ACCESS);
-    Change { lets_in: true, ..difference }
+    let difference =
+        setting_change(row, ComparedValue::Secret, ComparedValue::Absent, action).note(ANONYMOUS_ACCESS);
+    Change { allows_anonymous_access: true, ..difference }
 }
 
-fn setting_change(row: &Row<'_>, wanted: Side, live: Side, action: Action) -> Change {
-    let class = if row.setting.is_some() { Class::Changed } else { Class::NotInSpec };
+fn setting_change(row: &ConfigRow<'_>, wanted: ComparedValue, live: ComparedValue, action: Action) -> Change {
+    let class = if row.setting.is_some() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
     let subject = Subject::Setting(row.facts.name.to_owned());
-    Change::new(subject, class, wanted, live).action(action).at(span(row))
+    Change::new(subject, class, wanted, live).action(action).with_span(span(row))
 }
 
 /// The live value of a directive, under any of its names.
-fn live_value<'p>(facts: &Facts, printed: &'p Settings) -> Option<&'p [u8]> {
+fn live_value<'p>(facts: &DirectiveFacts, printed: &'p LiveSettings) -> Option<&'p [u8]> {
     facts.names().find_map(|name| printed.get(name))
 }
 
 /// A setting that the server does not show, although its version has it.
-fn unreported(row: &Row<'_>) -> Option<Change> {
+fn unreported(row: &ConfigRow<'_>) -> Option<Change> {
     let setting = row.setting?;
     let subject = Subject::Setting(row.facts.name.to_owned());
     let wanted = match &setting.value {
-        Assigned::Value(value) if !setting.is_secret() => Side::Text(value.to_string()),
-        _ => Side::Secret,
+        SettingValue::Value(value) if !setting.is_secret() => ComparedValue::Text(value.to_string()),
+        _ => ComparedValue::Secret,
     };
-    let mut difference = Change::new(subject, Class::Unreadable, wanted, Side::Absent).at(span(row));
+    let mut difference =
+        Change::new(subject, ChangeClass::Unreadable, wanted, ComparedValue::Absent).with_span(span(row));
     difference.note = Some("the server does not show it: its build may lack it".to_owned());
     Some(difference)
 }
@@ -187,19 +191,20 @@ fn lowered_maxclients(wanted: &Value, live: &[u8], difference: Change) -> Change
         let note = format!(
             "the server lowered it at its start because it may open only {limit} files; raise this limit and restart the server"
         );
-        return Change { class: Class::Moved, action: Some(Action::Restart), ..difference }.note(note);
+        return Change { class: ChangeClass::Expected, action: Some(Action::Restart), ..difference }
+            .note(note);
     }
     difference
 }
 
 /// How to set the wanted value.
-fn action(row: &Row<'_>, live: &[u8], wanted: &Value, version: Version) -> Action {
+fn action(row: &ConfigRow<'_>, live: &[u8], wanted: &Value, version: Version) -> Action {
     let Ok(printed) = String::from_utf8(wanted.printed(row.directive, version)) else {
         return Action::Restart;
     };
     // CONFIG SET accepts sizes as people write them.
     let argument = if matches!(wanted, Value::Bytes(_)) { wanted.to_string() } else { printed.clone() };
-    let command = Command::new(["CONFIG", "SET", row.facts.name, &argument]);
+    let command = ServerCommand::new(["CONFIG", "SET", row.facts.name, &argument]);
     guarded_action(row, &String::from_utf8_lossy(live), &printed, command)
 }
 
@@ -207,7 +212,7 @@ fn action(row: &Row<'_>, live: &[u8], wanted: &Value, version: Version) -> Actio
 const DISABLE_ONLY: [&str; 1] = ["key-memory-histograms"];
 
 /// A command if the setting can be changed at runtime, and a check first if the change is not safe.
-fn guarded_action(row: &Row<'_>, live: &str, wanted: &str, command: Command) -> Action {
+fn guarded_action(row: &ConfigRow<'_>, live: &str, wanted: &str, command: ServerCommand) -> Action {
     let is_refused = DISABLE_ONLY.contains(&row.facts.name) && wanted == "yes";
     let at_runtime = row.facts.runtime && !row.facts.protected && !is_refused;
     let commands = if at_runtime { vec![command] } else { Vec::new() };
@@ -219,7 +224,7 @@ fn guarded_action(row: &Row<'_>, live: &str, wanted: &str, command: Command) -> 
 }
 
 /// Where the spec sets the value.
-fn span(row: &Row<'_>) -> Option<Span> {
+fn span(row: &ConfigRow<'_>) -> Option<Span> {
     let setting = row.setting?;
     setting.value_span.or_else(|| setting.origin.span())
 }

@@ -99,7 +99,7 @@ impl fmt::Display for Subject {
 /// The kind of a difference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
-pub enum Class {
+pub enum ChangeClass {
     /// The spec has another value.
     Changed,
     /// The spec does not set it, and it is not the server's default.
@@ -108,14 +108,19 @@ pub enum Class {
     AtRestart,
     /// An expected change, such as a failover or a limit of the machine. It counts as drift only if asked for.
     #[strum(serialize = "moved")]
-    Moved,
+    Expected,
     /// It could not be read or compared.
     Unreadable,
 }
 
-impl Class {
-    pub const ALL: [Class; 5] =
-        [Class::Changed, Class::NotInSpec, Class::AtRestart, Class::Moved, Class::Unreadable];
+impl ChangeClass {
+    pub const ALL: [ChangeClass; 5] = [
+        ChangeClass::Changed,
+        ChangeClass::NotInSpec,
+        ChangeClass::AtRestart,
+        ChangeClass::Expected,
+        ChangeClass::Unreadable,
+    ];
 
     pub fn name(self) -> &'static str {
         self.into()
@@ -123,19 +128,19 @@ impl Class {
 
     /// Whether it always counts as drift.
     pub const fn is_drift(self) -> bool {
-        matches!(self, Class::Changed | Class::NotInSpec | Class::AtRestart)
+        matches!(self, ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart)
     }
 
     /// Whether it counts as drift. With `deny_moved`, expected changes do too.
-    pub const fn counts(self, deny_moved: bool) -> bool {
-        self.is_drift() || (deny_moved && matches!(self, Class::Moved))
+    pub const fn counts_as_drift(self, deny_moved: bool) -> bool {
+        self.is_drift() || (deny_moved && matches!(self, ChangeClass::Expected))
     }
 }
 
 /// Where a difference comes from: the first of rendered file, working file and running server that differs from the spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
-pub enum Standing {
+pub enum DriftSource {
     /// The rendered file on the host is old.
     NotRolledOut,
     /// The rendered file is right, and the next start uses it.
@@ -150,31 +155,31 @@ pub enum Standing {
     RunningOnly,
 }
 
-impl Standing {
+impl DriftSource {
     pub fn name(self) -> &'static str {
         self.into()
     }
 }
 
-impl fmt::Display for Standing {
+impl fmt::Display for DriftSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Standing::NotRolledOut => "not rolled out: the rendered file on the host does not have it",
-            Standing::Pending => "rolled out; takes effect at the next restart",
-            Standing::Rewritten => {
+            DriftSource::NotRolledOut => "not rolled out: the rendered file on the host does not have it",
+            DriftSource::Pending => "rolled out; takes effect at the next restart",
+            DriftSource::Rewritten => {
                 "CONFIG REWRITE saved it in the working file: it stays until the next changed roll-out or `start.sh --renew`"
             }
-            Standing::PendingOrRewritten => {
+            DriftSource::PendingOrRewritten => {
                 "the working file differs from the rendered one: a restart is due, or CONFIG REWRITE was run"
             }
-            Standing::RunningOnly => "set only on the running server: lost at the next restart",
+            DriftSource::RunningOnly => "set only on the running server: lost at the next restart",
         })
     }
 }
 
 /// One side of a difference.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Side {
+pub enum ComparedValue {
     Text(String),
     /// A secret, which is never shown.
     Secret,
@@ -182,14 +187,14 @@ pub enum Side {
     Unknown,
 }
 
-impl fmt::Display for Side {
+impl fmt::Display for ComparedValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Side::Text(text) if text.is_empty() => f.write_str("\"\""),
-            Side::Text(text) => f.write_str(text),
-            Side::Secret => f.write_str("(secret)"),
-            Side::Absent => f.write_str("(none)"),
-            Side::Unknown => f.write_str("(unknown)"),
+            ComparedValue::Text(text) if text.is_empty() => f.write_str("\"\""),
+            ComparedValue::Text(text) => f.write_str(text),
+            ComparedValue::Secret => f.write_str("(secret)"),
+            ComparedValue::Absent => f.write_str("(none)"),
+            ComparedValue::Unknown => f.write_str("(unknown)"),
         }
     }
 }
@@ -198,7 +203,7 @@ impl fmt::Display for Side {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Commands for the running server, in this order. They are safe in its current state.
-    Commands(Vec<Command>),
+    Commands(Vec<ServerCommand>),
     /// Commands, or a restart if there are none, that could lose data or drop connections.
     AfterCheck {
         /// What can happen, and what to check first.
@@ -206,12 +211,12 @@ pub enum Action {
         /// The user whose clients may be disconnected.
         user: Option<String>,
         /// What to run after the check.
-        commands: Vec<Command>,
+        commands: Vec<ServerCommand>,
     },
     /// A restart with the rendered file.
     Restart,
     /// Instructions for a person.
-    ByHand(String),
+    Manual(String),
     /// An edit of the input, which has this syntax.
     Edit(Help, Syntax),
 }
@@ -219,38 +224,38 @@ pub enum Action {
 impl Action {
     /// One command without a password.
     pub(super) fn command<const N: usize>(words: [&str; N]) -> Self {
-        Action::Commands(vec![Command::new(words)])
+        Action::Commands(vec![ServerCommand::new(words)])
     }
 
     /// A restart with a risk to check first.
-    pub(super) fn restart_after(risk: &str) -> Self {
+    pub(super) fn restart_after_check(risk: &str) -> Self {
         Action::AfterCheck { risk: risk.to_owned(), user: None, commands: Vec::new() }
     }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Command {
+pub struct ServerCommand {
     /// Its words, without quoting.
     pub words: Vec<String>,
     /// A password, which is the last word.
-    pub password: Option<PasswordWord>,
+    pub password: Option<PasswordArgument>,
     /// Passwords that it removes and that later commands add again. It must not run if one of them is missing.
-    pub needs: Vec<SecretRef>,
+    pub required_secrets: Vec<SecretRef>,
     /// Whether the server has no password yet, and would refuse one.
     pub without_login: bool,
 }
 
 /// A word with a password that is looked up when the command runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PasswordWord {
+pub struct PasswordArgument {
     /// The start of the word.
     pub prefix: &'static str,
     pub reference: SecretRef,
 }
 
-impl Command {
+impl ServerCommand {
     pub(super) fn new<'w>(words: impl IntoIterator<Item = &'w str>) -> Self {
-        Command { words: words.into_iter().map(str::to_owned).collect(), ..Command::default() }
+        ServerCommand { words: words.into_iter().map(str::to_owned).collect(), ..ServerCommand::default() }
     }
 
     /// The command without its arguments: `CONFIG SET`.
@@ -265,7 +270,7 @@ impl Command {
 
     /// Adds a password as the last word.
     pub(super) fn password(self, prefix: &'static str, reference: &SecretRef) -> Self {
-        Command { password: Some(PasswordWord { prefix, reference: reference.clone() }), ..self }
+        ServerCommand { password: Some(PasswordArgument { prefix, reference: reference.clone() }), ..self }
     }
 }
 
@@ -273,24 +278,29 @@ impl Command {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     pub subject: Subject,
-    pub class: Class,
+    pub class: ChangeClass,
     /// The value in the spec, or the default.
-    pub wanted: Side,
+    pub wanted: ComparedValue,
     /// The value on the server.
-    pub live: Side,
+    pub live: ComparedValue,
     /// How to fix it, or `None` if there is nothing to do.
     pub action: Option<Action>,
     /// Where the spec sets the wanted value.
     pub span: Option<Span>,
     pub note: Option<String>,
     /// Where it comes from, if there are copies of the host's files.
-    pub standing: Option<Standing>,
+    pub source: Option<DriftSource>,
     /// Whether it allows anonymous access. Such a difference is reported first.
-    pub lets_in: bool,
+    pub allows_anonymous_access: bool,
 }
 
 impl Change {
-    pub(super) fn new(subject: Subject, class: Class, wanted: Side, live: Side) -> Self {
+    pub(super) fn new(
+        subject: Subject,
+        class: ChangeClass,
+        wanted: ComparedValue,
+        live: ComparedValue,
+    ) -> Self {
         Change {
             subject,
             class,
@@ -299,8 +309,8 @@ impl Change {
             action: None,
             span: None,
             note: None,
-            standing: None,
-            lets_in: false,
+            source: None,
+            allows_anonymous_access: false,
         }
     }
 
@@ -317,7 +327,8 @@ impl Change {
 
     /// Something that could not be read or compared, and why.
     pub(super) fn unreadable(subject: Subject, reason: impl Into<String>) -> Self {
-        Change::new(subject, Class::Unreadable, Side::Unknown, Side::Unknown).note(reason)
+        Change::new(subject, ChangeClass::Unreadable, ComparedValue::Unknown, ComparedValue::Unknown)
+            .note(reason)
     }
 
     #[must_use]
@@ -327,7 +338,7 @@ impl Change {
     }
 
     #[must_use]
-    pub(super) fn at(mut self, span: Option<Span>) -> Self {
+    pub(super) fn with_span(mut self, span: Option<Span>) -> Self {
         self.span = span;
         self
     }

@@ -3,19 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::diagnostic::{Span, counted};
+use crate::diagnostic::{Span, pluralize};
 use crate::live::Identity;
-use crate::model::users::{Access, Rights, rights};
-use crate::model::{Assigned, Deployment, Node, Sentinel, SentinelSet, Setting, User};
-use crate::render::{password_hash, password_place, sha256_hex};
+use crate::model::users::{AclSelector, Permissions, evaluate_rules};
+use crate::model::{Deployment, Node, Sentinel, SentinelSet, Setting, SettingValue, User};
+use crate::render::{password_hash, password_index, sha256_hex};
 use crate::servers::catalog::{Catalog, Engine, Version, acl};
 use crate::servers::text::acl::{AclFile, AclRule, Sensitive, write_rule};
 use crate::servers::value::Value;
 use crate::spec::UserPassword;
 
-use super::secrets::{Secrets, missing};
+use super::secrets::{SecretCache, missing};
 use super::settings::ANONYMOUS_ACCESS;
-use super::types::{Action, Change, Class, Command, Side, Subject};
+use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
 /// The user of a connection that has not logged in.
 const DEFAULT_USER: &str = "default";
@@ -36,7 +36,7 @@ pub(super) struct ExpectedUser {
 
 /// The effect of a user's rules.
 struct EffectiveUser {
-    permissions: Rights,
+    permissions: Permissions,
     hashes: BTreeSet<String>,
     /// Whether payloads of RESTORE are not checked.
     skips_sanitizing: bool,
@@ -64,7 +64,7 @@ impl<'d> DeclaredUsers<'d> {
             requirepass: deployment.setting(node, "requirepass"),
             channels: deployment.setting(node, "acl-pubsub-default"),
             span: deployment.name.span,
-            catalog: deployment.target.catalog_of(engine),
+            catalog: deployment.target.catalog_for(engine),
         }
     }
 
@@ -75,7 +75,7 @@ impl<'d> DeclaredUsers<'d> {
             requirepass: set.setting(sentinel, "requirepass"),
             channels: set.setting(sentinel, "acl-pubsub-default"),
             span: set.name.span,
-            catalog: set.target.catalog_of(engine),
+            catalog: set.target.catalog_for(engine),
         }
     }
 }
@@ -86,7 +86,7 @@ pub(super) fn compare(
     declared: &DeclaredUsers<'_>,
     identity: &Identity,
     lines: &[Vec<u8>],
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
     requirepass_differs: bool,
     differences: &mut Vec<Change>,
 ) {
@@ -110,14 +110,14 @@ pub(super) fn compare(
                 let action = Action::AfterCheck {
                     risk: "declare it, or delete it if no one needs it, which disconnects its clients. See who they are"
                         .to_owned(),
-                    commands: vec![Command::new(["ACL", "DELUSER", name.as_str()])],
+                    commands: vec![ServerCommand::new(["ACL", "DELUSER", name.as_str()])],
                     user: Some(name),
                 };
-                let live = Side::Text(display_rules(&live));
+                let live = ComparedValue::Text(display_rules(&live));
                 differences.push(
-                    Change::new(subject, Class::NotInSpec, Side::Absent, live)
+                    Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, live)
                         .action(action)
-                        .at(Some(declared.span)),
+                        .with_span(Some(declared.span)),
                 );
             }
         }
@@ -129,11 +129,11 @@ pub(super) fn compare(
     }
     for (name, user) in wanted {
         let action = Action::Commands(create(&name, &user));
-        let wanted = Side::Text(display_rules(&user.rules));
+        let wanted = ComparedValue::Text(display_rules(&user.rules));
         differences.push(
-            Change::new(Subject::User(name), Class::Changed, wanted, Side::Absent)
+            Change::new(Subject::User(name), ChangeClass::Changed, wanted, ComparedValue::Absent)
                 .action(action)
-                .at(user.span),
+                .with_span(user.span),
         );
     }
 }
@@ -163,7 +163,7 @@ impl AclComparison {
             .missing
             .as_ref()
             .filter(|_| !skip_passwords)
-            .map(|reason| Change::unreadable(subject.clone(), reason.clone()).at(declared.span));
+            .map(|reason| Change::unreadable(subject.clone(), reason.clone()).with_span(declared.span));
         if !permission_notes.is_empty() {
             let mut notes = permission_notes;
             let differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
@@ -173,16 +173,16 @@ impl AclComparison {
             let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
             let add_separately =
-                differ && !actual.permissions.free && matches!(action, Action::AfterCheck { .. });
+                differ && !actual.permissions.nopass && matches!(action, Action::AfterCheck { .. });
             let missing =
                 add_separately.then(|| missing_passwords(&subject, declared, &wanted, &actual)).flatten();
             let [wanted_rules, live_rules] =
-                [&declared.rules, live].map(|rules| Side::Text(display_rules(rules)));
-            let difference = Change::new(subject, Class::Changed, wanted_rules, live_rules)
+                [&declared.rules, live].map(|rules| ComparedValue::Text(display_rules(rules)));
+            let difference = Change::new(subject, ChangeClass::Changed, wanted_rules, live_rules)
                 .action(action)
-                .at(declared.span)
+                .with_span(declared.span)
                 .note(notes.join("; "));
-            let difference = Change { lets_in, ..difference };
+            let difference = Change { allows_anonymous_access: lets_in, ..difference };
             return std::iter::once(difference).chain(missing).chain(unknown).collect();
         }
         if declared.missing.is_some() || skip_passwords || same_passwords {
@@ -200,7 +200,7 @@ impl AclComparison {
         wanted: &EffectiveUser,
         actual: &EffectiveUser,
     ) -> Action {
-        if wanted.permissions.free && !actual.permissions.free {
+        if wanted.permissions.nopass && !actual.permissions.nopass {
             let risk = "anyone who reaches the port then gets in without a password; check who can";
             let commands = self.setuser_commands(name, declared, wanted, actual);
             return Action::AfterCheck { risk: risk.to_owned(), user: None, commands };
@@ -220,11 +220,11 @@ impl AclComparison {
         declared: &ExpectedUser,
         wanted: &EffectiveUser,
         actual: &EffectiveUser,
-    ) -> Vec<Command> {
+    ) -> Vec<ServerCommand> {
         let is_since = |major, minor| self.version >= Version::new(major, minor, 0);
         let mut words = vec!["ACL", "SETUSER", name, "resetkeys"];
         let has_extra_passwords = declared.missing.is_none() && !actual.hashes.is_subset(&wanted.hashes);
-        let resets = has_extra_passwords || actual.permissions.free != wanted.permissions.free;
+        let resets = has_extra_passwords || actual.permissions.nopass != wanted.permissions.nopass;
         words.extend(resets.then_some("resetpass"));
         // The state of a new user, as after `reset`.
         let channels = if self.channels_open { "allchannels" } else { "resetchannels" };
@@ -241,7 +241,7 @@ impl AclComparison {
 
     fn state(&self, rules: &[AclRule]) -> EffectiveUser {
         let mut state = EffectiveUser {
-            permissions: rights(rules, self.catalog, self.version, self.channels_open),
+            permissions: evaluate_rules(rules, self.catalog, self.version, self.channels_open),
             hashes: BTreeSet::new(),
             skips_sanitizing: false,
         };
@@ -275,8 +275,9 @@ fn differences(wanted: &EffectiveUser, actual: &EffectiveUser, skip_passwords: b
     if wanted.permissions.enabled != actual.permissions.enabled {
         notes.push(if actual.permissions.enabled { "it is on" } else { "it is off" }.to_owned());
     }
-    if wanted.permissions.free != actual.permissions.free && !skip_passwords {
-        let note = if actual.permissions.free { "it accepts any password" } else { "it requires a password" };
+    if wanted.permissions.nopass != actual.permissions.nopass && !skip_passwords {
+        let note =
+            if actual.permissions.nopass { "it accepts any password" } else { "it requires a password" };
         notes.push(note.to_owned());
     }
     if wanted.skips_sanitizing != actual.skips_sanitizing {
@@ -288,9 +289,10 @@ fn differences(wanted: &EffectiveUser, actual: &EffectiveUser, skip_passwords: b
         notes.push(note.to_owned());
     }
     notes.extend(access_differences(&wanted.permissions.root, &actual.permissions.root));
-    let same = |a: &Vec<Access>, b: &Vec<Access>| {
-        let within =
-            |a: &[Access], b: &[Access]| a.iter().all(|left| b.iter().any(|right| left.is_same(right)));
+    let same = |a: &Vec<AclSelector>, b: &Vec<AclSelector>| {
+        let within = |a: &[AclSelector], b: &[AclSelector]| {
+            a.iter().all(|left| b.iter().any(|right| left.is_equivalent(right)))
+        };
         a.len() == b.len() && within(a, b) && within(b, a)
     };
     if !same(&wanted.permissions.selectors, &actual.permissions.selectors) {
@@ -299,12 +301,12 @@ fn differences(wanted: &EffectiveUser, actual: &EffectiveUser, skip_passwords: b
     notes
 }
 
-fn access_differences(wanted: &Access, actual: &Access) -> Vec<String> {
-    if wanted.is_same(actual) {
+fn access_differences(wanted: &AclSelector, actual: &AclSelector) -> Vec<String> {
+    if wanted.is_equivalent(actual) {
         return Vec::new();
     }
-    let extra: Vec<String> = wanted.lacks(actual).collect();
-    let lacking: Vec<String> = actual.lacks(wanted).collect();
+    let extra: Vec<String> = wanted.missing_commands(actual).collect();
+    let lacking: Vec<String> = actual.missing_commands(wanted).collect();
     let mut notes = Vec::new();
     if !extra.is_empty() {
         notes.push(format!("it may also run {}", listed(&extra)));
@@ -331,7 +333,7 @@ pub(super) fn listed(names: &[String]) -> String {
 pub(super) fn wanted(
     declared: &DeclaredUsers<'_>,
     version: Version,
-    secrets: &Secrets<'_>,
+    secrets: &SecretCache<'_>,
 ) -> BTreeMap<String, ExpectedUser> {
     if declared.users.is_empty() {
         return BTreeMap::from([(DEFAULT_USER.to_owned(), built_in_user(declared, version, secrets))]);
@@ -339,7 +341,7 @@ pub(super) fn wanted(
     declared.users.iter().map(|user| (user.name.value.clone(), expected_user(user, secrets))).collect()
 }
 
-fn expected_user(user: &User, secrets: &Secrets<'_>) -> ExpectedUser {
+fn expected_user(user: &User, secrets: &SecretCache<'_>) -> ExpectedUser {
     let mut rules: Vec<AclRule> = user.rules.iter().map(|rule| rule.value.clone()).collect();
     let mut reason = None;
     let mut hashes = Vec::new();
@@ -356,7 +358,7 @@ fn expected_user(user: &User, secrets: &Secrets<'_>) -> ExpectedUser {
         hashes.push(AclRule::ResetPass);
     }
     let rules_without_passwords = rules.clone();
-    let index = password_place(&rules);
+    let index = password_index(&rules);
     rules.splice(index..index, hashes);
     let passwords = user.passwords.iter().map(|password| with_hash(&password.value, secrets)).collect();
     ExpectedUser { rules, span: Some(user.name.span), missing: reason, rules_without_passwords, passwords }
@@ -364,11 +366,11 @@ fn expected_user(user: &User, secrets: &Secrets<'_>) -> ExpectedUser {
 
 /// The default user of a server without declared users. It has all permissions, and `requirepass` as its password if there
 /// is one.
-fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secrets<'_>) -> ExpectedUser {
+fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &SecretCache<'_>) -> ExpectedUser {
     let has_channels = version >= Version::new(6, 2, 0);
     let requirepass = declared.requirepass;
     let reference = requirepass.and_then(|setting| match &setting.value {
-        Assigned::Secret(reference) => Some(reference.clone()),
+        SettingValue::Secret(reference) => Some(reference.clone()),
         _ => None,
     });
     let mut rules = vec![AclRule::On];
@@ -394,7 +396,7 @@ fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secre
 }
 
 /// Where a password is, with its hash if this machine has it.
-fn with_hash(password: &UserPassword, secrets: &Secrets<'_>) -> (UserPassword, Option<String>) {
+fn with_hash(password: &UserPassword, secrets: &SecretCache<'_>) -> (UserPassword, Option<String>) {
     let secret = secrets.get(&password.secret);
     (password.clone(), secret.and_then(|secret| password_hash(password, &secret)))
 }
@@ -407,14 +409,14 @@ fn missing_passwords(
     actual: &EffectiveUser,
 ) -> Option<Change> {
     let count = wanted.hashes.difference(&actual.hashes).count();
-    let live = if actual.hashes.is_empty() { Side::Absent } else { Side::Secret };
+    let live = if actual.hashes.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
     let verb = if count == 1 { "is" } else { "are" };
     let name = subject.name().unwrap_or_default();
     (count > 0).then(|| {
-        Change::new(subject.clone(), Class::Changed, Side::Secret, live)
-            .note(format!("{} in the spec {verb} not accepted", counted(count, "password")))
+        Change::new(subject.clone(), ChangeClass::Changed, ComparedValue::Secret, live)
+            .note(format!("{} in the spec {verb} not accepted", pluralize(count, "password")))
             .action(Action::Commands(add_missing_passwords(name, declared, &actual.hashes)))
-            .at(declared.span)
+            .with_span(declared.span)
     })
 }
 
@@ -429,11 +431,11 @@ fn other_passwords(
     actual: &EffectiveUser,
 ) -> Option<Change> {
     let count = actual.hashes.difference(&wanted.hashes).count();
-    let live = Side::Text(counted(count, OTHER_PASSWORD));
+    let live = ComparedValue::Text(pluralize(count, OTHER_PASSWORD));
     let verb = if count == 1 { "is" } else { "are" };
     let name = subject.name().unwrap_or_default();
     (count > 0).then(|| {
-        let reset = Command::new(["ACL", "SETUSER", name, "resetpass"]);
+        let reset = ServerCommand::new(["ACL", "SETUSER", name, "resetpass"]);
         let commands = with_all_passwords(reset, name, declared);
         let risk = "clients with other passwords than in the spec can then no longer log in. Make sure that none of these uses one";
         let action = if may_disconnect(declared, wanted, actual) {
@@ -441,24 +443,24 @@ fn other_passwords(
         } else {
             Action::Commands(commands)
         };
-        Change::new(subject.clone(), Class::NotInSpec, Side::Absent, live)
-            .note(format!("{} {verb} not in the spec", counted(count, "accepted password")))
+        Change::new(subject.clone(), ChangeClass::NotInSpec, ComparedValue::Absent, live)
+            .note(format!("{} {verb} not in the spec", pluralize(count, "accepted password")))
             .action(action)
-            .at(declared.span)
+            .with_span(declared.span)
     })
 }
 
 /// Whether anyone can log in and run commands.
 fn is_open(state: &EffectiveUser) -> bool {
-    state.permissions.enabled && state.permissions.free && !state.permissions.root.has_no_commands()
+    state.permissions.enabled && state.permissions.nopass && !state.permissions.root.has_no_commands()
 }
 
 /// Whether clients could lose their login or permissions.
 fn may_disconnect(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &EffectiveUser) -> bool {
     let (to, from) = (&wanted.permissions, &actual.permissions);
-    let can_log_in = from.enabled && (from.free || !actual.hashes.is_empty());
+    let can_log_in = from.enabled && (from.nopass || !actual.hashes.is_empty());
     let keeps_login = to.enabled
-        && to.free == from.free
+        && to.nopass == from.nopass
         && (declared.missing.is_some() || actual.hashes.is_subset(&wanted.hashes));
     let keeps_permissions = to.root.includes(&from.root) && from.selectors.is_empty();
     can_log_in && !(keeps_login && keeps_permissions)
@@ -475,21 +477,21 @@ fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, Strin
             let name = String::from_utf8_lossy(&user.name.value).into_owned();
             let bad = user.rules.errors.len();
             let rules = match bad {
-                0 => Ok(user.rules.plain()),
-                _ => Err(format!("{} of ACL LIST cannot be parsed", counted(bad, "rule"))),
+                0 => Ok(user.rules.without_spans()),
+                _ => Err(format!("{} of ACL LIST cannot be parsed", pluralize(bad, "rule"))),
             };
             (name, rules)
         })
         .collect();
     let incomplete = users.is_empty() || users.len() != lines.len();
     let reason =
-        incomplete.then(|| format!("{} of ACL LIST cannot be parsed", counted(broken.max(1), "line")));
+        incomplete.then(|| format!("{} of ACL LIST cannot be parsed", pluralize(broken.max(1), "line")));
     (users, reason)
 }
 
 /// Whether new users may use all channels.
 pub(super) fn channels_open(set: Option<&Setting>, identity: &Identity) -> bool {
-    if let Some(Assigned::Value(Value::Word(word))) = set.map(|setting| &setting.value) {
+    if let Some(SettingValue::Value(Value::Word(word))) = set.map(|setting| &setting.value) {
         return *word == "allchannels";
     }
     acl::behaviour(identity.engine, identity.version).is_some_and(|behaviour| behaviour.channels_open)
@@ -518,30 +520,35 @@ fn rule_text(rule: &AclRule) -> Option<String> {
 }
 
 /// The commands that create a user as in the spec.
-fn create(name: &str, declared: &ExpectedUser) -> Vec<Command> {
+fn create(name: &str, declared: &ExpectedUser) -> Vec<ServerCommand> {
     with_all_passwords(with_rules(&["ACL", "SETUSER", name, "reset"], declared), name, declared)
 }
 
 /// Adds the passwords in the spec to a command that removes all passwords of a user. The first one is part of the same
 /// command, so that the user always has a password.
-fn with_all_passwords(command: Command, name: &str, declared: &ExpectedUser) -> Vec<Command> {
+fn with_all_passwords(command: ServerCommand, name: &str, declared: &ExpectedUser) -> Vec<ServerCommand> {
     let references: Vec<&UserPassword> = declared.passwords.iter().map(|(reference, _)| reference).collect();
     let Some((first, others)) = references.split_first() else { return vec![command] };
     let needs = others.iter().map(|reference| reference.secret.clone()).collect();
-    let command = Command { needs, ..command.password(password_prefix(first), &first.secret) };
+    let command =
+        ServerCommand { required_secrets: needs, ..command.password(password_prefix(first), &first.secret) };
     let others = others.iter().map(|reference| add_password(name, reference));
     std::iter::once(command).chain(others).collect()
 }
 
 /// The commands that add the missing passwords of a user.
-fn add_missing_passwords(name: &str, declared: &ExpectedUser, actual: &BTreeSet<String>) -> Vec<Command> {
+fn add_missing_passwords(
+    name: &str,
+    declared: &ExpectedUser,
+    actual: &BTreeSet<String>,
+) -> Vec<ServerCommand> {
     let lacks = |hash: &Option<String>| hash.as_ref().is_some_and(|hash| !actual.contains(hash));
     let lacking = declared.passwords.iter().filter(|(_, hash)| lacks(hash));
     lacking.map(|(reference, _)| add_password(name, reference)).collect()
 }
 
-fn add_password(name: &str, password: &UserPassword) -> Command {
-    Command::new(["ACL", "SETUSER", name]).password(password_prefix(password), &password.secret)
+fn add_password(name: &str, password: &UserPassword) -> ServerCommand {
+    ServerCommand::new(["ACL", "SETUSER", name]).password(password_prefix(password), &password.secret)
 }
 
 /// What comes before a password in ACL rules.
@@ -550,8 +557,8 @@ fn password_prefix(password: &UserPassword) -> &'static str {
 }
 
 /// Adds a user's rules to a command, without passwords.
-fn with_rules(words: &[&str], declared: &ExpectedUser) -> Command {
-    let mut command = Command::new(words.iter().copied());
+fn with_rules(words: &[&str], declared: &ExpectedUser) -> ServerCommand {
+    let mut command = ServerCommand::new(words.iter().copied());
     command.words.extend(
         declared.rules_without_passwords.iter().filter(|rule| !is_password(rule)).filter_map(rule_text),
     );

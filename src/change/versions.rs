@@ -5,22 +5,22 @@ use std::collections::BTreeMap;
 use super::rules::NOT_CHECKED;
 use crate::check::lint_level;
 use crate::check::rules::exposed_version;
-use crate::diagnostic::{Diagnostic, Level, Rule, counted};
-use crate::live::{ServerState, State};
+use crate::diagnostic::{Diagnostic, Level, Rule, pluralize};
+use crate::live::{NodeState, ServerState};
 use crate::model::{AnyNode, Model};
 use crate::servers::catalog::vulnerability::exposure;
-use crate::servers::catalog::{Engine, Target, Version, directive, supported};
+use crate::servers::catalog::{Engine, Target, Version, directive, supported_minors};
 use crate::spec::Date;
 
 /// A warning for each version with serious known vulnerabilities, and for each with settings that the catalogue lacks.
-pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> Vec<Diagnostic> {
-    let mut running: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, State)>> = BTreeMap::new();
+pub fn version_warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, NodeState)]) -> Vec<Diagnostic> {
+    let mut running: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, NodeState)>> = BTreeMap::new();
     for entry @ (_, state) in states {
         let identity = match state {
-            State::Server(reported) => &reported.identity,
-            State::Sentinel(reported) => &reported.identity,
-            State::Memcached(reported) => &reported.identity,
-            State::Unknown(_) => continue,
+            NodeState::Server(reported) => &reported.identity,
+            NodeState::Sentinel(reported) => &reported.identity,
+            NodeState::Memcached(reported) => &reported.identity,
+            NodeState::Unknown(_) => continue,
         };
         // Forks have their own version numbers.
         if identity.fork.is_none() {
@@ -45,22 +45,23 @@ pub fn warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, State)]) -> 
 }
 
 fn warning(rule: &'static Rule, node: &AnyNode<'_>, title: String) -> Diagnostic {
-    Diagnostic { level: Level::Warning, ..Diagnostic::new(rule, node.declared().span, title) }
+    Diagnostic { level: Level::Warning, ..Diagnostic::new(rule, node.group_name().span, title) }
 }
 
 fn vulnerability_warning(
     engine: Engine,
     version: Version,
-    states: &[&(AnyNode<'_>, State)],
+    states: &[&(AnyNode<'_>, NodeState)],
 ) -> Option<String> {
     let uses =
         |name: &str| states.iter().copied().filter_map(server).any(|(_, reported)| uses(reported, name));
     let exposure = exposure(engine, version, uses).filter(|_| !states.is_empty())?;
-    let ids: Vec<&str> = exposure.holes.iter().map(|vulnerability| vulnerability.id.as_str()).collect();
+    let ids: Vec<&str> =
+        exposure.vulnerabilities.iter().map(|vulnerability| vulnerability.id.as_str()).collect();
     Some(format!(
         "{} {version} on {} has serious known security holes ({}): {}; {}",
         engine.title(),
-        counted(states.len(), "node"),
+        pluralize(states.len(), "node"),
         ids.join(", "),
         exposure.advice(engine, version),
         exposure.caveat()
@@ -70,20 +71,20 @@ fn vulnerability_warning(
 fn unknown_settings_warning(
     engine: Engine,
     version: Version,
-    states: &[&(AnyNode<'_>, State)],
+    states: &[&(AnyNode<'_>, NodeState)],
 ) -> Option<String> {
     let servers = states.iter().copied().filter_map(server);
     let count = servers
         .map(|(target, reported)| count_unknown_settings(target, version, reported))
         .max()
         .filter(|count| *count > 0)?;
-    let (settings, engine) = (counted(count, "setting"), engine.title());
+    let (settings, engine) = (pluralize(count, "setting"), engine.title());
     Some(format!("{settings} of {engine} {version} not compared: `cachewright learn` adds them"))
 }
 
-fn server<'h>((node, state): &'h (AnyNode<'_>, State)) -> Option<(&'h Target, &'h ServerState)> {
+fn server<'h>((node, state): &'h (AnyNode<'_>, NodeState)) -> Option<(&'h Target, &'h ServerState)> {
     match (node, state) {
-        (AnyNode::Server(deployment, _), State::Server(reported)) => Some((&deployment.target, reported)),
+        (AnyNode::Server(deployment, _), NodeState::Server(reported)) => Some((&deployment.target, reported)),
         _ => None,
     }
 }
@@ -96,7 +97,7 @@ fn uses(server: &ServerState, name: &str) -> bool {
 
 /// The number of settings that the catalogue lacks, if the version is newer than all in the catalogue.
 fn count_unknown_settings(target: &Target, version: Version, server: &ServerState) -> usize {
-    let is_known = supported(target).last().is_none_or(|newest| version <= newest.range.last);
+    let is_known = supported_minors(target).last().is_none_or(|newest| version <= newest.range.last);
     let Ok(settings) = &server.settings else { return 0 };
     if is_known { 0 } else { settings.names().filter(|name| directive(target, name).is_none()).count() }
 }

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use crate::diagnostic::Span;
-use crate::model::users::{Access, Rights};
-use crate::model::{Assigned, Deployment, Model, Node, Origin, Setting, Settings, User};
+use crate::model::users::{AclSelector, Permissions};
+use crate::model::{Deployment, Model, Node, Origin, Setting, SettingValue, Settings, User};
 use crate::servers::catalog::Version;
 use crate::servers::text::acl::AclRule;
 use crate::servers::text::acl::write_rule;
@@ -84,16 +84,16 @@ pub(super) fn password_syntax(model: &Model) -> &'static str {
 
 /// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.
 pub(super) fn is_passwordless(deployment: &Deployment, user: &User) -> bool {
-    let permissions = deployment.rights(user);
-    permissions.enabled && permissions.free && user.passwords.is_empty()
+    let permissions = deployment.permissions(user);
+    permissions.enabled && permissions.nopass && user.passwords.is_empty()
 }
 
 /// Whether protected mode refuses other hosts if no password is needed.
 pub(super) fn is_protected(deployment: &Deployment, node: &Node) -> bool {
     let value = |name| deployment.setting(node, name).map(|setting| &setting.value);
-    let off = value("protected-mode") == Some(&Assigned::Value(Value::Bool(false)));
-    let bound = !matches!(value("bind"), None | Some(Assigned::Value(Value::Addresses(_))))
-        || matches!(value("bind"), Some(Assigned::Value(Value::Addresses(list))) if !list.is_empty());
+    let off = value("protected-mode") == Some(&SettingValue::Value(Value::Bool(false)));
+    let bound = !matches!(value("bind"), None | Some(SettingValue::Value(Value::Addresses(_))))
+        || matches!(value("bind"), Some(SettingValue::Value(Value::Addresses(list))) if !list.is_empty());
     !off && (deployment.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !bound)
 }
 
@@ -104,15 +104,15 @@ pub(super) fn refuses_other_hosts(deployment: &Deployment, node: &Node) -> bool 
 
 /// Whether a password is set. An empty one does not count.
 pub(super) fn is_non_empty(setting: &Setting) -> bool {
-    !matches!(&setting.value, Assigned::Value(Value::Text(text)) if text.is_empty())
+    !matches!(&setting.value, SettingValue::Value(Value::Text(text)) if text.is_empty())
 }
 
 /// Whether a user can only use harmless commands, such as `+ping` or `+client|setname`.
-pub(super) fn is_harmless(permissions: &Rights) -> bool {
+pub(super) fn is_harmless(permissions: &Permissions) -> bool {
     const CATEGORIES: [&str; 6] = ["read", "write", "admin", "dangerous", "pubsub", "scripting"];
     // Monitoring uses these without a login. They change nothing and show no data.
     const MONITORING_COMMANDS: [&str; 4] = ["info", "role", "cluster|info", "lastsave"];
-    permissions.all().flat_map(Access::commands).all(|command| {
+    permissions.all_selectors().flat_map(AclSelector::commands).all(|command| {
         let newest = command.revisions.last();
         let is_sensitive =
             newest.is_some_and(|facts| facts.categories.iter().any(|category| CATEGORIES.contains(category)));
@@ -135,10 +135,10 @@ pub(super) enum Reach {
 pub(super) fn reach(model: &Model, shared: &Settings, node: &Node) -> Option<Reach> {
     let host = model.host(node.host).address.value.as_str();
     // A server without `bind` listens on all addresses.
-    let Some(bind) = node.own.get("bind").or_else(|| shared.get("bind")) else {
+    let Some(bind) = node.overrides.get("bind").or_else(|| shared.get("bind")) else {
         return Some(address_reach(host).max(Reach::Network));
     };
-    let Assigned::Value(Value::Addresses(addresses)) = &bind.value else { return None };
+    let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return None };
     let reach_of_address = |address: &Vec<u8>| {
         let text = String::from_utf8_lossy(address);
         let text = text.strip_prefix('-').unwrap_or(&text);
@@ -191,12 +191,12 @@ fn is_public(ip: IpAddr) -> bool {
 /// Whether clients need a certificate on every open port.
 pub(super) fn requires_client_certificate(deployment: &Deployment, node: &Node) -> bool {
     let number = |name| match deployment.setting(node, name).map(|setting| &setting.value) {
-        Some(Assigned::Value(Value::Integer(number))) => Some(*number),
+        Some(SettingValue::Value(Value::Integer(number))) => Some(*number),
         _ => None,
     };
     let plain = number("port") != Some(0);
     let auth = deployment.setting(node, "tls-auth-clients").map(|setting| &setting.value);
-    let is_required = matches!(auth, None | Some(Assigned::Value(Value::Word("yes"))));
+    let is_required = matches!(auth, None | Some(SettingValue::Value(Value::Word("yes"))));
     !plain && number("tls-port").is_some_and(|port| port != 0) && is_required
 }
 

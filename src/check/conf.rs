@@ -4,22 +4,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::model::users::{self, AclProblem};
+use crate::model::users::{self, AclRuleError};
 use crate::servers::catalog::sentinel::{
-    Scope, SentinelDirective, SentinelRepeat, directive as sentinel_directive,
+    SentinelDirective, SentinelRepeat, SentinelScope, directive as sentinel_directive,
 };
-use crate::servers::catalog::{self, Directive, Special, Target, acl};
+use crate::servers::catalog::{self, Directive, SpecialSyntax, Target, acl};
 use crate::servers::text::acl::read_conf_user;
-use crate::servers::text::conf::{Arg, ConfDoc, ConfLineKind, Directive as Line};
-use crate::servers::text::{Problem, Span};
+use crate::servers::text::conf::{Arg, ConfDirective, ConfDoc, ConfLineKind};
+use crate::servers::text::{ByteRange, SyntaxErrorKind};
 use crate::servers::value::{
-    FileProblem, FileSettings, HostNames, Judgement, Reason, RenameProblem, Renames, Stage, Unknown, Value,
-    file_rules, fold_lines, judge, judge_sentinel, unknown_directive,
+    CommandRenames, FailureStage, FileSettings, HostNames, RenameError, StartupError,
+    UnknownDirectiveOutcome, Validation, Value, ValueError, file_rules, fold_lines, unknown_directive,
+    validate_directive, validate_sentinel,
 };
 
 /// The kind of server that reads the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConfReader {
+pub enum ServerMode {
     /// A server.
     Server,
     /// A server started as a Sentinel.
@@ -28,52 +29,54 @@ pub enum ConfReader {
 
 /// Why a line is rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LineProblem {
+pub enum LineError {
     /// It cannot be split into arguments.
-    Syntax(Problem),
+    Syntax(SyntaxErrorKind),
     /// No version has such a directive.
-    UnknownDirective(Unknown),
+    UnknownDirective(UnknownDirectiveOutcome),
     /// The arguments are rejected.
-    Refused(Reason),
+    Rejected(ValueError),
     /// A user cannot be read.
-    User(Problem),
+    User(SyntaxErrorKind),
     /// A rule of a user is rejected.
-    Rule(AclProblem),
+    Rule(AclRuleError),
     /// A `rename-command` is rejected.
-    Rename(RenameProblem),
+    Rename(RenameError),
     /// Sentinel has no such directive.
     UnknownSentinelDirective,
     /// A Sentinel line is about a primary without a `monitor` line.
     NoSuchPrimary,
     /// A second `monitor` line for the same primary.
-    PrimaryTwice,
+    DuplicatePrimary,
 }
 
-impl LineProblem {
+impl LineError {
     /// Whether the server stops at the line; otherwise, it fails later.
     pub fn stops_the_parser(&self) -> bool {
         match self {
-            LineProblem::UnknownDirective(unknown) => *unknown == Unknown::Fatal,
-            LineProblem::Refused(reason) => reason.stage() == Stage::Parse,
+            LineError::UnknownDirective(unknown) => *unknown == UnknownDirectiveOutcome::Fatal,
+            LineError::Rejected(reason) => reason.stage() == FailureStage::Parse,
             _ => true,
         }
     }
 }
 
-impl fmt::Display for LineProblem {
+impl fmt::Display for LineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            LineProblem::Syntax(problem) | LineProblem::User(problem) => problem.fmt(f),
-            LineProblem::UnknownDirective(Unknown::Fatal) => f.write_str("no version has this directive"),
-            LineProblem::UnknownDirective(_) => {
+            LineError::Syntax(problem) | LineError::User(problem) => problem.fmt(f),
+            LineError::UnknownDirective(UnknownDirectiveOutcome::Fatal) => {
+                f.write_str("no version has this directive")
+            }
+            LineError::UnknownDirective(_) => {
                 f.write_str("no version has this directive, but a module might")
             }
-            LineProblem::Refused(reason) => reason.fmt(f),
-            LineProblem::Rule(problem) => problem.fmt(f),
-            LineProblem::Rename(problem) => problem.fmt(f),
-            LineProblem::UnknownSentinelDirective => f.write_str("Sentinel has no such directive"),
-            LineProblem::NoSuchPrimary => f.write_str("no `monitor` line declares this primary"),
-            LineProblem::PrimaryTwice => f.write_str("another `monitor` line declares this primary"),
+            LineError::Rejected(reason) => reason.fmt(f),
+            LineError::Rule(problem) => problem.fmt(f),
+            LineError::Rename(problem) => problem.fmt(f),
+            LineError::UnknownSentinelDirective => f.write_str("Sentinel has no such directive"),
+            LineError::NoSuchPrimary => f.write_str("no `monitor` line declares this primary"),
+            LineError::DuplicatePrimary => f.write_str("another `monitor` line declares this primary"),
         }
     }
 }
@@ -84,13 +87,13 @@ pub struct LineVerdict {
     /// The line, counted from 1, as servers count.
     pub line: usize,
     /// The span of the line, or of the rejected part.
-    pub span: Span,
+    pub span: ByteRange,
     /// The directive, if the engine has it.
     pub directive: Option<&'static Directive>,
     /// How the versions treat its arguments, if they were validated.
-    pub judgement: Option<Judgement>,
+    pub validation: Option<Validation>,
     /// Why it is rejected.
-    pub problem: Option<LineProblem>,
+    pub problem: Option<LineError>,
 }
 
 /// The verdict on a file.
@@ -101,7 +104,7 @@ pub struct ConfVerdict {
     /// The effective values of directives with a single value whose lines are all accepted.
     pub settings: FileSettings,
     /// Combinations with which the server does not start.
-    pub combinations: Vec<FileProblem>,
+    pub combinations: Vec<StartupError>,
     /// The rejected line that the server reports: the first in reading order.
     first: Option<usize>,
 }
@@ -113,7 +116,7 @@ impl ConfVerdict {
     }
 
     /// The line at which the server stops.
-    pub fn first_refusal(&self) -> Option<&LineVerdict> {
+    pub fn first_rejection(&self) -> Option<&LineVerdict> {
         self.first.and_then(|index| self.lines.get(index))
     }
 }
@@ -123,20 +126,25 @@ impl ConfVerdict {
 ///
 /// Sources: loadServerConfigFromString (config.c) and, for the order of Sentinel's lines,
 /// loadSentinelConfigFromQueue (sentinel.c), Redis 6.0.16 to 7.4.1.
-pub fn judge_conf(doc: &ConfDoc, target: &Target, reader: ConfReader) -> ConfVerdict {
-    let mut validator =
-        Validator { target, reader, renames: Renames::default(), queue: Vec::new(), lines: Vec::new() };
+pub fn validate_conf(doc: &ConfDoc, target: &Target, reader: ServerMode) -> ConfVerdict {
+    let mut validator = Validator {
+        target,
+        reader,
+        renames: CommandRenames::default(),
+        queue: Vec::new(),
+        lines: Vec::new(),
+    };
     for (index, line) in doc.lines().iter().enumerate() {
         match &line.kind {
             ConfLineKind::Blank | ConfLineKind::Comment => {}
-            ConfLineKind::Bad(error) => {
-                let problem = Some(LineProblem::Syntax(error.problem));
+            ConfLineKind::Invalid(error) => {
+                let problem = Some(LineError::Syntax(error.kind));
                 validator.push(index, error.span, None, None, problem);
             }
             ConfLineKind::Directive(line) => validator.line(index, line),
         }
     }
-    let stops = |line: &LineVerdict| line.problem.as_ref().is_some_and(LineProblem::stops_the_parser);
+    let stops = |line: &LineVerdict| line.problem.as_ref().is_some_and(LineError::stops_the_parser);
     let mut first = validator.lines.iter().position(stops);
     // Sentinel's own lines are read after all others.
     let own = validator.sentinel_lines();
@@ -148,11 +156,11 @@ pub fn judge_conf(doc: &ConfDoc, target: &Target, reader: ConfReader) -> ConfVer
 
 struct Validator<'d> {
     target: &'d Target,
-    reader: ConfReader,
+    reader: ServerMode,
     /// The effects of `rename-command` so far.
-    renames: Renames,
+    renames: CommandRenames,
     /// Sentinel's own lines, each with the index of its verdict.
-    queue: Vec<(usize, &'d Line)>,
+    queue: Vec<(usize, &'d ConfDirective)>,
     lines: Vec<LineVerdict>,
 }
 
@@ -160,73 +168,73 @@ impl<'d> Validator<'d> {
     fn push(
         &mut self,
         index: usize,
-        span: Span,
+        span: ByteRange,
         directive: Option<&'static Directive>,
-        judgement: Option<Judgement>,
-        problem: Option<LineProblem>,
+        judgement: Option<Validation>,
+        problem: Option<LineError>,
     ) {
-        self.lines.push(LineVerdict { line: index + 1, span, directive, judgement, problem });
+        self.lines.push(LineVerdict { line: index + 1, span, directive, validation: judgement, problem });
     }
 
-    fn line(&mut self, index: usize, line: &'d Line) {
+    fn line(&mut self, index: usize, line: &'d ConfDirective) {
         let name = line.key();
-        let Some((directive, spelling)) = catalog::spelled(self.target, &name) else {
+        let Some((directive, spelling)) = catalog::directive_and_spelling(self.target, &name) else {
             let unknown = unknown_directive(&name, line.args.len(), self.target);
-            let problem =
-                (unknown != Unknown::PerhapsAModules).then_some(LineProblem::UnknownDirective(unknown));
+            let problem = (unknown != UnknownDirectiveOutcome::MaybeModuleSetting)
+                .then_some(LineError::UnknownDirective(unknown));
             return self.push(index, line.span(), None, None, problem);
         };
         let newest = directive.within(self.target.versions).last();
         let special = newest.and_then(|facts| match facts.kind {
-            catalog::Kind::Special(special) => Some(special),
+            catalog::ValueKind::Special(special) => Some(special),
             _ => None,
         });
-        if special == Some(Special::Sentinel) && self.reader == ConfReader::Sentinel {
+        if special == Some(SpecialSyntax::Sentinel) && self.reader == ServerMode::Sentinel {
             if !line.args.is_empty() {
                 self.queue.push((self.lines.len(), line));
             }
             return self.push(index, line.span(), Some(directive), None, None);
         }
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
-        let judgement = judge(directive, &args, self.target);
-        let known = newest.is_none_or(|facts| facts.knows(spelling));
-        let refusal = judgement.refusal().map(|(_, reason)| LineProblem::Refused(reason.clone()));
-        let unknown = LineProblem::UnknownDirective(unknown_directive(&name, args.len(), self.target));
+        let judgement = validate_directive(directive, &args, self.target);
+        let known = newest.is_none_or(|facts| facts.has_name(spelling));
+        let refusal = judgement.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
+        let unknown = LineError::UnknownDirective(unknown_directive(&name, args.len(), self.target));
         let (problem, span) = match (refusal, special) {
             (Some(refusal), _) => (Some(refusal), line.span()),
             (None, _) if !known => (Some(unknown), line.span()),
-            (None, Some(Special::User)) => self.user(line),
-            (None, Some(Special::RenameCommand)) => (self.rename(line), line.span()),
+            (None, Some(SpecialSyntax::User)) => self.user(line),
+            (None, Some(SpecialSyntax::RenameCommand)) => (self.rename(line), line.span()),
             (None, _) => (None, line.span()),
         };
         self.push(index, span, Some(directive), Some(judgement), problem);
     }
 
     /// A `user` line. Its rules are validated for the newest version.
-    fn user(&self, line: &Line) -> (Option<LineProblem>, Span) {
+    fn user(&self, line: &ConfDirective) -> (Option<LineError>, ByteRange) {
         let user = match read_conf_user(line) {
             Ok(user) => user,
-            Err(error) => return (Some(LineProblem::User(error.problem)), error.span),
+            Err(error) => return (Some(LineError::User(error.kind)), error.span),
         };
         if let Some(error) = user.rules.errors.first() {
-            return (Some(LineProblem::User(error.problem)), error.span);
+            return (Some(LineError::User(error.kind)), error.span);
         }
         let newest = self.target.versions.last;
         let open = acl::behaviour(self.target, newest).is_some_and(|behaviour| behaviour.channels_open);
-        match users::judge(&user.rules.rules, self.target, newest, open).into_iter().next() {
-            Some(invalid) => (Some(LineProblem::Rule(invalid.problem)), invalid.span),
+        match users::validate_rules(&user.rules.rules, self.target, newest, open).into_iter().next() {
+            Some(invalid) => (Some(LineError::Rule(invalid.problem)), invalid.span),
             None => (None, line.span()),
         }
     }
 
     /// `rename-command`: the command must exist and its new name must be free; an empty name removes it.
-    fn rename(&mut self, line: &Line) -> Option<LineProblem> {
+    fn rename(&mut self, line: &ConfDirective) -> Option<LineError> {
         let [from, to] = line.args.as_slice() else { return None };
-        if self.reader == ConfReader::Sentinel {
+        if self.reader == ServerMode::Sentinel {
             // A Sentinel has its own commands, which are not in the catalogue.
             return None;
         }
-        self.renames.rename(&from.lossy(), &to.lossy(), self.target).err().map(LineProblem::Rename)
+        self.renames.rename(&from.lossy(), &to.lossy(), self.target).err().map(LineError::Rename)
     }
 
     /// Validates Sentinel's own lines in its reading order: first some about the sentinel itself, then `monitor`, then
@@ -239,7 +247,7 @@ impl<'d> Validator<'d> {
         });
         let names = if resolved { HostNames::Resolved } else { HostNames::AddressesOnly };
         let target = self.target;
-        let rank = |line: &Line| {
+        let rank = |line: &ConfDirective| {
             let name = line.args.first().map(lowercase).unwrap_or_default();
             match sentinel_directive(target, &name) {
                 _ if name == "monitor" => 1,
@@ -247,14 +255,14 @@ impl<'d> Validator<'d> {
                 _ => 2,
             }
         };
-        let mut ordered: Vec<&(usize, &Line)> = queue.iter().collect();
+        let mut ordered: Vec<&(usize, &ConfDirective)> = queue.iter().collect();
         ordered.sort_by_key(|(index, line)| (rank(line), *index));
         let mut primaries = BTreeSet::new();
         let mut first = None;
         for (index, line) in ordered {
             let (judgement, problem) = sentinel_line(line, names, self.target, &mut primaries);
             let verdict = &mut self.lines[*index];
-            verdict.judgement = judgement;
+            verdict.validation = judgement;
             if problem.is_some() {
                 verdict.problem = problem;
                 first = first.or(Some(*index));
@@ -278,22 +286,22 @@ const PRE_MONITOR_DIRECTIVES: [&str; 9] = [
 ];
 
 fn sentinel_line(
-    line: &Line,
+    line: &ConfDirective,
     names: HostNames,
     target: &Target,
     primaries: &mut BTreeSet<Vec<u8>>,
-) -> (Option<Judgement>, Option<LineProblem>) {
+) -> (Option<Validation>, Option<LineError>) {
     let Some((name, args)) = line.args.split_first() else { return (None, None) };
     let Some(directive) = sentinel_directive(target, &lowercase(name)) else {
-        return (None, Some(LineProblem::UnknownSentinelDirective));
+        return (None, Some(LineError::UnknownSentinelDirective));
     };
     let (primary, rest) = match (directive.scope, args.split_first()) {
-        (Scope::Primary, Some((primary, rest))) => (Some(&primary.value), rest),
+        (SentinelScope::Primary, Some((primary, rest))) => (Some(&primary.value), rest),
         _ => (None, args),
     };
     let rest: Vec<&[u8]> = rest.iter().map(|arg| arg.value.as_slice()).collect();
-    let judgement = judge_sentinel(directive, &rest, names, target);
-    let refusal = judgement.refusal().map(|(_, reason)| LineProblem::Refused(reason.clone()));
+    let judgement = validate_sentinel(directive, &rest, names, target);
+    let refusal = judgement.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
     let problem = refusal.or_else(|| validate_primary_name(directive, primary?, target, primaries));
     (Some(judgement), problem)
 }
@@ -303,12 +311,12 @@ fn validate_primary_name(
     primary: &[u8],
     target: &Target,
     primaries: &mut BTreeSet<Vec<u8>>,
-) -> Option<LineProblem> {
+) -> Option<LineError> {
     let once = directive.at(target.versions.last).is_some_and(|facts| facts.repeat == SentinelRepeat::Once);
     if once {
-        return (!primaries.insert(primary.to_vec())).then_some(LineProblem::PrimaryTwice);
+        return (!primaries.insert(primary.to_vec())).then_some(LineError::DuplicatePrimary);
     }
-    (!primaries.contains(primary)).then_some(LineProblem::NoSuchPrimary)
+    (!primaries.contains(primary)).then_some(LineError::NoSuchPrimary)
 }
 
 fn lowercase(arg: &Arg) -> String {
@@ -344,24 +352,24 @@ mod tests {
     use super::*;
     use crate::servers::catalog::{Build, Engine, Modules};
 
-    fn first_problem(text: &str, reader: ConfReader) -> Option<(usize, LineProblem)> {
+    fn first_problem(text: &str, reader: ServerMode) -> Option<(usize, LineError)> {
         let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build);
-        let verdict = judge_conf(&ConfDoc::parse(text), &target, reader);
+        let verdict = validate_conf(&ConfDoc::parse(text), &target, reader);
         assert_eq!(
             verdict.is_accepted(),
-            verdict.first_refusal().is_none() && verdict.combinations.is_empty(),
+            verdict.first_rejection().is_none() && verdict.combinations.is_empty(),
             "{text}"
         );
-        verdict.first_refusal().map(|line| (line.line, line.problem.clone().unwrap()))
+        verdict.first_rejection().map(|line| (line.line, line.problem.clone().unwrap()))
     }
 
-    fn server(text: &str) -> Option<(usize, LineProblem)> {
-        first_problem(text, ConfReader::Server)
+    fn server(text: &str) -> Option<(usize, LineError)> {
+        first_problem(text, ServerMode::Server)
     }
 
-    fn sentinel(text: &str) -> Option<(usize, LineProblem)> {
-        first_problem(text, ConfReader::Sentinel)
+    fn sentinel(text: &str) -> Option<(usize, LineError)> {
+        first_problem(text, ServerMode::Sentinel)
     }
 
     #[test]
@@ -369,29 +377,32 @@ mod tests {
         assert_eq!(server("# c\n\nPort 1\nsave 900 1 300 10\n"), None);
         assert_eq!(
             server("port 1\nprot 2\nport x\n"),
-            Some((2, LineProblem::UnknownDirective(Unknown::Fatal)))
+            Some((2, LineError::UnknownDirective(UnknownDirectiveOutcome::Fatal)))
         );
-        assert_eq!(server("port \"1\n"), Some((1, LineProblem::Syntax(Problem::UnclosedQuote))));
-        assert!(matches!(server("port 1 2\n"), Some((1, LineProblem::Refused(Reason::WrongArity { .. })))));
-        assert!(matches!(server("sentinel myid x\n"), Some((1, LineProblem::Refused(Reason::SentinelOnly)))));
+        assert_eq!(server("port \"1\n"), Some((1, LineError::Syntax(SyntaxErrorKind::UnclosedQuote))));
+        assert!(matches!(
+            server("port 1 2\n"),
+            Some((1, LineError::Rejected(ValueError::WrongArity { .. })))
+        ));
+        assert!(matches!(
+            server("sentinel myid x\n"),
+            Some((1, LineError::Rejected(ValueError::SentinelOnly)))
+        ));
     }
 
     #[test]
     fn users_and_renamed_commands_are_validated() {
         assert_eq!(server("user app on >p ~* +get\n"), None);
-        assert_eq!(server("user app on nope\n"), Some((1, LineProblem::User(Problem::AclUnknownRule))));
-        assert!(matches!(server("user app +nope\n"), Some((1, LineProblem::Rule(_)))));
+        assert_eq!(server("user app on nope\n"), Some((1, LineError::User(SyntaxErrorKind::AclUnknownRule))));
+        assert!(matches!(server("user app +nope\n"), Some((1, LineError::Rule(_)))));
         assert_eq!(server("rename-command CONFIG \"\"\nrename-command KEYS config\n"), None);
         assert_eq!(
             server("rename-command NOPE x\n"),
-            Some((1, LineProblem::Rename(RenameProblem::NoSuchCommand)))
+            Some((1, LineError::Rename(RenameError::NoSuchCommand)))
         );
         let twice = "rename-command KEYS k\nrename-command KEYS j\n";
-        assert_eq!(server(twice), Some((2, LineProblem::Rename(RenameProblem::NoSuchCommand))));
-        assert_eq!(
-            server("rename-command KEYS get\n"),
-            Some((1, LineProblem::Rename(RenameProblem::NameTaken)))
-        );
+        assert_eq!(server(twice), Some((2, LineError::Rename(RenameError::NoSuchCommand))));
+        assert_eq!(server("rename-command KEYS get\n"), Some((1, LineError::Rename(RenameError::NameTaken))));
     }
 
     #[test]
@@ -399,10 +410,10 @@ mod tests {
         let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build);
         let doc = ConfDoc::parse("user a on\naclfile /etc/users.acl\nport 0\nport 7000\n");
-        let verdict = judge_conf(&doc, &target, ConfReader::Server);
-        assert_eq!(verdict.combinations, [FileProblem::UsersAndAclFile]);
+        let verdict = validate_conf(&doc, &target, ServerMode::Server);
+        assert_eq!(verdict.combinations, [StartupError::UsersAndAclFile]);
         assert_eq!(verdict.settings.values["port"], Value::Integer(7000));
-        assert!(verdict.first_refusal().is_none() && !verdict.is_accepted());
+        assert!(verdict.first_rejection().is_none() && !verdict.is_accepted());
     }
 
     #[test]
@@ -412,13 +423,16 @@ mod tests {
             sentinel(&format!("sentinel down-after-milliseconds m 1000\n{monitor}port 26379\n")),
             None
         );
-        assert_eq!(sentinel("sentinel auth-pass m x\n"), Some((1, LineProblem::NoSuchPrimary)));
-        assert_eq!(sentinel(&format!("{monitor}{monitor}")), Some((2, LineProblem::PrimaryTwice)));
+        assert_eq!(sentinel("sentinel auth-pass m x\n"), Some((1, LineError::NoSuchPrimary)));
+        assert_eq!(sentinel(&format!("{monitor}{monitor}")), Some((2, LineError::DuplicatePrimary)));
         let unknown = format!("sentinel parallel-sync m 1\n{monitor}prot 1\n");
-        assert_eq!(sentinel(&unknown), Some((3, LineProblem::UnknownDirective(Unknown::Fatal))));
+        assert_eq!(
+            sentinel(&unknown),
+            Some((3, LineError::UnknownDirective(UnknownDirectiveOutcome::Fatal)))
+        );
         assert_eq!(
             sentinel(&format!("sentinel parallel-sync m 1\n{monitor}")),
-            Some((1, LineProblem::UnknownSentinelDirective))
+            Some((1, LineError::UnknownSentinelDirective))
         );
     }
 }

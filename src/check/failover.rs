@@ -5,9 +5,11 @@ use std::fmt;
 
 use super::nodes::{matching_nodes, sentinel_set};
 use crate::diagnostic::{Span, Suggestion};
-use crate::model::{Deployment, HostId, Model, Node, Running, SentinelSet, Servers, Topology, Watch};
+use crate::model::{
+    Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Topology, Watch,
+};
 use crate::spec::Survives;
-use crate::spec::raw::Raw;
+use crate::spec::raw::RawValue;
 
 /// Hosts that fail together.
 pub(super) struct FailureDomain<'m> {
@@ -120,10 +122,10 @@ impl<'m> GroupsByHost<'m> {
 
 /// Whether a replica can be promoted automatically.
 pub(super) fn can_be_promoted(deployment: &Deployment, node: &Node) -> bool {
-    let servers = Servers::of_deployment(deployment);
+    let servers = NodeGroup::from_deployment(deployment);
     match &deployment.topology {
-        Topology::Cluster { .. } => !servers.on(node).is("cluster-replica-no-failover", true),
-        _ => servers.on(node).integer("replica-priority") != Some(0),
+        Topology::Cluster { .. } => !servers.config_for(node).is("cluster-replica-no-failover", true),
+        _ => servers.config_for(node).configured_integer("replica-priority") != Some(0),
     }
 }
 
@@ -157,16 +159,16 @@ pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)>
 }
 
 /// How many replicas a node needs to accept writes; `None` if it needs none.
-pub(super) fn replicas_to_write(running: &Running<'_>) -> Option<i128> {
-    let required = running.integer("min-replicas-to-write").filter(|number| *number > 0)?;
+pub(super) fn replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
+    let required = server.configured_integer("min-replicas-to-write").filter(|number| *number > 0)?;
     // A lag of 0 also turns the rule off (refreshGoodSlavesCount in replication.c).
-    (running.integer("min-replicas-max-lag") != Some(0)).then_some(required)
+    (server.configured_integer("min-replicas-max-lag") != Some(0)).then_some(required)
 }
 
 /// Whether any node of a deployment needs replicas to accept writes.
 pub(super) fn requires_replicas_to_write(deployment: &Deployment) -> bool {
-    let requires_replicas = |running: &Running<'_>| replicas_to_write(running).is_some();
-    !matching_nodes(Servers::of_deployment(deployment), requires_replicas).is_empty()
+    let requires_replicas = |server: &EffectiveConfig<'_>| replicas_to_write(server).is_some();
+    !matching_nodes(NodeGroup::from_deployment(deployment), requires_replicas).is_empty()
 }
 
 /// What a deployment promises to survive.
@@ -221,8 +223,8 @@ pub(super) fn sentinel_number(deployment: &Deployment, watch: &Watch, name: &str
     let span = setting.origin.span()?;
     let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
     let is_exact = match &written.iter().find(|entry| entry.name.span == span)?.value.value {
-        Raw::Integer(written) => *written == number,
-        Raw::Text(written) => written.parse() == Ok(number),
+        RawValue::Integer(written) => *written == number,
+        RawValue::Text(written) => written.parse() == Ok(number),
         _ => false,
     };
     is_exact.then_some((number, span))

@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::failover::{can_be_primary, replication_groups};
-use crate::diagnostic::{At, Span};
-use crate::model::{Deployment, HostId, Memcached, Model, Node, SentinelSet, Servers};
+use crate::diagnostic::{Span, Spanned};
+use crate::model::{Deployment, HostId, Memcached, Model, Node, NodeGroup, SentinelSet};
 use crate::servers::catalog::Version;
 use crate::servers::catalog::memcached::option;
-use crate::servers::value::{Value, rounded};
+use crate::servers::value::{Value, format_size_rounded};
 
 /// Resident memory of an empty server in addition to its used memory: 9 to 14 MB, measured on Redis 6.0.16 to 8.0.6
 /// and Valkey 8.0.1 to 9.1.2 with jemalloc.
@@ -115,7 +115,7 @@ impl FootprintItem<'_> {
 #[derive(Debug)]
 pub(super) struct Footprint<'m> {
     /// The declared memory in bytes.
-    pub(super) memory: At<u64>,
+    pub(super) memory: Spanned<u64>,
     /// The host that declares it.
     pub(super) host: HostId,
     pub(super) items: Vec<FootprintItem<'m>>,
@@ -139,10 +139,15 @@ impl<'m> Footprint<'m> {
                 item.owner.to_owned(),
                 item.kind.title().to_owned(),
                 times,
-                rounded(item.bytes_per_server),
+                format_size_rounded(item.bytes_per_server),
             ]);
         }
-        rows.push(["together".to_owned(), String::new(), String::new(), rounded(self.sum(includes))]);
+        rows.push([
+            "together".to_owned(),
+            String::new(),
+            String::new(),
+            format_size_rounded(self.sum(includes)),
+        ]);
         let width = |index: usize| rows.iter().map(|row| row[index].chars().count()).max().unwrap_or(0);
         let widths = [width(0), width(1), width(2), width(3)];
         let line = |[owner, kind, times, bytes_per_server]: &[String; 4]| {
@@ -235,7 +240,7 @@ fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut
 
 /// The megabytes of a memcached's `memory-limit`, and where they are set.
 fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span>)> {
-    if let Some(set) = node.own.get("memory-limit") {
+    if let Some(set) = node.overrides.get("memory-limit") {
         return Some((set.text()?.parse().ok()?, set.origin.span()));
     }
     let default = option("memory-limit")?.at(deployment.target.versions.last)?.default?;
@@ -246,7 +251,7 @@ fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span
 struct Estimator<'m> {
     model: &'m Model,
     deployment: &'m Deployment,
-    servers: Servers<'m>,
+    servers: NodeGroup<'m>,
     /// How many bytes clients write to each primary per second.
     write_rate: Option<u64>,
 }
@@ -259,7 +264,7 @@ fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &m
     let estimator = Estimator {
         model,
         deployment,
-        servers: Servers::of_deployment(deployment),
+        servers: NodeGroup::from_deployment(deployment),
         write_rate: deployment.write_rate().map(|rate| rate.value),
     };
     for shard in &shards(deployment) {
@@ -315,11 +320,12 @@ impl<'m> Estimator<'m> {
     /// and stores whatever its primary sends.
     fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
         let limit = |node: &'m Node| {
-            let span = self.servers.on(node).setting("maxmemory").and_then(|set| set.origin.span());
-            Some((self.servers.on(node).bytes("maxmemory")?, span))
+            let span = self.servers.config_for(node).setting("maxmemory").and_then(|set| set.origin.span());
+            Some((self.servers.config_for(node).bytes("maxmemory")?, span))
         };
         let own = limit(node)?;
-        if shard.len() == 1 || self.servers.on(node).switch("replica-ignore-maxmemory") != Some(true) {
+        if shard.len() == 1 || self.servers.config_for(node).boolean("replica-ignore-maxmemory") != Some(true)
+        {
             return Some(own);
         }
         let primaries = shard.iter().filter(|other| can_be_primary(self.deployment, other));
@@ -340,14 +346,16 @@ impl<'m> Estimator<'m> {
         footprint.add(owner, MemoryUse::Maxmemory, data, span);
         footprint.add(owner, MemoryUse::Process, PROCESS_BYTES, None);
         footprint.add(owner, MemoryUse::Allocator, data / ALLOCATOR_OVERHEAD_DIVISOR, None);
-        let swaps = is_replicated && self.servers.on(node).word("repl-diskless-load") == Some("swapdb");
+        let swaps =
+            is_replicated && self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
         if swaps {
             footprint.add(owner, MemoryUse::OldData, data, None);
         } else if self.saves(node) {
             self.add_copy_on_write(footprint, data);
         }
         if is_replicated && self.has_second_channel(node) {
-            let own = self.servers.on(node).bytes("replica-full-sync-buffer-limit").filter(|own| *own > 0);
+            let own =
+                self.servers.config_for(node).bytes("replica-full-sync-buffer-limit").filter(|own| *own > 0);
             footprint.add(
                 owner,
                 MemoryUse::SyncBuffer,
@@ -355,7 +363,7 @@ impl<'m> Estimator<'m> {
                 None,
             );
         }
-        let appends = self.servers.on(node).switch("appendonly") == Some(true);
+        let appends = self.servers.config_for(node).boolean("appendonly") == Some(true);
         if let Some(rate) = self.write_rate.filter(|_| appends && !self.shares_buffers()) {
             footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, data), None);
         }
@@ -363,12 +371,12 @@ impl<'m> Estimator<'m> {
 
     /// Adds the memory of a primary with replicas.
     fn add_primary(&self, footprint: &mut Footprint<'m>, node: &'m Node, data: u64, replicas: usize) {
-        let swaps = self.servers.on(node).word("repl-diskless-load") == Some("swapdb");
+        let swaps = self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
         if !self.saves(node) && !swaps {
             self.add_copy_on_write(footprint, data);
         }
         let (Some(hard), Some(backlog)) =
-            (self.hard_limit(node), self.servers.on(node).bytes("repl-backlog-size"))
+            (self.hard_limit(node), self.servers.config_for(node).bytes("repl-backlog-size"))
         else {
             return;
         };
@@ -393,9 +401,8 @@ impl<'m> Estimator<'m> {
 
     /// Whether the server forks on its own, to save or to rewrite its append-only file.
     fn saves(&self, node: &'m Node) -> bool {
-        let points =
-            matches!(self.servers.on(node).value("save"), Some(Value::Save(points)) if !points.is_empty());
-        points || self.servers.on(node).switch("appendonly") == Some(true)
+        let points = matches!(self.servers.config_for(node).value("save"), Some(Value::Save(points)) if !points.is_empty());
+        points || self.servers.config_for(node).boolean("appendonly") == Some(true)
     }
 
     /// Whether a replica buffers new writes itself while it loads a snapshot.
@@ -404,14 +411,14 @@ impl<'m> Estimator<'m> {
     }
 
     fn hard_limit(&self, node: &'m Node) -> Option<u64> {
-        Some(self.servers.on(node).output_limits()?.replica?.hard)
+        Some(self.servers.config_for(node).output_limits()?.replica?.hard)
     }
 }
 
 /// Whether snapshots use a separate connection, while replicas buffer new writes themselves.
-pub(super) fn has_second_channel<'m>(servers: &Servers<'m>, node: &'m Node) -> bool {
+pub(super) fn has_second_channel<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
     let names = ["repl-rdb-channel", "dual-channel-replication-enabled"];
-    names.into_iter().any(|name| servers.on(node).switch(name) == Some(true))
+    names.into_iter().any(|name| servers.config_for(node).boolean(name) == Some(true))
 }
 
 /// How many bytes are written while a data set is saved.
@@ -534,7 +541,8 @@ mod tests {
 
     #[test]
     fn sizes_are_short() {
-        let texts = [1 << 30, (1 << 30) + (1 << 29), 1536 << 10, 100 << 20, (9_u64 << 30) + 77].map(rounded);
+        let texts = [1 << 30, (1 << 30) + (1 << 29), 1536 << 10, 100 << 20, (9_u64 << 30) + 77]
+            .map(format_size_rounded);
         assert_eq!(texts, ["1gb", "1536mb", "1536kb", "100mb", "9.0gb"]);
     }
 }

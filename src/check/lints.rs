@@ -13,23 +13,23 @@ use crate::spec::{Date, Lint, LintLevel, Named};
 /// Sets the level of every lint. A deployment's level overrides the spec's, a rule's that of its group, and expired
 /// levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes findings that
 /// follow from an error.
-pub fn apply_lints(model: &Model, today: Date, findings: &mut Diagnostics) {
-    expired_lint::check(model, today, findings);
+pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
+    expired_lint::check(model, today, diagnostics);
     let mut silenced = BTreeSet::new();
-    findings.retain_mut(|finding| apply_level(model, today, finding, &mut silenced));
-    let errors: BTreeSet<(&'static Rule, Span)> = findings
+    diagnostics.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut silenced));
+    let errors: BTreeSet<(&'static Rule, Span)> = diagnostics
         .iter()
-        .filter(|finding| finding.level == Level::Error)
-        .filter_map(|finding| Some((finding.rule, finding.span()?)))
+        .filter(|diagnostic| diagnostic.level == Level::Error)
+        .filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?)))
         .collect();
-    findings.retain_mut(|finding| finding.cause.is_none_or(|cause| !errors.contains(&cause)));
+    diagnostics.retain_mut(|diagnostic| diagnostic.cause.is_none_or(|cause| !errors.contains(&cause)));
     // If the model is incomplete, a lint level without findings may still be needed.
-    if findings.iter().any(|finding| !finding.rule.is_lint()) {
+    if diagnostics.iter().any(|diagnostic| !diagnostic.rule.is_lint()) {
         return;
     }
     let mut unused = unused(model, today, &silenced);
-    unused.retain_mut(|finding| apply_level(model, today, finding, &mut BTreeSet::new()));
-    findings.append(unused);
+    unused.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut BTreeSet::new()));
+    diagnostics.append(unused);
 }
 
 /// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.
@@ -43,15 +43,20 @@ pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<
 }
 
 /// Sets the level of a diagnostic. Returns false if it is silenced, and adds the responsible entry to `silenced`.
-fn apply_level(model: &Model, today: Date, finding: &mut Diagnostic, silenced: &mut BTreeSet<Span>) -> bool {
-    match configured_level(model, today, finding.rule, finding.owner.as_ref().map(Owner::as_deref)) {
-        None => return finding.rule.enabled != Enabled::OptIn,
+fn apply_level(
+    model: &Model,
+    today: Date,
+    diagnostic: &mut Diagnostic,
+    silenced: &mut BTreeSet<Span>,
+) -> bool {
+    match configured_level(model, today, diagnostic.rule, diagnostic.owner.as_ref().map(Owner::as_deref)) {
+        None => return diagnostic.rule.enabled != Enabled::OptIn,
         Some((LintLevel::Allow, entry)) => {
             silenced.insert(entry);
             return false;
         }
-        Some((LintLevel::Warn, _)) => finding.level = Level::Warning,
-        Some((LintLevel::Error, _)) => finding.level = Level::Error,
+        Some((LintLevel::Warn, _)) => diagnostic.level = Level::Warning,
+        Some((LintLevel::Error, _)) => diagnostic.level = Level::Error,
     }
     true
 }
@@ -69,7 +74,7 @@ fn configured_level(
 
     let entry = |lints: &Named<Lint>, name: &str| {
         let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
-        let level = lint.level.filter(|_| !lint.is_over(today))?;
+        let level = lint.level.filter(|_| !lint.is_expired(today))?;
         Some((level.value, key.span))
     };
     let level_in = |lints: &Named<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));
@@ -88,7 +93,7 @@ mod tests {
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{lints}"
         );
-        diagnose(&spec).iter().map(|finding| (finding.rule.name, finding.level)).collect()
+        diagnose(&spec).iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()
     }
 
     #[test]
@@ -111,8 +116,12 @@ mod tests {
                 sentinel = { set = \"s\", quorum = 1 }\nconfig.tcp-keepalive = 0\n";
             let lints = "lints.no-keepalive = \"allow\"";
             let found = diagnose(&spec.replace(table, &format!("{table}\n{lints}")));
-            let owner = |finding: &Diagnostic| finding.owner.clone().unwrap();
-            found.iter().filter(|finding| finding.rule.name == "no-keepalive").map(owner).collect::<Vec<_>>()
+            let owner = |diagnostic: &Diagnostic| diagnostic.owner.clone().unwrap();
+            found
+                .iter()
+                .filter(|diagnostic| diagnostic.rule.name == "no-keepalive")
+                .map(owner)
+                .collect::<Vec<_>>()
         };
         assert_eq!(spec("[redis.s]"), [Owner::Sentinels("s".to_owned())]);
         assert_eq!(spec("[sentinels.s]"), [Owner::Deployment("s".to_owned())]);

@@ -4,7 +4,7 @@ use super::access::{Reach, address_reach};
 use crate::diagnostic::Span;
 use crate::model::{HostId, Memcached, Model, Node, Setting};
 use crate::servers::catalog::memcached::{OptionFacts, option};
-use crate::servers::value::WITHOUT_TLS;
+use crate::servers::value::NO_TLS_PREFIX;
 
 /// A server of a memcached deployment.
 #[derive(Debug, Clone, Copy)]
@@ -17,7 +17,7 @@ impl<'m> MemcachedServer<'m> {
     /// Every server whose options are all valid and read as written. Rules would only guess about the others.
     pub(super) fn all(model: &'m Model) -> impl Iterator<Item = Self> {
         let is_valid =
-            |deployment: &&Memcached| deployment.invalid.is_empty() && deployment.doubtful.is_empty();
+            |deployment: &&Memcached| deployment.invalid.is_empty() && deployment.misread.is_empty();
         let deployments = model.memcached.iter().filter(is_valid);
         deployments.flat_map(|deployment| {
             deployment.nodes.iter().map(move |node| MemcachedServer { deployment, node })
@@ -37,7 +37,7 @@ impl<'m> MemcachedServer<'m> {
 
     /// `None` if the option is not on the command line.
     pub(super) fn option(&self, name: &str) -> Option<&'m Setting> {
-        self.node.own.get(name)
+        self.node.overrides.get(name)
     }
 
     /// A numeric option on the command line, with its span.
@@ -96,13 +96,14 @@ impl<'m> MemcachedServer<'m> {
 
     /// Whether other hosts can reach an address without TLS.
     fn is_reached_without_tls(&self) -> bool {
-        let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(WITHOUT_TLS));
+        let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(NO_TLS_PREFIX));
         plain.any(|address| address_reach(strip_port(address)) > Reach::Host)
     }
 
     /// The addresses that it listens on, without ports and brackets.
     fn addresses(&self) -> impl Iterator<Item = &'m str> {
-        self.listen_entries().map(|address| strip_port(address.strip_prefix(WITHOUT_TLS).unwrap_or(address)))
+        self.listen_entries()
+            .map(|address| strip_port(address.strip_prefix(NO_TLS_PREFIX).unwrap_or(address)))
     }
 
     /// The addresses that it listens on, as written.

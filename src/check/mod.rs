@@ -42,11 +42,11 @@ use rule;
 
 /// Runs every rule. The diagnostics have their default levels, and are not sorted.
 pub fn check(model: &Model) -> Diagnostics {
-    let mut findings = Diagnostics::default();
+    let mut diagnostics = Diagnostics::default();
     for check in inventory::iter::<Check> {
-        (check.run)(model, &mut findings);
+        (check.run)(model, &mut diagnostics);
     }
-    findings
+    diagnostics
 }
 
 /// Whether [`check`] runs this rule, rather than only an earlier or later stage.
@@ -62,8 +62,8 @@ pub struct Checked<M> {
 
 impl Checked<Model> {
     /// Accepts a model whose findings are all lints; `None` if there is an error.
-    pub fn new(model: Model, findings: &Diagnostics) -> Option<Self> {
-        findings.iter().all(|finding| finding.rule.is_lint()).then_some(Checked { model })
+    pub fn new(model: Model, diagnostics: &Diagnostics) -> Option<Self> {
+        diagnostics.iter().all(|diagnostic| diagnostic.rule.is_lint()).then_some(Checked { model })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::nodes::{describe_nodes, group_by_span};
 use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 pub(super) struct Threshold {
     pub(super) rule: &'static Rule,
@@ -26,41 +26,41 @@ pub(super) enum Condition {
 
 impl Threshold {
     /// Checks every Redis and Valkey server, but no sentinels.
-    pub(super) fn check(&self, model: &Model, findings: &mut Diagnostics) {
-        self.check_where(model, findings, |running| running.servers.deployment.is_some());
+    pub(super) fn check(&self, model: &Model, diagnostics: &mut Diagnostics) {
+        self.check_where(model, diagnostics, |server| server.group.deployment.is_some());
     }
 
     /// Checks the servers and sentinels that `applies` selects. A bad default is reported at the deployment's name.
     pub(super) fn check_where(
         &self,
         model: &Model,
-        findings: &mut Diagnostics,
-        applies: impl Fn(&Running<'_>) -> bool,
+        diagnostics: &mut Diagnostics,
+        applies: impl Fn(&EffectiveConfig<'_>) -> bool,
     ) {
-        for servers in Servers::all(model) {
-            let violation = |running: &Running<'_>| {
-                (self.fails(running) && applies(running))
-                    .then(|| running.place(self.setting).unwrap_or(servers.name.span))
+        for servers in NodeGroup::all(model) {
+            let violation = |server: &EffectiveConfig<'_>| {
+                (self.fails(server) && applies(server))
+                    .then(|| server.span(self.setting).unwrap_or(servers.name.span))
             };
             for (span, nodes) in group_by_span(servers, violation) {
                 let first = nodes[0];
                 let value = first.value(self.setting).map(ToString::to_string).unwrap_or_default();
                 // Some settings have a different name in older versions.
-                let name = servers.known(self.setting).map_or(self.setting, |(_, name)| name);
-                let mut finding =
+                let name = servers.lookup_directive(self.setting).map_or(self.setting, |(_, name)| name);
+                let mut diagnostic =
                     Diagnostic::new(self.rule, span, (self.title)(&describe_nodes(&nodes), &value))
-                        .suggest_at(first.value_place(name), self.help, name, self.suggested.clone());
-                finding.notes.extend(self.note.map(str::to_owned));
-                findings.push(finding.of(servers.owner()));
+                        .suggest_at(first.value_span(name), self.help, name, self.suggested.clone());
+                diagnostic.notes.extend(self.note.map(str::to_owned));
+                diagnostics.push(diagnostic.owned_by(servers.owner()));
             }
         }
     }
 
-    fn fails(&self, running: &Running<'_>) -> bool {
+    fn fails(&self, server: &EffectiveConfig<'_>) -> bool {
         match self.fails_if {
-            Condition::Above(max) => running.number(self.setting).is_some_and(|value| value > max),
-            Condition::Equals(value) => running.number(self.setting) == Some(value),
-            Condition::Off => running.is(self.setting, false),
+            Condition::Above(max) => server.number(self.setting).is_some_and(|value| value > max),
+            Condition::Equals(value) => server.number(self.setting) == Some(value),
+            Condition::Off => server.is(self.setting, false),
         }
     }
 }

@@ -6,9 +6,9 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::args::{AccessArgs, ReadingArgs};
+use super::args::{ConnectionArgs, FileAccessArgs};
 use super::clock::today;
-use super::drift::{CheckedSpec, access, checked};
+use super::drift::{CheckedSpec, access, compile_checked};
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
@@ -18,8 +18,8 @@ use crate::files::LocalSecrets;
 use crate::live::select;
 use crate::model::Model;
 use crate::pipeline::measure::{Endpoint, MeasureOptions, endpoints, measure};
-use crate::report::analyze::{Report, emit};
-use crate::report::drift::{Format, HumanOptions};
+use crate::report::analyze::{AnalyzeReport, emit};
+use crate::report::drift::{HumanOptions, LiveFormat};
 use crate::servers::value::parse_duration;
 
 #[derive(Debug, clap::Args)]
@@ -52,21 +52,21 @@ pub(super) struct AnalyzeArgs {
 
     /// How to print the results
     #[arg(long, value_name = "FORMAT", default_value = "human")]
-    format: Format,
+    format: LiveFormat,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 
     #[command(flatten)]
-    pub(super) access: AccessArgs,
+    pub(super) access: ConnectionArgs,
 }
 
 pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
     // An error about a missing file would repeat the URL, and its password.
     if args.spec.as_ref().is_some_and(|path| path.to_string_lossy().contains("://")) {
-        return output.usage("to analyze a server without a spec, write `--url` before its URL");
+        return output.usage_error("to analyze a server without a spec, write `--url` before its URL");
     }
-    match args.spec.as_ref().map(|path| checked(path, &args.reading, output)).transpose() {
+    match args.spec.as_ref().map(|path| compile_checked(path, &args.reading, output)).transpose() {
         Ok(spec) => run_on(args, spec.as_ref(), output),
         Err(exit) => exit,
     }
@@ -75,7 +75,7 @@ pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
 pub(super) fn selected_endpoints<'m>(
     model: &'m Model,
     selectors: &[String],
-    args: &AccessArgs,
+    args: &ConnectionArgs,
 ) -> Result<Vec<Endpoint<'m>>, String> {
     let (nodes, secrets) = (select::nodes_with_sentinels(model, selectors)?, LocalSecrets::read()?);
     Ok(endpoints(model, &nodes, &access::access(args, model, &nodes, &secrets)?))
@@ -83,7 +83,7 @@ pub(super) fn selected_endpoints<'m>(
 
 pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mut Output) -> Exit {
     if args.time < Duration::from_millis(100) {
-        return output.usage("`--for` must be at least 100ms");
+        return output.usage_error("`--for` must be at least 100ms");
     }
     let endpoints = match spec {
         Some((model, _)) => selected_endpoints(model, &args.selectors, &args.access),
@@ -91,7 +91,7 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
     };
     let endpoints = match endpoints {
         Ok(endpoints) => endpoints,
-        Err(message) => return output.usage(&message),
+        Err(message) => return output.usage_error(&message),
     };
     let measure_options = MeasureOptions {
         duration: args.time,
@@ -105,9 +105,9 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
     loop {
         let progress = Progress::start("measuring", seconds, !args.watch && std::io::stderr().is_terminal());
         let nodes = measure(&endpoints, measure_options, || progress.step());
-        progress.end();
+        progress.finish();
         let deployments = analyze(&nodes, spec.map(|(model, _)| &**model), today());
-        let report = Report {
+        let report = AnalyzeReport {
             name: spec.map_or("", |(model, _)| &model.name),
             sources: spec.map_or(&no_sources, |(_, sources)| sources),
             deployments: &deployments,
@@ -119,13 +119,13 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
         }
         match args.format {
             // `out` would neutralize the workflow commands.
-            Format::Github => output.exact(text),
-            _ => output.out(text),
+            LiveFormat::Github => output.print_verbatim(text),
+            _ => output.print(text),
         }
         if !args.watch || output.is_closed() {
             let exits = report.nodes().map(|analysis| match analysis.worst_problem() {
                 _ if !analysis.node.is_checked() => Exit::Unchecked,
-                Some(_) => Exit::Diagnostics,
+                Some(_) => Exit::Findings,
                 None => Exit::Clean,
             });
             return exits.fold(Exit::Clean, Exit::and);

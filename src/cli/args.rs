@@ -25,11 +25,11 @@ pub struct Cli {
     pub(super) color: ColorChoice,
 
     #[command(subcommand)]
-    pub(super) command: Command,
+    pub(super) command: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-pub(super) enum Command {
+pub(super) enum CliCommand {
     /// Check specs: will every server start, and do the settings make sense?
     Check(super::check::CheckArgs),
     /// Write a spec for servers that exist already, from their configuration files
@@ -85,7 +85,7 @@ pub(super) enum Command {
 
 /// What specs may read.
 #[derive(Debug, Default, Args)]
-pub(super) struct ReadingArgs {
+pub(super) struct FileAccessArgs {
     /// Also let inputs read this directory or file. By default, an input can read only its repository, or its own
     /// directory if it is not in one. Can be repeated
     #[arg(long, value_name = "DIR", value_parser = canonical_path)]
@@ -96,7 +96,7 @@ pub(super) struct ReadingArgs {
     confined: bool,
 }
 
-impl ReadingArgs {
+impl FileAccessArgs {
     pub(super) fn compile_spec(&self, path: &Path) -> Compiled {
         Input::spec(path, self.policy()).compile(today())
     }
@@ -155,7 +155,7 @@ pub(super) struct TlsArgs {
 /// How to reach servers. Options that redis-cli has too have the same names.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Connections")]
-pub(super) struct AccessArgs {
+pub(super) struct ConnectionArgs {
     /// Log in as this user, with the password in `REDISCLI_AUTH` or the one that the spec declares for it
     #[arg(long, value_name = "USER")]
     pub(super) user: Option<String>,

@@ -2,9 +2,9 @@
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::report::catalog::{self as pages, Scope, SearchMatch};
-use crate::servers::catalog::lookup::{self, Entry};
-use crate::servers::catalog::{Engine, Release, VersionRange, supported};
+use crate::report::catalog::{self as pages, SearchMatch, VersionScope};
+use crate::servers::catalog::lookup::{self, CatalogItem};
+use crate::servers::catalog::{Engine, Release, VersionRange, supported_minors};
 
 const MAX_RELATED_NAMES: usize = 8;
 
@@ -20,7 +20,7 @@ pub(super) struct CatalogArgs {
     engine: Option<EngineArg>,
 
     /// Only this version, such as 7.2, 6.2.14 or valkey-9.0
-    #[arg(long, value_name = "VERSION", value_parser = Release::parts)]
+    #[arg(long, value_name = "VERSION", value_parser = Release::parse_parts)]
     version: Option<(Option<Engine>, VersionRange)>,
 }
 
@@ -46,7 +46,7 @@ pub(super) fn run(args: &CatalogArgs, output: &mut Output) -> Exit {
     let engine = named_engine.flatten().or(args.engine.map(Engine::from));
     let scopes = match scopes(engine, version) {
         Ok(scopes) => scopes,
-        Err(message) => return output.usage(&message),
+        Err(message) => return output.usage_error(&message),
     };
     match &args.name {
         None => list(engine, version, &scopes, output),
@@ -55,19 +55,19 @@ pub(super) fn run(args: &CatalogArgs, output: &mut Output) -> Exit {
 }
 
 /// The scopes to search: each engine that has the version, or all versions if none is given.
-fn scopes(engine: Option<Engine>, version: Option<VersionRange>) -> Result<Vec<Scope>, String> {
+fn scopes(engine: Option<Engine>, version: Option<VersionRange>) -> Result<Vec<VersionScope>, String> {
     let engines: Vec<Engine> =
         Engine::ALL.into_iter().filter(|candidate| engine.is_none_or(|only| only == *candidate)).collect();
     let Some(versions) = version else {
-        return Ok(engines.into_iter().filter_map(Scope::all).collect());
+        return Ok(engines.into_iter().filter_map(VersionScope::all).collect());
     };
     let has_version = |engine: &Engine| {
-        supported(*engine)
+        supported_minors(*engine)
             .iter()
             .any(|minor| minor.range.contains(versions.first) && minor.range.contains(versions.last))
     };
-    let scopes: Vec<Scope> =
-        engines.iter().copied().filter(has_version).map(|engine| Scope { engine, versions }).collect();
+    let scopes: Vec<VersionScope> =
+        engines.iter().copied().filter(has_version).map(|engine| VersionScope { engine, versions }).collect();
     if scopes.is_empty() {
         return Err(format!(
             "the catalogue has no version {versions}; it knows {}",
@@ -80,7 +80,8 @@ fn scopes(engine: Option<Engine>, version: Option<VersionRange>) -> Result<Vec<S
 /// Formats as `redis 6.0, 6.2, ...; valkey ...`.
 fn supported_versions(engines: &[Engine]) -> String {
     let each = engines.iter().map(|engine| {
-        let minors: Vec<String> = supported(*engine).iter().map(|minor| minor.range.to_string()).collect();
+        let minors: Vec<String> =
+            supported_minors(*engine).iter().map(|minor| minor.range.to_string()).collect();
         format!("{engine} {}", minors.join(", "))
     });
     each.collect::<Vec<_>>().join("; ")
@@ -89,43 +90,43 @@ fn supported_versions(engines: &[Engine]) -> String {
 fn list(
     engine: Option<Engine>,
     version: Option<VersionRange>,
-    scopes: &[Scope],
+    scopes: &[VersionScope],
     output: &mut Output,
 ) -> Exit {
     let Some(first) = scopes.first() else { return Exit::Clean };
-    let newest = supported(first.engine).last().map_or(first.versions, |minor| minor.range);
-    let scope = if version.is_some() { *first } else { Scope { versions: newest, ..*first } };
+    let newest = supported_minors(first.engine).last().map_or(first.versions, |minor| minor.range);
+    let scope = if version.is_some() { *first } else { VersionScope { versions: newest, ..*first } };
     if engine.is_none() || version.is_none() {
-        output.err(format!(
+        output.eprint(format!(
             "{}; choose others with --engine and --version: {}\n",
             scope.title(),
             supported_versions(&Engine::ALL)
         ));
     }
     let text = pages::listing(scope, output.width());
-    output.out(text);
+    output.print(text);
     Exit::Clean
 }
 
-fn look_up(name: &str, scopes: &[Scope], output: &mut Output) -> Exit {
+fn look_up(name: &str, scopes: &[VersionScope], output: &mut Output) -> Exit {
     let width = output.width();
-    let exact: Vec<(Scope, Entry)> = scopes
+    let exact: Vec<(VersionScope, CatalogItem)> = scopes
         .iter()
         .flat_map(|scope| lookup::exact(scope.engine, name).into_iter().map(|entry| (*scope, entry)))
         .collect();
-    let in_scope: Vec<&(Scope, Entry)> =
+    let in_scope: Vec<&(VersionScope, CatalogItem)> =
         exact.iter().filter(|(scope, entry)| entry.exists_in(scope.versions)).collect();
     if !in_scope.is_empty() {
         let texts: Vec<String> = in_scope.iter().map(|(scope, entry)| page(entry, *scope, width)).collect();
-        output.out(texts.join("\n"));
+        output.print(texts.join("\n"));
         if let Some(related) = related(name, scopes) {
-            output.out(format!("\nsee also: {related}\n"));
+            output.print(format!("\nsee also: {related}\n"));
         }
         return Exit::Clean;
     }
     if let Some((scope, entry)) = exact.first() {
-        let all = Scope::all(scope.engine).unwrap_or(*scope);
-        return output.usage(&format!(
+        let all = VersionScope::all(scope.engine).unwrap_or(*scope);
+        return output.usage_error(&format!(
             "{} has no `{}`; `cachewright catalog {name} --engine {}` shows which versions of {} have it",
             scope.title(),
             entry.name(),
@@ -135,32 +136,32 @@ fn look_up(name: &str, scopes: &[Scope], output: &mut Output) -> Exit {
     }
     let found = matches(name, scopes);
     if !found.is_empty() {
-        output.out(pages::matches(&found, width));
+        output.print(pages::matches(&found, width));
         return Exit::Clean;
     }
     let engines: Vec<Engine> = scopes.iter().map(|scope| scope.engine).collect();
     let similar: Vec<String> =
-        lookup::resembling(&engines, name).iter().map(|similar| format!("`{similar}`")).collect();
+        lookup::similar_names(&engines, name).iter().map(|similar| format!("`{similar}`")).collect();
     let hint = match similar.as_slice() {
         [] => "`cachewright catalog` lists all".to_owned(),
         similar => format!("did you mean {}?", similar.join(" or ")),
     };
-    output.usage(&format!("the catalogue has nothing named `{name}`; {hint}"))
+    output.usage_error(&format!("the catalogue has nothing named `{name}`; {hint}"))
 }
 
-fn page(entry: &Entry, scope: Scope, width: Option<usize>) -> String {
+fn page(entry: &CatalogItem, scope: VersionScope, width: Option<usize>) -> String {
     match *entry {
-        Entry::Directive(directive) => pages::directive_page(directive, scope, width),
-        Entry::Sentinel(directive) => pages::sentinel_page(directive, scope, width),
-        Entry::Option(option) => pages::option_page(option, scope, width),
-        Entry::Command(command) => pages::command_page(command, scope, width),
-        Entry::Category(category) => pages::category_page(category, scope, width),
-        Entry::Rule(rule) => pages::rule_page(rule, scope, width),
+        CatalogItem::Directive(directive) => pages::directive_page(directive, scope, width),
+        CatalogItem::Sentinel(directive) => pages::sentinel_page(directive, scope, width),
+        CatalogItem::Option(option) => pages::option_page(option, scope, width),
+        CatalogItem::Command(command) => pages::command_page(command, scope, width),
+        CatalogItem::Category(category) => pages::category_page(category, scope, width),
+        CatalogItem::Rule(rule) => pages::rule_page(rule, scope, width),
     }
 }
 
 /// Names that contain `part`. If several engines have the same name, it is one match.
-fn matches(part: &str, scopes: &[Scope]) -> Vec<SearchMatch> {
+fn matches(part: &str, scopes: &[VersionScope]) -> Vec<SearchMatch> {
     let mut found: Vec<SearchMatch> = Vec::new();
     for scope in scopes {
         for entry in lookup::containing(scope.engine, part) {
@@ -183,7 +184,7 @@ fn matches(part: &str, scopes: &[Scope]) -> Vec<SearchMatch> {
 }
 
 /// Names that start with this one and a hyphen.
-fn related(name: &str, scopes: &[Scope]) -> Option<String> {
+fn related(name: &str, scopes: &[VersionScope]) -> Option<String> {
     let prefix = format!("{}-", name.to_ascii_lowercase());
     let mut names: Vec<String> = matches(&prefix, scopes)
         .into_iter()

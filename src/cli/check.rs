@@ -3,19 +3,19 @@
 use std::borrow::Cow;
 use std::path::PathBuf;
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::files::{ConfinedReader, is_stdin};
 use crate::pipeline::Compiled;
-use crate::pipeline::fix::{Fixed, Outcome, apply_fixes};
+use crate::pipeline::fix::{FixOutcome, FixedDiagnostics, apply_fixes};
 use crate::pipeline::input::{Input, check_command, save_edits};
 use crate::pipeline::layers::{SplitInputs, split_layers};
 use crate::report::ci::{self, CiFormat, Suite};
-use crate::report::json::Report;
-use crate::report::{self, Options};
+use crate::report::json::CheckReport;
+use crate::report::{self, PrintOptions};
 use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
@@ -50,7 +50,7 @@ pub(super) struct CheckArgs {
     deny: Option<String>,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 /// How findings are printed.
@@ -70,19 +70,19 @@ pub(super) enum CheckFormat {
 
 pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     if args.list_rules {
-        let text = crate::report::rules::list().render(output.width());
-        output.out(text);
+        let text = crate::report::rules::rule_table().render(output.width());
+        output.print(text);
         return Exit::Clean;
     }
     if args.fix && args.specs.iter().any(|path| is_stdin(path)) {
-        return output.usage("`--fix` cannot change standard input: pass the path of the spec");
+        return output.usage_error("`--fix` cannot change standard input: pass the path of the spec");
     }
     let policy = args.reading.policy();
     let mut results = Vec::new();
     for path in &args.specs {
         let input = match Input::detect(path, policy) {
             Ok(input) => input,
-            Err(error) => return output.usage(&error),
+            Err(error) => return output.usage_error(&error),
         };
         output.warnings(&input.unread_files);
         results.extend(input.check(args.release, today()));
@@ -90,8 +90,8 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     for command in &args.argv {
         results.push(("command line".into(), check_command(command, policy, args.release, today())));
     }
-    if args.fix && results.iter().any(|(_, compiled)| compiled.existing.is_some()) {
-        return output.usage("`--fix` only changes specs");
+    if args.fix && results.iter().any(|(_, compiled)| compiled.version_note.is_some()) {
+        return output.usage_error("`--fix` only changes specs");
     }
     let reader = ConfinedReader::for_inputs(&args.specs, policy);
     let SplitInputs { specs, compiled, layers } = split_layers(results, &reader);
@@ -101,11 +101,11 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             Err(exit) => return exit,
         }
     } else {
-        Outcome { compiled, ..Outcome::default() }
+        FixOutcome { compiled, ..FixOutcome::default() }
     };
     let deny = args.deny.is_some();
     let secrets: Vec<Vec<Span>> = outcome.compiled.iter().map(Compiled::secrets).collect();
-    let reports: Vec<Report<'_>> = outcome.compiled.iter().zip(&secrets).map(spec_report).collect();
+    let reports: Vec<CheckReport<'_>> = outcome.compiled.iter().zip(&secrets).map(spec_report).collect();
     let names: Vec<Cow<'_, str>> = specs.iter().map(|path| path.to_string_lossy()).collect();
     let render_ci = |format| {
         let suites = names.iter().zip(&reports).map(|(name, report)| Suite::from_report(name, report));
@@ -118,20 +118,20 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             }
             for (layer, specs) in &layers {
                 let specs: Vec<_> = specs.iter().map(|path| path.to_string_lossy()).collect();
-                output.out(report::human::layer_line(&layer.to_string_lossy(), &specs));
+                output.print(report::human::layer_line(&layer.to_string_lossy(), &specs));
             }
             if reports.len() > 1 {
-                output.out(report::human::total_line(&reports));
+                output.print(report::human::total_line(&reports));
             }
         }
         CheckFormat::Json => {
-            let fixed: Vec<Report<'_>> = outcome.fixed.iter().map(fixed_report).collect();
-            output.out(report::json::render_all(&reports, &fixed));
+            let fixed: Vec<CheckReport<'_>> = outcome.fixed.iter().map(fixed_report).collect();
+            output.print(report::json::render_all(&reports, &fixed));
         }
-        CheckFormat::Junit => output.out(render_ci(CiFormat::Junit)),
+        CheckFormat::Junit => output.print(render_ci(CiFormat::Junit)),
         // `out` would neutralize the workflow commands.
-        CheckFormat::Github => output.exact(render_ci(CiFormat::Github)),
-        CheckFormat::Sarif => output.out(render_ci(CiFormat::Sarif)),
+        CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
+        CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
     }
     outcome.compiled.iter().map(|compiled| exit_code(compiled, deny)).fold(Exit::Clean, Exit::and)
 }
@@ -142,33 +142,33 @@ fn fix_and_save(
     compiled: Vec<Compiled>,
     reader: &ConfinedReader,
     output: &mut Output,
-) -> Result<Outcome, Exit> {
+) -> Result<FixOutcome, Exit> {
     let outcome = apply_fixes(specs, compiled, reader, today());
-    save_edits(reader, &outcome.texts).map_err(|error| output.usage(&error))?;
+    save_edits(reader, &outcome.files).map_err(|error| output.usage_error(&error))?;
     for fixed in &outcome.fixed {
-        let options = Options { color: false, redact: &fixed.secrets };
-        output.err(report::human::fixed_lines(&fixed.findings, &fixed.sources, &options));
+        let options = PrintOptions { color: false, redact: &fixed.secrets };
+        output.eprint(report::human::fixed_lines(&fixed.diagnostics, &fixed.sources, &options));
     }
     Ok(outcome)
 }
 
-fn spec_report<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> Report<'a> {
-    Report { findings: &compiled.findings, sources: &compiled.sources, redact: secrets }
+fn spec_report<'a>((compiled, secrets): (&'a Compiled, &'a Vec<Span>)) -> CheckReport<'a> {
+    CheckReport { diagnostics: &compiled.diagnostics, sources: &compiled.sources, redact: secrets }
 }
 
-fn fixed_report(fixed: &Fixed) -> Report<'_> {
-    Report { findings: &fixed.findings, sources: &fixed.sources, redact: &fixed.secrets }
+fn fixed_report(fixed: &FixedDiagnostics) -> CheckReport<'_> {
+    CheckReport { diagnostics: &fixed.diagnostics, sources: &fixed.sources, redact: &fixed.secrets }
 }
 
-fn print_human(name: &str, compiled: &Compiled, report: &Report<'_>, output: &mut Output) {
-    let options = Options { color: output.color_out(), redact: report.redact };
-    if let Some(version) = &compiled.existing {
+fn print_human(name: &str, compiled: &Compiled, report: &CheckReport<'_>, output: &mut Output) {
+    let options = PrintOptions { color: output.color_out(), redact: report.redact };
+    if let Some(version) = &compiled.version_note {
         let redaction = Redaction::new(report.sources, report.redact);
-        output.out(format!("{name}: {}\n\n", redaction.message(version)));
+        output.print(format!("{name}: {}\n\n", redaction.message(version)));
     }
-    output.out(report::human::render(report.findings, report.sources, &options));
-    if compiled.findings.is_empty() {
-        output.out(clean_line(name, compiled));
+    output.print(report::human::render(report.diagnostics, report.sources, &options));
+    if compiled.diagnostics.is_empty() {
+        output.print(clean_line(name, compiled));
     }
 }
 
@@ -176,15 +176,15 @@ fn exit_code(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    if fails(&compiled.findings, deny_warnings) { Exit::Diagnostics } else { Exit::Clean }
+    if fails(&compiled.diagnostics, deny_warnings) { Exit::Findings } else { Exit::Clean }
 }
 
-fn fails(findings: &Diagnostics, deny_warnings: bool) -> bool {
-    findings.iter().any(|finding| finding.level == Level::Error || deny_warnings)
+fn fails(diagnostics: &Diagnostics, deny_warnings: bool) -> bool {
+    diagnostics.iter().any(|diagnostic| diagnostic.level == Level::Error || deny_warnings)
 }
 
 fn clean_line(name: &str, compiled: &Compiled) -> String {
-    if compiled.existing.is_some() {
+    if compiled.version_note.is_some() {
         return "no findings\n".to_owned();
     }
     let Some(model) = &compiled.model else { return String::new() };

@@ -18,6 +18,6 @@ pub(super) fn run(args: &CompletionsArgs, output: &mut Output) -> Exit {
     let name = command.get_name().to_owned();
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, name, &mut script);
-    output.exact(script);
+    output.print_verbatim(script);
     Exit::Clean
 }

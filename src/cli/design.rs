@@ -40,8 +40,8 @@ pub(super) fn run(args: &DesignArgs, output: &mut Output) -> Exit {
         None => design::list(),
     };
     match text {
-        Ok(text) => output.out(text),
-        Err(error) => return output.usage(&error.to_string()),
+        Ok(text) => output.print(text),
+        Err(error) => return output.usage_error(&error.to_string()),
     }
     Exit::Clean
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
@@ -11,7 +11,7 @@ use crate::files::ConfinedReader;
 use crate::pipeline::compare::{CompareError, RenderedSpec};
 use crate::pipeline::{Compiled, compile};
 use crate::report;
-use crate::report::diff::{Format, Report};
+use crate::report::diff::{DiffFormat, DiffReport};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DiffArgs {
@@ -27,7 +27,7 @@ pub(super) struct DiffArgs {
     changes: ChangesArgs,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 /// How changes are reported.
@@ -35,7 +35,7 @@ pub(super) struct DiffArgs {
 pub(super) struct ChangesArgs {
     /// How to print the changes
     #[arg(long, value_name = "FORMAT", default_value = "human")]
-    format: Format,
+    format: DiffFormat,
 
     /// Exit with 0 even if something changes, for jobs that only comment
     #[arg(long)]
@@ -45,10 +45,10 @@ pub(super) struct ChangesArgs {
 pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
     let mut load = |path: &Path, render: fn(Compiled) -> Result<RenderedSpec, CompareError>| {
         let (reader, name) = ConfinedReader::for_revision_or_path(path, args.reading.policy())
-            .map_err(|error| output.usage(&error.to_string()))?;
+            .map_err(|error| output.usage_error(&error.to_string()))?;
         render(compile(&name, &reader, today())).map_err(|error| {
             let exit = print_error(error, output);
-            output.err(format!("cannot compare {}\n", path.display()));
+            output.eprint(format!("cannot compare {}\n", path.display()));
             exit
         })
     };
@@ -67,19 +67,19 @@ pub(super) fn print_diff(
     args: &ChangesArgs,
     output: &mut Output,
 ) -> Exit {
-    let report = Report { diff, model: &new.model, sources: &new.sources };
+    let report = DiffReport { diff, model: &new.model, sources: &new.sources };
     let text = report::diff::emit(&report, args.format, output.color_out());
     match args.format {
         // GitHub must see the commands.
-        Format::Github => output.exact(text),
-        _ => output.out(text),
+        DiffFormat::Github => output.print_verbatim(text),
+        _ => output.print(text),
     }
-    if diff.is_empty() || args.exit_zero { Exit::Clean } else { Exit::Diagnostics }
+    if diff.is_empty() || args.exit_zero { Exit::Clean } else { Exit::Findings }
 }
 
 pub(super) fn print_error(error: CompareError, output: &mut Output) -> Exit {
     match error {
-        CompareError::Usage(message) => output.usage(&message),
+        CompareError::Usage(message) => output.usage_error(&message),
         CompareError::Render(compiled, errors) => {
             super::render::print_errors(&errors, &compiled, output).and(Exit::Unchecked)
         }

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use self::baseline::Abort;
-use super::args::{AccessArgs, ReadingArgs};
+use super::args::{ConnectionArgs, FileAccessArgs};
 use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
-use crate::change::Tally;
+use crate::change::DriftTotals;
 use crate::check::Checked;
 use crate::diagnostic::Sources;
 use crate::files::LocalSecrets;
@@ -22,7 +22,7 @@ use crate::live::select;
 use crate::model::Model;
 use crate::pipeline::drift::{DriftOptions, detect};
 use crate::report;
-use crate::report::drift::{AppliedBaseline, Format, HumanOptions, Report};
+use crate::report::drift::{AppliedBaseline, DriftReport, HumanOptions, LiveFormat};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
@@ -37,7 +37,7 @@ pub(super) struct DriftArgs {
 
     /// How to print the differences
     #[arg(long, value_name = "FORMAT", default_value = "human")]
-    format: Format,
+    format: LiveFormat,
 
     /// Also list expected changes that need no action, such as a new primary after a failover
     #[arg(long, short)]
@@ -62,14 +62,14 @@ pub(super) struct DriftArgs {
     files: Option<PathBuf>,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 
     #[command(flatten)]
-    pub(super) access: AccessArgs,
+    pub(super) access: ConnectionArgs,
 }
 
 pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
-    match checked(&args.spec, &args.reading, output) {
+    match compile_checked(&args.spec, &args.reading, output) {
         Ok(spec) => run_on(args, &spec, output),
         Err(exit) => exit,
     }
@@ -79,7 +79,11 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
 pub(super) type CheckedSpec = (Checked<Model>, Sources);
 
 /// Compiles a spec, or prints its errors. Lints do not count, and are not repeated here.
-pub(super) fn checked(path: &Path, reading: &ReadingArgs, output: &mut Output) -> Result<CheckedSpec, Exit> {
+pub(super) fn compile_checked(
+    path: &Path,
+    reading: &FileAccessArgs,
+    output: &mut Output,
+) -> Result<CheckedSpec, Exit> {
     let mut compiled = reading.compile_spec(path);
     if let Some(model) = compiled.take_checked() {
         return Ok((model, compiled.sources));
@@ -88,14 +92,14 @@ pub(super) fn checked(path: &Path, reading: &ReadingArgs, output: &mut Output) -
     if compiled.unreadable {
         return Err(Exit::Usage);
     }
-    output.err("no server was checked: fix the errors in the spec first\n");
-    Err(Exit::Diagnostics)
+    output.eprint("no server was checked: fix the errors in the spec first\n");
+    Err(Exit::Findings)
 }
 
 pub(super) fn run_on(args: &DriftArgs, (model, sources): &CheckedSpec, output: &mut Output) -> Exit {
     match compare(args, model, sources, output) {
         Ok(exit) | Err(Abort::Reported(exit)) => exit,
-        Err(Abort::Usage(message)) => output.usage(&message),
+        Err(Abort::Usage(message)) => output.usage_error(&message),
     }
 }
 
@@ -121,9 +125,9 @@ fn compare(
     };
     let progress = Progress::start("checking servers", selected.len(), std::io::stderr().is_terminal());
     let drift = detect(model, &selected, &access, drift_options, || progress.step());
-    progress.end();
+    progress.finish();
     let deny_moved = args.deny.is_some();
-    let report = Report {
+    let report = DriftReport {
         model,
         sources,
         nodes: &drift.nodes,
@@ -134,30 +138,30 @@ fn compare(
             sources: &baseline.sources,
             diagnostics: &drift.baseline_warnings,
         }),
-        deny_moved,
-        asked_at,
+        deny_expected: deny_moved,
+        queried_at: asked_at,
     };
     let options = HumanOptions { color: output.color_out(), width: output.width(), verbose: args.verbose };
-    let tally = Tally::of(&drift.nodes, deny_moved);
+    let tally = DriftTotals::new(&drift.nodes, deny_moved);
     if let Some(path) = &args.write_baseline {
-        output.out(report::drift::unobserved(&report, options));
+        output.print(report::drift::unchecked(&report, options));
         baseline::write(path, drift_options.baseline, &report, output)?;
         return Ok(if tally.unknown() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
     let text = report::drift::emit(&report, args.format, options);
     match args.format {
         // `out` would neutralize the workflow commands.
-        Format::Github => output.exact(text),
-        _ => output.out(text),
+        LiveFormat::Github => output.print_verbatim(text),
+        _ => output.print(text),
     }
-    output.err(report::drift::warnings(&report));
+    output.eprint(report::drift::warnings(&report));
     Ok(exit(&tally))
 }
 
-fn exit(tally: &Tally) -> Exit {
+fn exit(tally: &DriftTotals) -> Exit {
     match (tally.unknown(), tally.drift) {
         (1.., _) => Exit::Unchecked,
-        (0, 1..) => Exit::Diagnostics,
+        (0, 1..) => Exit::Findings,
         (0, 0) => Exit::Clean,
     }
 }

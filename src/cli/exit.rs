@@ -6,7 +6,7 @@ pub(super) enum Exit {
     /// Nothing was found.
     Clean = 0,
     /// Errors, drift, differences.
-    Diagnostics = 1,
+    Findings = 1,
     /// Wrong usage, or a spec that cannot be read.
     Usage = 2,
     /// Something could not be checked.

@@ -2,7 +2,7 @@
 
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::{Rule, nearest};
+use crate::diagnostic::{Rule, closest_match};
 use crate::servers::errors;
 
 #[derive(Debug, clap::Args)]
@@ -15,27 +15,27 @@ pub(super) struct ExplainArgs {
 pub(super) fn run(args: &ExplainArgs, output: &mut Output) -> Exit {
     let Some(name) = &args.rule else {
         let summary = |page: &'static str| page.lines().nth(2).unwrap_or_default().trim_end_matches('.');
-        let mut table = crate::report::rules::list();
+        let mut table = crate::report::rules::rule_table();
         for (name, page) in errors::PAGES {
             table.row([name, "errors", "", summary(page)]);
         }
         let text = table.render(output.width());
-        output.out(text);
+        output.print(text);
         return Exit::Clean;
     };
     let pages = Rule::all().map(|rule| (rule.name, rule.page)).chain(errors::PAGES.iter().copied());
     match pages.clone().find(|(known, _)| known == name).or_else(|| errors::find(name)) {
         Some((_, page)) => {
-            output.out(page);
+            output.print(page);
             Exit::Clean
         }
         None => {
-            let suggestion = nearest(name, pages.map(|(name, _)| name));
+            let suggestion = closest_match(name, pages.map(|(name, _)| name));
             let hint = match suggestion {
                 Some(suggestion) => format!("did you mean `{suggestion}`?"),
                 None => "`cachewright explain` lists them".to_owned(),
             };
-            output.usage(&format!("there is no rule `{name}`; {hint}"))
+            output.usage_error(&format!("there is no rule `{name}`; {hint}"))
         }
     }
 }

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::analyze::selected_endpoints;
-use super::args::{AccessArgs, ReadingArgs};
+use super::args::{ConnectionArgs, FileAccessArgs};
 use super::clock::today;
-use super::drift::checked;
+use super::drift::compile_checked;
 use super::exit::Exit;
 use super::output::Output;
 use crate::analyze::analyze;
 use crate::pipeline::measure::{MeasureOptions, measure};
-use crate::report::graph::{Format, draw};
+use crate::report::graph::{GraphFormat, draw};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct GraphArgs {
@@ -21,21 +21,21 @@ pub(super) struct GraphArgs {
 
     /// What to print
     #[arg(long, value_name = "FORMAT", default_value = "mermaid")]
-    format: Format,
+    format: GraphFormat,
 
     /// Ask the servers: show their current roles and slots, and colour them by health
     #[arg(long)]
     live: bool,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 
     #[command(flatten)]
-    access: AccessArgs,
+    access: ConnectionArgs,
 }
 
 pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
-    let (model, _) = match checked(&args.spec, &args.reading, output) {
+    let (model, _) = match compile_checked(&args.spec, &args.reading, output) {
         Ok(spec) => spec,
         Err(exit) => return exit,
     };
@@ -48,9 +48,9 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
     };
     let nodes = match args.live.then(|| selected_endpoints(&model, &[], &args.access)) {
         Some(Ok(endpoints)) => measure(&endpoints, options, || ()),
-        Some(Err(why)) => return output.usage(&why),
+        Some(Err(why)) => return output.usage_error(&why),
         None => Vec::new(),
     };
-    output.out(draw(&model, &analyze(&nodes, Some(&model), today()), args.format));
+    output.print(draw(&model, &analyze(&nodes, Some(&model), today()), args.format));
     Exit::Clean
 }

@@ -2,19 +2,19 @@
 
 use std::path::PathBuf;
 
-use super::args::{ReadingArgs, TlsArgs};
+use super::args::{FileAccessArgs, TlsArgs};
 use super::clock::today;
 use super::drift::access::{password, tls};
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::counted;
+use crate::diagnostic::pluralize;
 use crate::files::{check_new, write_atomic, write_secrets};
-use crate::import::Files;
-use crate::live::{Address, Login, TlsClient};
+use crate::import::ServerFiles;
+use crate::live::{Address, Credentials, TlsClient};
 use crate::pipeline::import::import;
 use crate::pipeline::input::read_servers;
 use crate::pipeline::live_import::LiveImport;
-use crate::report::table::Table;
+use crate::report::table::TextTable;
 use crate::servers::catalog::Release;
 
 #[derive(Debug, clap::Args)]
@@ -65,11 +65,11 @@ pub(super) struct ImportArgs {
     report: bool,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 pub(super) fn run(args: &ImportArgs, output: &mut Output) -> Exit {
-    try_run(args, output).unwrap_or_else(|error| output.usage(&error))
+    try_run(args, output).unwrap_or_else(|error| output.usage_error(&error))
 }
 
 fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
@@ -85,17 +85,17 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     let name = args.out.as_deref().and_then(|path| path.file_stem()).map(|name| name.to_string_lossy());
     let imported = import(name.as_deref().unwrap_or("imported"), &servers, args.release, today())?;
     if args.report {
-        let mut table = Table::with_header(["LINE", "SETTING", "OUTCOME"]);
+        let mut table = TextTable::with_header(["LINE", "SETTING", "OUTCOME"]);
         for line in &imported.lines {
-            table.row([line.place.as_str(), line.name.as_str(), &line.outcome.to_string()]);
+            table.row([line.location.as_str(), line.name.as_str(), &line.outcome.to_string()]);
         }
-        output.err(table.render(output.width()));
+        output.eprint(table.render(output.width()));
     }
     for server in &servers {
-        for (span, reason) in &server.missing {
+        for (span, reason) in &server.unreadable_includes {
             let location = server.sources.locate(*span);
-            let (file, line) = (location.file, location.at.line);
-            output.err(format!(
+            let (file, line) = (location.file, location.start.line);
+            output.eprint(format!(
                 "{file}:{line} includes a file that could not be read, and so does the spec: {reason}\n"
             ));
         }
@@ -106,37 +106,37 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
         let variables: Vec<_> = imported.secrets.variables().collect();
         write_secrets(path, &variables)?;
         missing_variables.retain(|missing| variables.iter().all(|(name, _)| name != missing));
-        output.err(format!("wrote {} to {}\n", counted(variables.len(), "password"), path.display()));
+        output.eprint(format!("wrote {} to {}\n", pluralize(variables.len(), "password"), path.display()));
     }
     if !missing_variables.is_empty() {
-        output.err(format!(
+        output.eprint(format!(
             "the servers need these variables: {}\n",
             Vec::from_iter(missing_variables).join(", ")
         ));
     }
-    let Some(path) = &args.out else { return Ok(exit.and(output.file(&imported.text))) };
+    let Some(path) = &args.out else { return Ok(exit.and(output.print_file(&imported.text))) };
     write_atomic(path, imported.text.as_bytes(), 0o644)?;
-    output.err(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
+    output.eprint(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
     Ok(exit)
 }
 
-fn read_live(args: &ImportArgs, servers: &mut Vec<Files>, output: &mut Output) -> Result<Exit, String> {
+fn read_live(args: &ImportArgs, servers: &mut Vec<ServerFiles>, output: &mut Output) -> Result<Exit, String> {
     let live = LiveImport {
         addresses: &args.live,
         follow_peers: args.follow,
-        login: password().map(|password| Login { user: args.user.clone(), password }),
+        login: password().map(|password| Credentials { user: args.user.clone(), password }),
         tls: if args.with_tls { Some(TlsClient::new(&tls(&args.tls)?)?) } else { None },
         without_napi_ids: args.without_napi_ids,
     };
     let summary = live.read_into(servers);
     for (address, reason) in &summary.failures {
-        output.err(format!("could not read {address}: {reason}\n"));
+        output.eprint(format!("could not read {address}: {reason}\n"));
     }
-    output.err(format!("read {}\n", counted(summary.servers_read, "running server")));
+    output.eprint(format!("read {}\n", pluralize(summary.servers_read, "running server")));
     if !summary.skipped.is_empty() {
         let skipped: Vec<String> = summary.skipped.iter().map(ToString::to_string).collect();
         let help = if args.follow { "add them with --live" } else { "add --follow to include them" };
-        output.err(format!("reported, but not read: {}; {help}\n", skipped.join(", ")));
+        output.eprint(format!("reported, but not read: {}; {help}\n", skipped.join(", ")));
     }
     Ok(if summary.failures.is_empty() { Exit::Clean } else { Exit::Unchecked })
 }

@@ -41,14 +41,14 @@ pub(super) enum TopologyArg {
 pub(super) fn run(args: &InitArgs, output: &mut Output) -> Exit {
     let text = args.topology.starter_spec();
     let Some(path) = &args.out else {
-        output.exact(text);
+        output.print_verbatim(text);
         return Exit::Clean;
     };
     match check_new(path).and_then(|()| write_atomic(path, text.as_bytes(), 0o644)) {
         Ok(()) => {
-            output.err(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
+            output.eprint(format!("wrote {0}; try `cachewright check {0}`\n", path.display()));
             Exit::Clean
         }
-        Err(error) => output.usage(&error),
+        Err(error) => output.usage_error(&error),
     }
 }

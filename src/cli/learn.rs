@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use super::drift::access::password;
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::counted;
+use crate::diagnostic::pluralize;
 use crate::files::{check_overwrite, write_atomic};
-use crate::learn::{FIRST_LINE, facts_file, learn_program, learn_server};
-use crate::live::redis::Login;
+use crate::learn::{FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server};
+use crate::live::redis::Credentials;
 use crate::live::{Address, Protocol};
-use crate::servers::catalog::{Changes, Learned};
+use crate::servers::catalog::{FactChanges, LearnedFacts};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct LearnArgs {
@@ -34,46 +34,48 @@ pub(super) struct LearnArgs {
 pub(super) fn run(args: &LearnArgs, output: &mut Output) -> Exit {
     let learned = match args.server.parse::<Address>() {
         Ok(address) if address.protocol == Protocol::Memcached => {
-            return output.usage("`learn` supports Redis and Valkey, not memcached");
+            return output.usage_error("`learn` supports Redis and Valkey, not memcached");
         }
         Ok(_) if !args.arguments.is_empty() => {
-            return output.usage("arguments are only for binaries, not for running servers");
+            return output.usage_error("arguments are only for binaries, not for running servers");
         }
         Ok(address) => {
-            let login = password().map(|password| Login { user: args.user.clone(), password });
-            learn_server(&address, login.as_ref())
+            let login = password().map(|password| Credentials { user: args.user.clone(), password });
+            learn_from_server(&address, login.as_ref())
         }
-        Err(_) => learn_program(Path::new(&args.server), &args.arguments, None).map(|(learned, _)| learned),
+        Err(_) => {
+            learn_from_binary(Path::new(&args.server), &args.arguments, None).map(|(learned, _)| learned)
+        }
     };
     let learned = match learned {
         Ok(learned) => learned,
         Err(failure) => {
-            output.err(format!("error: {}: {failure}\n", args.server));
+            output.eprint(format!("error: {}: {failure}\n", args.server));
             return Exit::Unchecked;
         }
     };
     let text = facts_file(&learned);
     match &args.out {
-        None => output.exact(&text),
+        None => output.print_verbatim(&text),
         Some(path) => {
-            let is_generated = |old: &[u8]| old.starts_with(FIRST_LINE.as_bytes());
+            let is_generated = |old: &[u8]| old.starts_with(FACTS_FILE_HEADER.as_bytes());
             let written =
                 check_overwrite(path, is_generated).and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
             if let Err(error) = written {
-                return output.usage(&error);
+                return output.usage_error(&error);
             }
         }
     }
-    output.err(format!("{}\n", summary(&learned)));
+    output.eprint(format!("{}\n", summary(&learned)));
     Exit::Clean
 }
 
 /// What was learned, in one line.
-fn summary(learned: &Learned) -> String {
-    let Learned { engine, version, settings, commands } = learned;
-    let counts = |changes: &Changes, noun: &str| {
+fn summary(learned: &LearnedFacts) -> String {
+    let LearnedFacts { engine, version, settings, commands } = learned;
+    let counts = |changes: &FactChanges, noun: &str| {
         let removed = changes.values().filter(|change| change.is_none()).count();
-        format!("{} new or changed and {removed} removed", counted(changes.len() - removed, noun))
+        format!("{} new or changed and {removed} removed", pluralize(changes.len() - removed, noun))
     };
     format!("{} {version}: {}, {}", engine.title(), counts(settings, "setting"), counts(commands, "command"))
 }

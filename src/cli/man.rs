@@ -20,14 +20,14 @@ pub(super) struct ManArgs {
 
 pub(super) fn run(args: &ManArgs, output: &mut Output) -> Exit {
     let written = match &args.out {
-        None => {
-            render_page(&root_command()).map_err(|error| error.to_string()).map(|page| output.exact(page))
-        }
+        None => render_page(&root_command())
+            .map_err(|error| error.to_string())
+            .map(|page| output.print_verbatim(page)),
         Some(dir) => write_all(dir, output),
     };
     match written {
         Ok(()) => Exit::Clean,
-        Err(error) => output.usage(&error),
+        Err(error) => output.usage_error(&error),
     }
 }
 
@@ -53,7 +53,7 @@ fn write_all(dir: &Path, output: &mut Output) -> Result<(), String> {
         write_atomic(path, page, 0o644)?;
     }
     let count = pages.len();
-    output.err(format!(
+    output.eprint(format!(
         "wrote {count} pages to {0}; read one with `man -l {0}/cachewright.1`\n",
         dir.display()
     ));

@@ -15,7 +15,7 @@ use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::args::{AccessArgs, Cli, Command, ReadingArgs, canonical_path};
+use super::args::{Cli, CliCommand, ConnectionArgs, FileAccessArgs, canonical_path};
 use super::drift::{self, CheckedSpec};
 use super::exit::Exit;
 use super::output::Output;
@@ -33,14 +33,15 @@ pub(super) struct McpArgs {
     live: Option<PathBuf>,
 
     #[command(flatten)]
-    access: AccessArgs,
+    access: ConnectionArgs,
 }
 
 pub(super) fn run(args: &McpArgs, output: &mut Output) -> Exit {
-    let live = args.live.as_ref().map(|path| drift::checked(path, &ReadingArgs::default(), output));
+    let live =
+        args.live.as_ref().map(|path| drift::compile_checked(path, &FileAccessArgs::default(), output));
     match live.transpose().map(|live| serve(args, live)) {
         Ok(Ok(())) => Exit::Clean,
-        Ok(Err(error)) => output.usage(&error.to_string()),
+        Ok(Err(error)) => output.usage_error(&error.to_string()),
         Err(exit) => exit,
     }
 }
@@ -109,7 +110,7 @@ impl Tool {
     }
 
     /// The command for a call. No value can become an option.
-    fn command(&self, name: &str, values: &JsonObject) -> Result<Command, String> {
+    fn command(&self, name: &str, values: &JsonObject) -> Result<CliCommand, String> {
         let mut options = vec!["cachewright".to_owned(), name.to_owned()];
         options.extend(
             self.arguments
@@ -136,7 +137,7 @@ impl Tool {
 struct Tools {
     by_name: BTreeMap<String, Tool>,
     live: Option<CheckedSpec>,
-    access: AccessArgs,
+    access: ConnectionArgs,
 }
 
 impl Tools {
@@ -147,16 +148,16 @@ impl Tools {
             .ok_or_else(|| ErrorData::invalid_params(format!("there is no tool `{name}`"), None))?;
         let mut output = Output::capturing();
         let exit = match (tool.command(name, values), &self.live) {
-            (Ok(Command::Drift(mut args)), Some(spec)) => {
+            (Ok(CliCommand::Drift(mut args)), Some(spec)) => {
                 args.access = self.access.clone();
                 drift::run_on(&args, spec, &mut output)
             }
-            (Ok(Command::Analyze(mut args)), spec) => {
+            (Ok(CliCommand::Analyze(mut args)), spec) => {
                 args.access = self.access.clone();
                 analyze::run_on(&args, spec.as_ref(), &mut output)
             }
             (Ok(command), _) => dispatch(command, &mut output),
-            (Err(error), _) => output.usage(&error),
+            (Err(error), _) => output.usage_error(&error),
         };
         let content = vec![ContentBlock::text(output.captured.unwrap_or_default())];
         Ok(if exit == Exit::Usage {

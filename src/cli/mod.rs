@@ -41,11 +41,11 @@ pub fn run() -> ExitCode {
     let has_password =
         std::env::args_os().skip(1).any(|arg| credentials::has_password(&arg.to_string_lossy()));
     let exit = match parsed {
-        _ if has_password => output.usage(credentials::PASSWORD_IN_URL),
+        _ if has_password => output.usage_error(credentials::PASSWORD_IN_URL),
         Ok(cli) => dispatch(cli.command, &mut output),
         // The message quotes arguments, which may be file names from a glob, so it needs escaping.
         Err(error) if error.use_stderr() => {
-            output.err(error.to_string());
+            output.eprint(error.to_string());
             exit::Exit::Usage
         }
         Err(help_or_version) => help_or_version.exit(),
@@ -53,26 +53,26 @@ pub fn run() -> ExitCode {
     output.finish(exit)
 }
 
-fn dispatch(command: args::Command, output: &mut Output) -> exit::Exit {
+fn dispatch(command: args::CliCommand, output: &mut Output) -> exit::Exit {
     match command {
-        args::Command::Check(args) => check::run(&args, output),
-        args::Command::Import(args) => import::run(&args, output),
-        args::Command::Render(args) => render::run(&args, output),
-        args::Command::Drift(args) => drift::run(&args, output),
-        args::Command::Analyze(args) => analyze::run(&args, output),
-        args::Command::Graph(args) => graph::run(&args, output),
-        args::Command::Mcp(args) => mcp::run(&args, output),
-        args::Command::Diff(args) => diff::run(&args, output),
-        args::Command::Upgrade(args) => upgrade::run(&args, output),
-        args::Command::Why(args) => why::run(&args, output),
-        args::Command::Explain(args) => explain::run(&args, output),
-        args::Command::Catalog(args) => catalog::run(&args, output),
-        args::Command::Learn(args) => learn::run(&args, output),
-        args::Command::Place(args) => place::run(&args, output),
-        args::Command::Design(args) => design::run(&args, output),
-        args::Command::Init(args) => init::run(&args, output),
-        args::Command::Schema(args) => schema::run(&args, output),
-        args::Command::Completions(args) => completions::run(&args, output),
-        args::Command::Man(args) => man::run(&args, output),
+        args::CliCommand::Check(args) => check::run(&args, output),
+        args::CliCommand::Import(args) => import::run(&args, output),
+        args::CliCommand::Render(args) => render::run(&args, output),
+        args::CliCommand::Drift(args) => drift::run(&args, output),
+        args::CliCommand::Analyze(args) => analyze::run(&args, output),
+        args::CliCommand::Graph(args) => graph::run(&args, output),
+        args::CliCommand::Mcp(args) => mcp::run(&args, output),
+        args::CliCommand::Diff(args) => diff::run(&args, output),
+        args::CliCommand::Upgrade(args) => upgrade::run(&args, output),
+        args::CliCommand::Why(args) => why::run(&args, output),
+        args::CliCommand::Explain(args) => explain::run(&args, output),
+        args::CliCommand::Catalog(args) => catalog::run(&args, output),
+        args::CliCommand::Learn(args) => learn::run(&args, output),
+        args::CliCommand::Place(args) => place::run(&args, output),
+        args::CliCommand::Design(args) => design::run(&args, output),
+        args::CliCommand::Init(args) => init::run(&args, output),
+        args::CliCommand::Schema(args) => schema::run(&args, output),
+        args::CliCommand::Completions(args) => completions::run(&args, output),
+        args::CliCommand::Man(args) => man::run(&args, output),
     }
 }

@@ -9,9 +9,9 @@ use clap::ColorChoice;
 use rustix::fs::{FileType, fstat};
 
 use super::exit::Exit;
-use crate::escape::{has_ci_command, printable};
+use crate::escape::{has_ci_command, sanitize_output};
 use crate::pipeline::Compiled;
-use crate::report::{self, Options};
+use crate::report::{self, PrintOptions};
 
 /// Standard output and error of one run.
 #[derive(Debug)]
@@ -73,29 +73,30 @@ impl Output {
     }
 
     /// Writes results.
-    pub(super) fn out(&mut self, text: impl AsRef<str>) {
-        let text = printable(text.as_ref(), self.color_out());
+    pub(super) fn print(&mut self, text: impl AsRef<str>) {
+        let text = sanitize_output(text.as_ref(), self.color_out());
         self.write(text.as_bytes());
     }
 
     /// Prints a generated file that contains untrusted text. Escaping would corrupt it, so a file with a CI command is
     /// printed only if standard output is redirected to a regular file.
     #[must_use]
-    pub(super) fn file(&mut self, bytes: impl AsRef<[u8]>) -> Exit {
+    pub(super) fn print_file(&mut self, bytes: impl AsRef<[u8]>) -> Exit {
         let is_redirected =
             fstat(io::stdout()).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode).is_file());
         if !is_redirected && has_ci_command(&String::from_utf8_lossy(bytes.as_ref())) {
-            return self
-                .usage("the output contains a command for a CI runner: write it to a file with `-o` or `>`");
+            return self.usage_error(
+                "the output contains a command for a CI runner: write it to a file with `-o` or `>`",
+            );
         }
-        self.exact(bytes);
+        self.print_verbatim(bytes);
         Exit::Clean
     }
 
     /// Prints trusted or already escaped text, unchanged unless standard output is a terminal.
-    pub(super) fn exact(&mut self, bytes: impl AsRef<[u8]>) {
+    pub(super) fn print_verbatim(&mut self, bytes: impl AsRef<[u8]>) {
         if io::stdout().is_terminal() {
-            self.write(printable(&String::from_utf8_lossy(bytes.as_ref()), false).as_bytes());
+            self.write(sanitize_output(&String::from_utf8_lossy(bytes.as_ref()), false).as_bytes());
         } else {
             self.write(bytes.as_ref());
         }
@@ -112,8 +113,8 @@ impl Output {
     }
 
     /// Writes messages about the results.
-    pub(super) fn err(&mut self, text: impl AsRef<str>) {
-        let text = printable(text.as_ref(), self.color_err());
+    pub(super) fn eprint(&mut self, text: impl AsRef<str>) {
+        let text = sanitize_output(text.as_ref(), self.color_err());
         if self.captured.is_some() {
             return self.write(text.as_bytes());
         }
@@ -123,19 +124,19 @@ impl Output {
 
     /// Prints the diagnostics of a spec to standard error.
     pub(super) fn diagnostics(&mut self, compiled: &Compiled) {
-        let options = Options { color: self.color_err(), redact: &compiled.secrets() };
-        self.err(report::human::render(&compiled.findings, &compiled.sources, &options));
+        let options = PrintOptions { color: self.color_err(), redact: &compiled.secrets() };
+        self.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
     }
 
     pub(super) fn warnings(&mut self, messages: &[String]) {
         for message in messages {
-            self.err(format!("warning: {message}\n"));
+            self.eprint(format!("warning: {message}\n"));
         }
     }
 
     /// Reports wrong usage, in one line.
-    pub(super) fn usage(&mut self, text: &str) -> Exit {
-        self.err(format!("error: {text}\n"));
+    pub(super) fn usage_error(&mut self, text: &str) -> Exit {
+        self.eprint(format!("error: {text}\n"));
         Exit::Usage
     }
 
@@ -145,7 +146,7 @@ impl Output {
             // `cachewright catalog | head` needs no more output.
             None | Some(io::ErrorKind::BrokenPipe) => exit,
             Some(kind) => {
-                self.err(format!("error: cannot write to standard output: {kind}\n"));
+                self.eprint(format!("error: cannot write to standard output: {kind}\n"));
                 exit.and(Exit::Usage)
             }
         };

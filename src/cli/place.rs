@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::counted;
+use crate::diagnostic::pluralize;
 use crate::files::{check_overwrite, write_atomic};
 use crate::model::Model;
 use crate::pipeline::input::Input;
@@ -26,7 +26,7 @@ pub(super) struct PlaceArgs {
     write: Option<PathBuf>,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
@@ -37,20 +37,20 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    let Some(checked) = compiled.checked().filter(|_| !compiled.findings.has_errors()) else {
+    let Some(checked) = compiled.checked().filter(|_| !compiled.diagnostics.has_errors()) else {
         if args.write.is_some() {
-            output.err(NOT_WRITTEN);
+            output.eprint(NOT_WRITTEN);
         }
-        return Exit::Diagnostics;
+        return Exit::Findings;
     };
     if checked.clusters().next().is_none() {
-        return output.usage("the spec has no cluster: there is nothing to place");
+        return output.usage_error("the spec has no cluster: there is nothing to place");
     }
     match &args.write {
         Some(path) => write_pins(&checked, path, output),
         None => {
             let text = table(&checked).render(output.width());
-            output.out(text);
+            output.print(text);
             Exit::Clean
         }
     }
@@ -61,9 +61,13 @@ fn write_pins(model: &Model, path: &Path, output: &mut Output) -> Exit {
     let written = check_overwrite(path, |old| old.starts_with(PINS_HEADER.as_bytes()))
         .and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     if let Err(error) = written {
-        return output.usage(&error);
+        return output.usage_error(&error);
     }
     let nodes: usize = model.clusters().map(|deployment| deployment.nodes.len()).sum();
-    output.err(format!("pinned {} in {}; add it to `extends`\n", counted(nodes, "node"), path.display()));
+    output.eprint(format!(
+        "pinned {} in {}; add it to `extends`\n",
+        pluralize(nodes, "node"),
+        path.display()
+    ));
     Exit::Clean
 }

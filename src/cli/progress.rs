@@ -43,7 +43,7 @@ impl Progress {
     }
 
     /// Removes the bar.
-    pub(super) fn end(mut self) {
+    pub(super) fn finish(mut self) {
         if let Some((sender, thread)) = self.timer.take() {
             drop(sender);
             // The thread cannot panic, and a progress bar would not be worth failing for.

@@ -2,15 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
 use crate::change::output::file_changes;
 use crate::files::LocalSecrets;
 use crate::model::Model;
-use crate::pipeline::{Compiled, template_findings};
-use crate::render::{Artifact, Layout, RenderError, RenderOptions, SecretSource, emit, emit_one, tree};
-use crate::report::{self, Options};
+use crate::pipeline::{Compiled, template_diagnostics};
+use crate::render::{
+    Artifact, Layout, RenderError, RenderOptions, SecretSource, render_all, render_file, tree,
+};
+use crate::report::{self, PrintOptions};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct RenderArgs {
@@ -40,7 +42,7 @@ pub(super) struct RenderArgs {
     with_secrets: bool,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -64,26 +66,26 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    if compiled.findings.has_errors() {
-        return Exit::Diagnostics;
+    if compiled.diagnostics.has_errors() {
+        return Exit::Findings;
     }
-    let Some(model) = compiled.take_checked() else { return Exit::Diagnostics };
+    let Some(model) = compiled.take_checked() else { return Exit::Findings };
     let secrets = match args.with_secrets.then(LocalSecrets::read).transpose() {
         Ok(secrets) => secrets,
-        Err(why) => return output.usage(&why),
+        Err(why) => return output.usage_error(&why),
     };
     let secrets = secrets.as_ref().map(|secrets| secrets as &dyn SecretSource);
     let options = RenderOptions { secrets, layout: args.layout.into() };
-    let all_files = || emit(&model, &options);
+    let all_files = || render_all(&model, &options);
     let result = match (&args.file, &args.out) {
-        (Some(path), _) => emit_one(&model, &options, path).and_then(|file| match file {
-            Some(file) => Ok(output.file(&file.bytes)),
-            None => Ok(output.usage(&report::render::unknown_file(path, &all_files()?))),
+        (Some(path), _) => render_file(&model, &options, path).and_then(|file| match file {
+            Some(file) => Ok(output.print_file(&file.bytes)),
+            None => Ok(output.usage_error(&report::render::unknown_file(path, &all_files()?))),
         }),
         (None, Some(dir)) if args.check => all_files().map(|files| check(dir, &model, &files, output)),
         (None, Some(dir)) => all_files().map(|files| write(dir, &model, &files, output)),
         (None, None) => {
-            Ok(output.usage("pass `-o DIR` to write all files, or the path of one file to print it"))
+            Ok(output.usage_error("pass `-o DIR` to write all files, or the path of one file to print it"))
         }
     };
     result.unwrap_or_else(|errors| print_errors(&errors, &compiled, output))
@@ -92,32 +94,32 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
 fn write(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
     match tree::write(dir, model, files) {
         Ok(comparison) => {
-            output.err(report::render::summary(dir, &comparison));
+            output.eprint(report::render::summary(dir, &comparison));
             Exit::Clean
         }
-        Err(error) => output.usage(&error.to_string()),
+        Err(error) => output.usage_error(&error.to_string()),
     }
 }
 
 fn check(dir: &Path, model: &Model, files: &[Artifact], output: &mut Output) -> Exit {
     let comparison = match tree::compare(dir, model, files) {
         Ok(comparison) => comparison,
-        Err(error) => return output.usage(&error.to_string()),
+        Err(error) => return output.usage_error(&error.to_string()),
     };
     let changes = file_changes(&comparison, model);
-    output.out(report::render::pending_changes(dir, &comparison, &changes, output.color_out()));
-    output.err(report::render::hazard_warnings(dir, &comparison));
-    if changes.is_empty() && !comparison.new_manifest { Exit::Clean } else { Exit::Diagnostics }
+    output.print(report::render::pending_changes(dir, &comparison, &changes, output.color_out()));
+    output.eprint(report::render::hazard_warnings(dir, &comparison));
+    if changes.is_empty() && !comparison.new_manifest { Exit::Clean } else { Exit::Findings }
 }
 
 /// Prints errors in custom templates as diagnostics, and other errors with the path of their file.
 pub(super) fn print_errors(errors: &[RenderError], compiled: &Compiled, output: &mut Output) -> Exit {
-    let findings = template_findings(errors);
-    let secrets = compiled.secrets_beside(&findings);
-    let options = Options { color: output.color_err(), redact: &secrets };
-    output.err(report::human::render(&findings, &compiled.sources, &options));
-    for error in errors.iter().filter(|error| error.finding().is_none()) {
-        output.err(format!("error: {error}\n"));
+    let diagnostics = template_diagnostics(errors);
+    let secrets = compiled.secrets_with(&diagnostics);
+    let options = PrintOptions { color: output.color_err(), redact: &secrets };
+    output.eprint(report::human::render(&diagnostics, &compiled.sources, &options));
+    for error in errors.iter().filter(|error| error.diagnostic().is_none()) {
+        output.eprint(format!("error: {error}\n"));
     }
-    Exit::Diagnostics
+    Exit::Findings
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
 use crate::files::{check_overwrite, write_atomic};
@@ -20,7 +20,7 @@ pub(super) struct SchemaArgs {
     out: Option<PathBuf>,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
@@ -30,25 +30,26 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
     };
     let text = reference::schema(&learned);
     let Some(path) = &args.out else {
-        return output.file(text);
+        return output.print_file(text);
     };
     let written =
         check_overwrite(path, reference::is_schema).and_then(|()| write_atomic(path, text.as_bytes(), 0o644));
     match written {
         Ok(()) => {
-            output.err(format!("wrote {0}; in a spec, `#:schema {0}` on the first line\n", path.display()));
+            output
+                .eprint(format!("wrote {0}; in a spec, `#:schema {0}` on the first line\n", path.display()));
             Exit::Clean
         }
-        Err(why) => output.usage(&why),
+        Err(why) => output.usage_error(&why),
     }
 }
 
 /// The catalogs that a spec extends with `facts` files.
-fn learned(spec: &Path, reading: &ReadingArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
+fn learned(spec: &Path, reading: &FileAccessArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
     let compiled = reading.compile_spec(spec);
-    let Some(model) = compiled.model.as_ref().filter(|_| !compiled.findings.has_errors()) else {
+    let Some(model) = compiled.model.as_ref().filter(|_| !compiled.diagnostics.has_errors()) else {
         output.diagnostics(&compiled);
-        return Err(if compiled.unreadable { Exit::Usage } else { Exit::Diagnostics });
+        return Err(if compiled.unreadable { Exit::Usage } else { Exit::Findings });
     };
     let servers = model.deployments.iter().map(|deployment| &deployment.target);
     let targets = servers.chain(model.sentinels.iter().map(|sentinels| &sentinels.target));

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::clock::today;
 use super::diff::{ChangesArgs, print_diff, print_error};
 use super::exit::Exit;
@@ -24,7 +24,7 @@ pub(super) struct UpgradeArgs {
     deployments: Vec<String>,
 
     /// The new version: `8.12`, `8.10.2`, or `valkey-9.1` to change the product as well
-    #[arg(long, value_name = "VERSION", value_parser = Release::parts)]
+    #[arg(long, value_name = "VERSION", value_parser = Release::parse_parts)]
     to: (Option<Engine>, VersionRange),
 
     /// The version that the server of a configuration file runs now, such as 7.2 or valkey-8.1
@@ -39,7 +39,7 @@ pub(super) struct UpgradeArgs {
     changes: ChangesArgs,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
@@ -60,7 +60,7 @@ fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError
         for file in preview.edited_files.values() {
             let is_layer = file.name != args.spec.to_string_lossy();
             let reminder = if is_layer { "; check all other specs that extend it" } else { "" };
-            output.err(format!("wrote {}{reminder}\n", file.name));
+            output.eprint(format!("wrote {}{reminder}\n", file.name));
         }
     }
     Ok(exit)

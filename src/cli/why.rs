@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use super::args::ReadingArgs;
+use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::Redaction;
 use crate::model::{AnyNode, Explainer, Model};
 use crate::pipeline::Compiled;
 use crate::report::why::{WhyReport, node_error, setting_error};
-use crate::report::{self, Options};
+use crate::report::{self, PrintOptions};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct WhyArgs {
@@ -26,7 +26,7 @@ pub(super) struct WhyArgs {
     directive: Option<String>,
 
     #[command(flatten)]
-    reading: ReadingArgs,
+    reading: FileAccessArgs,
 }
 
 pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
@@ -35,19 +35,19 @@ pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
     let redaction = Redaction::new(&compiled.sources, &secrets);
     let exit = match compiled.model.as_ref().map(|model| explain(args, &compiled, model, &redaction)) {
         Some(Ok(text)) => {
-            output.out(text);
+            output.print(text);
             Exit::Clean
         }
-        Some(Err(message)) => output.usage(&redaction.message(&message)),
+        Some(Err(message)) => output.usage_error(&redaction.message(&message)),
         None => Exit::Usage,
     };
-    if !compiled.findings.has_errors() {
+    if !compiled.diagnostics.has_errors() {
         return exit;
     }
     // The requested setting may be one of those with an error.
-    let options = Options { color: output.color_err(), redact: &secrets };
-    output.err(report::human::render(&compiled.findings, &compiled.sources, &options));
-    if compiled.unreadable { Exit::Usage } else { exit.and(Exit::Diagnostics) }
+    let options = PrintOptions { color: output.color_err(), redact: &secrets };
+    output.eprint(report::human::render(&compiled.diagnostics, &compiled.sources, &options));
+    if compiled.unreadable { Exit::Usage } else { exit.and(Exit::Findings) }
 }
 
 fn explain(
@@ -57,7 +57,7 @@ fn explain(
     redaction: &Redaction,
 ) -> Result<String, String> {
     let node = AnyNode::find(model, &args.node).map_err(|error| node_error(&args.node, &error))?;
-    let explainer = Explainer { model, node, diagnostics: &compiled.findings };
+    let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
     let explanations = match &args.directive {
         Some(name) => explainer.setting(name).map_err(|error| setting_error(name, &error))?,
         None => explainer.all(),

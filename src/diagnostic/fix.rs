@@ -3,11 +3,11 @@
 use super::Span;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Certainty {
+pub enum Applicability {
     /// There is only one right fix, and `check --fix` applies it. Servers that could start before behave the same.
-    Sure,
+    Safe,
     /// What was probably meant, or what most people choose. It may change what servers do, so it is only shown.
-    Guess,
+    Unsafe,
 }
 
 /// A change to a TOML file of the spec.
@@ -44,5 +44,5 @@ impl Edit {
 pub struct Fix {
     /// Applied together or not at all.
     pub edits: Vec<Edit>,
-    pub certainty: Certainty,
+    pub applicability: Applicability,
 }

@@ -10,14 +10,14 @@ mod rule;
 mod source;
 mod wording;
 
-pub use fix::{Certainty, Edit, Fix};
+pub use fix::{Applicability, Edit, Fix};
 pub use help::{Help, Literal, Suggestion, Syntax};
 pub use owner::Owner;
 pub(crate) use redact::{MASK, Redaction, clamp};
 pub(crate) use rule::declare_rule;
 pub use rule::{Enabled, Needs, Rule, RuleGroup};
-pub use source::{At, LineColumn, Location, Source, SourceId, Sources, Span};
-pub(crate) use wording::{counted, io_message, listed, nearest};
+pub use source::{FilePosition, LineColumn, Source, SourceId, Sources, Span, Spanned};
+pub(crate) use wording::{closest_match, io_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
@@ -41,7 +41,7 @@ impl Level {
 
 /// Where a diagnostic points.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum Location {
     Span(Span),
     /// A line of an artifact.
     Output {
@@ -73,7 +73,7 @@ pub struct Diagnostic {
     pub level: Level,
     /// What is wrong, in one line, naming the thing as the user wrote it.
     pub title: String,
-    pub place: Place,
+    pub location: Location,
     /// The affected nodes, as `deployment/node` or by address. Empty if it is only about a file.
     pub nodes: Vec<String>,
     /// A few words that are printed under the span.
@@ -93,15 +93,15 @@ pub struct Diagnostic {
 impl Diagnostic {
     /// Starts with the rule's default level.
     pub fn new(rule: &'static Rule, span: Span, title: impl Into<String>) -> Self {
-        Diagnostic::at(rule, Place::Span(span), title)
+        Diagnostic::at(rule, Location::Span(span), title)
     }
 
-    pub fn at(rule: &'static Rule, place: Place, title: impl Into<String>) -> Self {
+    pub fn at(rule: &'static Rule, place: Location, title: impl Into<String>) -> Self {
         Diagnostic {
             rule,
             level: rule.level,
             title: title.into(),
-            place,
+            location: place,
             nodes: Vec::new(),
             label: None,
             related: Vec::new(),
@@ -121,8 +121,8 @@ impl Diagnostic {
 
     /// The syntax in which to print its suggestions.
     pub fn syntax(&self, sources: &Sources) -> Syntax {
-        match self.place {
-            Place::Server { syntax, .. } => syntax,
+        match self.location {
+            Location::Server { syntax, .. } => syntax,
             _ => sources.syntax(self.span()),
         }
     }
@@ -162,7 +162,7 @@ impl Diagnostic {
     ) -> Self {
         let value = value.into();
         match span {
-            Some(span) => self.guess(span, value.to_toml()).suggest(text, name, value),
+            Some(span) => self.unsafe_fix(span, value.to_toml()).suggest(text, name, value),
             None => self.suggest(text, name, value),
         }
     }
@@ -188,48 +188,48 @@ impl Diagnostic {
     /// Adds a safe fix with several edits.
     #[must_use]
     pub fn fix_by_edits(mut self, edits: Vec<Edit>) -> Self {
-        self.fix = Some(Fix { edits, certainty: Certainty::Sure });
+        self.fix = Some(Fix { edits, applicability: Applicability::Safe });
         self
     }
 
     /// Adds a replacement that is shown, but not applied by `--fix`.
     #[must_use]
-    pub fn guess(mut self, span: Span, replacement: impl Into<String>) -> Self {
+    pub fn unsafe_fix(mut self, span: Span, replacement: impl Into<String>) -> Self {
         let edits = vec![Edit::Replace { span, text: replacement.into() }];
-        self.fix = Some(Fix { edits, certainty: Certainty::Guess });
+        self.fix = Some(Fix { edits, applicability: Applicability::Unsafe });
         self
     }
 
     /// Suggests the right name of a key or a setting. The fix is safe if only `-` and `_` differ.
     #[must_use]
-    pub fn meant(self, written: At<&str>, name: &str) -> Self {
-        let finding = self.help(format!("did you mean `{name}`?"));
+    pub fn did_you_mean(self, written: Spanned<&str>, name: &str) -> Self {
+        let diagnostic = self.help(format!("did you mean `{name}`?"));
         if written.value.replace('_', "-") == name.replace('_', "-") {
-            finding.fix(written.span, name)
+            diagnostic.fix(written.span, name)
         } else {
-            finding.guess(written.span, name)
+            diagnostic.unsafe_fix(written.span, name)
         }
     }
 
     /// Sets the deployment or set that it belongs to. A plain name is that of a deployment.
     #[must_use]
-    pub fn of<'n>(mut self, owner: impl Into<Owner<&'n str>>) -> Self {
+    pub fn owned_by<'n>(mut self, owner: impl Into<Owner<&'n str>>) -> Self {
         self.owner = Some(owner.into().map(str::to_owned));
         self
     }
 
     /// Sets the error that causes it.
     #[must_use]
-    pub fn follows_from(mut self, rule: &'static Rule, span: Span) -> Self {
+    pub fn caused_by(mut self, rule: &'static Rule, span: Span) -> Self {
         self.cause = Some((rule, span));
         self
     }
 
     /// `None` if it does not point into a source file.
     pub fn span(&self) -> Option<Span> {
-        match self.place {
-            Place::Span(span) => Some(span),
-            Place::Output { .. } | Place::Named(_) | Place::Server { .. } => None,
+        match self.location {
+            Location::Span(span) => Some(span),
+            Location::Output { .. } | Location::Named(_) | Location::Server { .. } => None,
         }
     }
 
@@ -245,8 +245,8 @@ pub struct Diagnostics {
 }
 
 impl Diagnostics {
-    pub fn push(&mut self, finding: Diagnostic) {
-        self.list.push(finding);
+    pub fn push(&mut self, diagnostic: Diagnostic) {
+        self.list.push(diagnostic);
     }
 
     pub fn append(&mut self, mut other: Diagnostics) {
@@ -262,7 +262,7 @@ impl Diagnostics {
     }
 
     pub fn has_errors(&self) -> bool {
-        self.list.iter().any(|finding| finding.level == Level::Error)
+        self.list.iter().any(|diagnostic| diagnostic.level == Level::Error)
     }
 
     /// All findings, in the order in which they were added or sorted.
@@ -278,7 +278,7 @@ impl Diagnostics {
     /// Sorts by location, and removes duplicates.
     pub fn sort(&mut self) {
         self.list.sort_by(|a, b| {
-            (&a.place, a.level, a.rule, &a.title).cmp(&(&b.place, b.level, b.rule, &b.title))
+            (&a.location, a.level, a.rule, &a.title).cmp(&(&b.location, b.level, b.rule, &b.title))
         });
         self.list.dedup();
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 
 /// A deployment or a set of sentinels. Both may have the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,8 +57,8 @@ impl<'n> From<&'n String> for Owner<&'n str> {
     }
 }
 
-impl<'n> From<&'n At<String>> for Owner<&'n str> {
-    fn from(deployment: &'n At<String>) -> Self {
+impl<'n> From<&'n Spanned<String>> for Owner<&'n str> {
+    fn from(deployment: &'n Spanned<String>) -> Self {
         Owner::Deployment(&deployment.value)
     }
 }

@@ -16,7 +16,7 @@ const MIN_SECRET_BYTES: usize = 6;
 /// The secrets of one report.
 #[derive(Debug, Default)]
 pub(crate) struct Redaction {
-    places: BTreeMap<SourceId, Vec<Range<usize>>>,
+    ranges: BTreeMap<SourceId, Vec<Range<usize>>>,
     words: Vec<String>,
 }
 
@@ -28,16 +28,16 @@ impl Redaction {
             let source = sources.get(span.source);
             let range = clamp(source, *span);
             if range == (0..source.text.len()) {
-                redaction.places.entry(span.source).or_default().push(range);
+                redaction.ranges.entry(span.source).or_default().push(range);
                 continue;
             }
             redaction.add_words(&source.text[range.clone()]);
             let inner = without_quotes(&source.text, range);
             if !inner.is_empty() {
-                redaction.places.entry(span.source).or_default().push(inner);
+                redaction.ranges.entry(span.source).or_default().push(inner);
             }
         }
-        for ranges in redaction.places.values_mut() {
+        for ranges in redaction.ranges.values_mut() {
             *ranges = merge(std::mem::take(ranges));
         }
         // The longest first: a secret may begin with another one.
@@ -47,13 +47,13 @@ impl Redaction {
     }
 
     /// The secret ranges of one file, sorted, without empty or overlapping ones.
-    pub(crate) fn places(&self, id: SourceId) -> &[Range<usize>] {
-        self.places.get(&id).map_or(&[], Vec::as_slice)
+    pub(crate) fn ranges(&self, id: SourceId) -> &[Range<usize>] {
+        self.ranges.get(&id).map_or(&[], Vec::as_slice)
     }
 
     /// Whether the whole file is redacted. Diagnostics then show a location without an excerpt.
     pub(crate) fn hides_file(&self, sources: &Sources, id: SourceId) -> bool {
-        self.places(id).contains(&(0..sources.get(id).text.len()))
+        self.ranges(id).contains(&(0..sources.get(id).text.len()))
     }
 
     /// A message with all secrets hidden.
@@ -73,7 +73,7 @@ impl Redaction {
         let range = clamp(source, span);
         let mut out = String::new();
         let mut from = range.start;
-        for secret in self.places(span.source) {
+        for secret in self.ranges(span.source) {
             if secret.end <= from || secret.start >= range.end {
                 continue;
             }
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn secrets_are_hidden_and_quotes_kept() {
         let (sources, id, redaction) = redaction("p = \"hunter2\" # x", &["\"hunter2\""]);
-        assert_eq!(redaction.places(id).first(), Some(&(5..12)));
+        assert_eq!(redaction.ranges(id).first(), Some(&(5..12)));
         assert_eq!(redaction.slice(&sources, Sources::span(id, 0..99)), "p = \"•••\" # x");
         assert_eq!(redaction.slice(&sources, Sources::span(id, 7..9)), "•••");
     }

@@ -42,26 +42,26 @@ impl Span {
 
 /// A value with the span where it was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct At<T> {
+pub struct Spanned<T> {
     pub value: T,
     pub span: Span,
 }
 
-impl<T> At<T> {
+impl<T> Spanned<T> {
     pub const fn new(value: T, span: Span) -> Self {
-        At { value, span }
+        Spanned { value, span }
     }
 
-    pub fn map<U>(self, f: impl FnOnce(T) -> U) -> At<U> {
-        At { value: f(self.value), span: self.span }
+    pub fn map<U>(self, f: impl FnOnce(T) -> U) -> Spanned<U> {
+        Spanned { value: f(self.value), span: self.span }
     }
 
-    pub const fn as_ref(&self) -> At<&T> {
-        At { value: &self.value, span: self.span }
+    pub const fn as_ref(&self) -> Spanned<&T> {
+        Spanned { value: &self.value, span: self.span }
     }
 }
 
-impl<T> std::ops::Deref for At<T> {
+impl<T> std::ops::Deref for Spanned<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -70,7 +70,7 @@ impl<T> std::ops::Deref for At<T> {
 }
 
 /// Lets `#[validate(range(…))]` see the inner value.
-impl<T: validator::ValidateRange<T>> validator::ValidateRange<T> for At<T> {
+impl<T: validator::ValidateRange<T>> validator::ValidateRange<T> for Spanned<T> {
     fn greater_than(&self, max: T) -> Option<bool> {
         self.value.greater_than(max)
     }
@@ -80,7 +80,7 @@ impl<T: validator::ValidateRange<T>> validator::ValidateRange<T> for At<T> {
     }
 }
 
-impl<T: serde::Serialize> serde::Serialize for At<T> {
+impl<T: serde::Serialize> serde::Serialize for Spanned<T> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.value.serialize(serializer)
     }
@@ -197,9 +197,9 @@ impl Sources {
     }
 
     /// Where a span begins.
-    pub fn locate(&self, span: Span) -> Location<'_> {
+    pub fn locate(&self, span: Span) -> FilePosition<'_> {
         let source = self.get(span.source);
-        Location { file: &source.name, at: source.line_column(span.start) }
+        FilePosition { file: &source.name, start: source.line_column(span.start) }
     }
 
     /// Every file in the order it was added.
@@ -214,14 +214,14 @@ impl Sources {
 
 /// Displays as `file:line:column`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Location<'a> {
+pub struct FilePosition<'a> {
     pub file: &'a str,
-    pub at: LineColumn,
+    pub start: LineColumn,
 }
 
-impl fmt::Display for Location<'_> {
+impl fmt::Display for FilePosition<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}", self.file, self.at.line, self.at.column)
+        write!(f, "{}:{}:{}", self.file, self.start.line, self.start.column)
     }
 }
 

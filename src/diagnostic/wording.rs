@@ -8,7 +8,7 @@ fn min_edits(a: &str, b: &str) -> usize {
 }
 
 /// The known word closest to a misspelled one.
-pub(crate) fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&'w str> {
+pub(crate) fn closest_match<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&'w str> {
     let lower = word.to_ascii_lowercase().replace('_', "-");
     // A word of one letter would match any other letter.
     let max_distance = |candidate: &str| {
@@ -26,7 +26,7 @@ pub(crate) fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> O
 }
 
 /// `a`, `b` and `c`, each in backquotes.
-pub(crate) fn listed(words: &[&str]) -> String {
+pub(crate) fn quoted_list(words: &[&str]) -> String {
     let quoted: Vec<_> = words.iter().map(|word| format!("`{word}`")).collect();
     match quoted.as_slice() {
         [] => String::new(),
@@ -36,7 +36,7 @@ pub(crate) fn listed(words: &[&str]) -> String {
 }
 
 /// A count with its noun: `1 file`, `2 files`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
+pub(crate) fn pluralize(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 

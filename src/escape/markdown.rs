@@ -1,11 +1,11 @@
 //! GitHub Flavored Markdown. The results are safe in paragraphs, headings and table cells.
 
-use super::visible_line;
+use super::escape_controls_inline;
 
 /// A value as inline code.
 pub(crate) fn code(value: &str) -> String {
     // Parsers disagree about `\\|` inside a code span in a table, so pipes go between spans.
-    visible_line(value).split('|').map(code_span).collect::<Vec<_>>().join("\\|")
+    escape_controls_inline(value).split('|').map(code_span).collect::<Vec<_>>().join("\\|")
 }
 
 fn code_span(value: &str) -> String {
@@ -26,7 +26,7 @@ pub(crate) fn text(message: &str) -> String {
         0 => part.split(' ').map(escape_word).collect::<Vec<_>>().join(" "),
         _ => code(part),
     };
-    visible_line(message).split('`').enumerate().map(escape_part).collect()
+    escape_controls_inline(message).split('`').enumerate().map(escape_part).collect()
 }
 
 fn is_plain(word: &str) -> bool {

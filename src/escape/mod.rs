@@ -6,7 +6,7 @@ mod terminal;
 
 use std::fmt::Write as _;
 
-pub(crate) use terminal::{has_ci_command, printable, visible, visible_line};
+pub(crate) use terminal::{escape_controls, escape_controls_inline, has_ci_command, sanitize_output};
 
 /// A double-quoted, single-line string that means the same in JSON, TOML, YAML, Python and `PromQL`.
 pub(crate) fn string_literal(text: &str) -> String {
@@ -53,7 +53,7 @@ pub(crate) fn mermaid(text: &str) -> String {
 
 fn with_entities(text: &str, prefix: &str, is_safe: fn(char) -> bool) -> String {
     let escape = |c: char| if is_safe(c) { c.to_string() } else { format!("{prefix}{};", u32::from(c)) };
-    visible_line(text).chars().map(escape).collect()
+    escape_controls_inline(text).chars().map(escape).collect()
 }
 
 /// A label value in the Prometheus text format, without the surrounding quotes.
@@ -75,7 +75,7 @@ mod tests {
             prop_assert_eq!(&serde_yaml_ng::from_str::<String>(&literal).unwrap(), &text);
             let table: toml::Table = format!("key = {literal}").parse().unwrap();
             prop_assert_eq!(table["key"].as_str().unwrap(), &text);
-            prop_assert_eq!(printable(&literal, false), literal.as_str());
+            prop_assert_eq!(sanitize_output(&literal, false), literal.as_str());
         }
     }
 

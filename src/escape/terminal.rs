@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 /// Replaces control characters, and those that change the writing direction, with symbols. Keeps line breaks; a tab
 /// becomes four spaces, as in excerpts of the source.
-pub(crate) fn visible(text: &str) -> Cow<'_, str> {
+pub(crate) fn escape_controls(text: &str) -> Cow<'_, str> {
     if text.chars().all(|c| c == '\n' || replacement(c).is_none()) {
         return Cow::Borrowed(text);
     }
@@ -20,9 +20,9 @@ pub(crate) fn visible(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The same as [`visible`], on one line.
-pub(crate) fn visible_line(text: &str) -> Cow<'_, str> {
-    match visible(text) {
+/// The same as [`escape_controls`], on one line.
+pub(crate) fn escape_controls_inline(text: &str) -> Cow<'_, str> {
+    match escape_controls(text) {
         text if !text.contains('\n') => text,
         text => Cow::Owned(text.replace('\n', " ")),
     }
@@ -30,7 +30,7 @@ pub(crate) fn visible_line(text: &str) -> Cow<'_, str> {
 
 /// Makes a complete output safe: control characters become symbols, and a space breaks up each CI command. Keeps line
 /// breaks, tabs and, with `color`, foreground colours.
-pub(crate) fn printable(text: &str, color: bool) -> Cow<'_, str> {
+pub(crate) fn sanitize_output(text: &str, color: bool) -> Cow<'_, str> {
     let symbol = |c| replacement(c).filter(|_| !matches!(c, '\n' | '\t'));
     if text.chars().all(|c| symbol(c).is_none()) && !has_ci_command(text) {
         return Cow::Borrowed(text);
@@ -119,23 +119,23 @@ mod tests {
     fn printable_output_keeps_colours_but_no_commands() {
         let text = "\u{1b}[1m\u{1b}[91merror\u{1b}[0m\tx\u{1b}[2J\u{1b}[8mhidden\u{1b}[40m\u{9b}m\n";
         assert_eq!(
-            printable(text, true),
+            sanitize_output(text, true),
             "\u{1b}[1m\u{1b}[91merror\u{1b}[0m\tx␛[2J␛[8mhidden␛[40m\u{fffd}m\n"
         );
-        assert_eq!(printable("\u{1b}[31mx", false), "␛[31mx");
+        assert_eq!(sanitize_output("\u{1b}[31mx", false), "␛[31mx");
         assert_eq!(
-            printable("a ::error::b\n  ::error file=x::b\n", false),
+            sanitize_output("a ::error::b\n  ::error file=x::b\n", false),
             "a ::error::b\n  : :error file=x::b\n"
         );
-        assert_eq!(printable("x ##[add-mask]y", false), "x ## [add-mask]y");
-        assert_eq!(printable("x ##vso[task.complete]", false), "x ## vso[task.complete]");
-        assert_eq!(printable("::1 10.0.0.1 ::\n", false), "::1 10.0.0.1 ::\n");
+        assert_eq!(sanitize_output("x ##[add-mask]y", false), "x ## [add-mask]y");
+        assert_eq!(sanitize_output("x ##vso[task.complete]", false), "x ## vso[task.complete]");
+        assert_eq!(sanitize_output("::1 10.0.0.1 ::\n", false), "::1 10.0.0.1 ::\n");
     }
 
     #[test]
     fn control_characters_become_symbols() {
-        assert_eq!(visible("a\u{1b}[2J\r\tb\nc\u{7f}\u{202e}"), "a␛[2J␍    b\nc␡\u{fffd}");
-        assert_eq!(visible_line("a\nb"), "a b");
-        assert!(matches!(visible("größe\n"), Cow::Borrowed(_)));
+        assert_eq!(escape_controls("a\u{1b}[2J\r\tb\nc\u{7f}\u{202e}"), "a␛[2J␍    b\nc␡\u{fffd}");
+        assert_eq!(escape_controls_inline("a\nb"), "a b");
+        assert!(matches!(escape_controls("größe\n"), Cow::Borrowed(_)));
     }
 }

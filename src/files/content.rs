@@ -7,7 +7,7 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use super::FileError;
-use crate::diagnostic::nearest;
+use crate::diagnostic::closest_match;
 use crate::servers::catalog::{self, Engine};
 use crate::spec::{EXTENDS, FactsSpec, Spec, UNSET};
 
@@ -60,7 +60,7 @@ fn is_majority(recognized: impl Iterator<Item = bool>) -> bool {
 /// Misspelled keys count, so that their diagnostics are not lost.
 fn is_spec_key(key: &str) -> bool {
     let fields = Spec::RECORD.fields.iter().chain(FactsSpec::RECORD.fields).map(|field| field.key);
-    nearest(key, fields.chain([EXTENDS.key, UNSET.key, "$schema"])).is_some()
+    closest_match(key, fields.chain([EXTENDS.key, UNSET.key, "$schema"])).is_some()
 }
 
 fn is_config_line(line: &str) -> bool {
@@ -77,7 +77,7 @@ fn is_config_line(line: &str) -> bool {
     let engines = [Engine::Redis, Engine::Valkey];
     let known_names = engines.into_iter().flat_map(catalog::directives).map(|directive| directive.name);
     engines.into_iter().any(|engine| catalog::directive(engine, name).is_some())
-        || nearest(name, known_names.chain(["sentinel", "user"])).is_some()
+        || closest_match(name, known_names.chain(["sentinel", "user"])).is_some()
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::Kind;
+use super::ConfigKind;
 use crate::servers::text::conf::write_directive;
 
 /// Pairs of variable and directive.
@@ -84,14 +84,14 @@ impl BitnamiEnv {
 
     /// The directives that the image generates. With a custom configuration file, it only adds `replicaof` and
     /// passwords.
-    pub(super) fn to_conf(&self, kind: Kind, has_custom_config: bool) -> String {
+    pub(super) fn to_conf(&self, kind: ConfigKind, has_custom_config: bool) -> String {
         let mut text = String::new();
         let mut line = |name: &str, args: &[&str]| {
             text.extend(write_directive(name, args).map(|line| line + "\n"));
         };
         let primary =
             [self.get("MASTER_HOST").unwrap_or("redis"), self.get("MASTER_PORT_NUMBER").unwrap_or("6379")];
-        if kind == Kind::Sentinel {
+        if kind == ConfigKind::Sentinel {
             if has_custom_config {
                 return text;
             }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::manifests::{Contained, build_server, command_words, server_in_service};
+use super::manifests::{ManifestServer, build_server, command_words, server_in_service};
 use crate::servers::catalog::Engine;
 use crate::servers::text::conf::split_args;
 use crate::servers::text::env_file::EnvFile;
@@ -17,7 +17,7 @@ pub(super) fn is_unit(text: &str) -> bool {
 }
 
 /// The servers in the `ExecStart` lines, with environment variables expanded.
-pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn ReadText) -> Vec<Contained> {
+pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn ReadText) -> Vec<ManifestServer> {
     let text = text.replace("\\\n", " ");
     let mut variables: BTreeMap<String, String> = BTreeMap::new();
     let mut add_variables = |text: String| {
@@ -63,7 +63,7 @@ pub(super) fn servers_in_unit(path: &Path, text: &str, reader: &dyn ReadText) ->
 }
 
 /// The servers that an Ansible playbook or task list starts, as containers or as plain commands.
-pub(super) fn servers_in_tasks(tasks: &Value, path: &Path, reader: &dyn ReadText) -> Vec<Contained> {
+pub(super) fn servers_in_tasks(tasks: &Value, path: &Path, reader: &dyn ReadText) -> Vec<ManifestServer> {
     let children: Vec<&Value> = match tasks {
         Value::Array(items) => items.iter().collect(),
         Value::Object(task) => {
@@ -86,7 +86,7 @@ pub(super) fn servers_in_tasks(tasks: &Value, path: &Path, reader: &dyn ReadText
     children.into_iter().flat_map(|child| servers_in_tasks(child, path, reader)).collect()
 }
 
-fn server_in_command(name: &str, words: &[String]) -> Option<Contained> {
+fn server_in_command(name: &str, words: &[String]) -> Option<ManifestServer> {
     let engine_of_binary = |word: &String| {
         let binary = word.rsplit('/').next().unwrap_or_default();
         let is_server = ["-server", "-sentinel", "memcached"].iter().any(|suffix| binary.ends_with(suffix));

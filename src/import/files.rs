@@ -5,18 +5,18 @@ use std::path::{Path, PathBuf};
 
 use glob::Pattern;
 
-use super::Kind;
-use super::live::Running;
+use super::ConfigKind;
+use super::live::LiveServerInfo;
 use crate::diagnostic::{SourceId, Sources, Span};
 use crate::servers::catalog::Release;
 use crate::servers::text::acl::AclFile;
-use crate::servers::text::conf::{Arg, ConfDoc, Directive, split_args};
+use crate::servers::text::conf::{Arg, ConfDirective, ConfDoc, split_args};
 use crate::spec::ReadText;
 
 /// The configuration files of one server.
 #[derive(Debug)]
-pub struct Files {
-    pub kind: Kind,
+pub struct ServerFiles {
+    pub kind: ConfigKind,
     /// The server's address, if a manifest or a connection provides it.
     pub address: Option<String>,
     /// The server's version, if an image tag provides it.
@@ -29,11 +29,11 @@ pub struct Files {
     /// (Index in `docs`, line) of every directive, in the order in which the server reads them.
     order: Vec<(usize, usize)>,
     /// The file that `aclfile` names, or the main file if it is an ACL file.
-    pub users: Option<(SourceId, AclFile)>,
+    pub acl_file: Option<(SourceId, AclFile)>,
     /// Set if the configuration was read from a running server.
-    pub running: Option<Running>,
+    pub running: Option<LiveServerInfo>,
     /// The span and error of each `include` that could not be read.
-    pub missing: Vec<(Span, String)>,
+    pub unreadable_includes: Vec<(Span, String)>,
 }
 
 /// How deep files can include each other.
@@ -43,21 +43,21 @@ const MAX_FILES: usize = 500;
 /// Keeps derived names below the length limit for names in a spec.
 const MAX_NAME_LENGTH: usize = 100;
 
-impl Files {
+impl ServerFiles {
     /// Parses the main file, `text`, and reads the files that it refers to.
-    pub fn read(kind: Kind, path: &Path, text: String, reader: &dyn ReadText) -> Self {
-        Self::read_after(0, kind, path, text, reader)
+    pub fn read(kind: ConfigKind, path: &Path, text: String, reader: &dyn ReadText) -> Self {
+        Self::read_with_first_source(0, kind, path, text, reader)
     }
 
     /// Like [`Self::read`], but source IDs start at `first_source`, so that spans of several servers do not collide.
-    pub fn read_after(
+    pub fn read_with_first_source(
         first_source: usize,
-        kind: Kind,
+        kind: ConfigKind,
         path: &Path,
         text: String,
         reader: &dyn ReadText,
     ) -> Self {
-        let mut files = Files::new(kind);
+        let mut files = ServerFiles::new(kind);
         for _ in 0..first_source {
             files.sources.add("", "");
         }
@@ -66,18 +66,18 @@ impl Files {
     }
 
     /// The options on the command line of a server, and the file that it names.
-    pub fn command(command: &str, reader: &dyn ReadText) -> Self {
+    pub fn from_command_line(command: &str, reader: &dyn ReadText) -> Self {
         let words = split_args(command.as_bytes(), 0).unwrap_or_default();
         let binary = words.first().map(|word| word.lossy().into_owned()).unwrap_or_default();
         let is_option = |word: &&Arg| word.value.starts_with(b"-");
         let kind = match binary.rsplit('/').next().unwrap_or_default() {
-            name if name.contains("memcached") => Kind::Memcached,
+            name if name.contains("memcached") => ConfigKind::Memcached,
             name if name.contains("sentinel") || words.iter().any(|word| word.value == b"--sentinel") => {
-                Kind::Sentinel
+                ConfigKind::Sentinel
             }
-            _ => Kind::Server,
+            _ => ConfigKind::Server,
         };
-        let mut files = Files::new(kind);
+        let mut files = ServerFiles::new(kind);
         // Put each option on its own line without changing byte offsets, so that spans point into `command`.
         let mut lines = command.replace(['\n', '\r'], " ").into_bytes();
         if let Some(binary) = words.first().filter(|word| !is_option(word)) {
@@ -88,12 +88,12 @@ impl Files {
             if let Some(before) = start.checked_sub(1) {
                 lines[before] = b'\n';
             }
-            if kind != Kind::Memcached {
+            if kind != ConfigKind::Memcached {
                 let dashes = option.value.iter().take_while(|byte| **byte == b'-').count();
                 lines[start..start + dashes].fill(b' ');
             }
         }
-        let file = words.get(1).filter(|word| !is_option(word) && kind != Kind::Memcached);
+        let file = words.get(1).filter(|word| !is_option(word) && kind != ConfigKind::Memcached);
         if let Some(file) = file {
             lines[file.span.range()].fill(b' ');
         }
@@ -109,8 +109,8 @@ impl Files {
         files
     }
 
-    fn new(kind: Kind) -> Self {
-        Files {
+    fn new(kind: ConfigKind) -> Self {
+        ServerFiles {
             kind,
             address: None,
             release: None,
@@ -118,9 +118,9 @@ impl Files {
             sources: Sources::default(),
             docs: Vec::new(),
             order: Vec::new(),
-            users: None,
+            acl_file: None,
             running: None,
-            missing: Vec::new(),
+            unreadable_includes: Vec::new(),
         }
     }
 
@@ -139,8 +139,8 @@ impl Files {
             })
             .collect();
         let lines: Vec<usize> = doc.directives().map(|(line, _)| line).collect();
-        if self.kind == Kind::Users {
-            self.users = Some((id, AclFile::parse(doc.to_bytes())));
+        if self.kind == ConfigKind::Acl {
+            self.acl_file = Some((id, AclFile::parse(doc.to_bytes())));
         }
         let acl_path = doc.directives().filter(|(_, line)| line.is("aclfile")).last();
         let acl_path = acl_path.and_then(|(_, line)| Some(line.args.first()?.lossy().into_owned()));
@@ -149,7 +149,7 @@ impl Files {
             let file = path.parent().unwrap_or(Path::new("")).join(file);
             if let Ok(text) = reader.read(&file) {
                 let users = AclFile::parse(text.as_str());
-                self.users = Some((self.sources.add(file.to_string_lossy(), text), users));
+                self.acl_file = Some((self.sources.add(file.to_string_lossy(), text), users));
             }
             // If the ACL file is unreadable, `import` keeps the `aclfile` directive.
         }
@@ -164,7 +164,7 @@ impl Files {
     /// Reads the files of an `include` line. A pattern without a match includes nothing.
     fn include(&mut self, from: &Path, pattern: &Path, span: Span, reader: &dyn ReadText, depth: usize) {
         if depth == MAX_DEPTH || self.docs.len() > MAX_FILES {
-            self.missing.push((span, "too many files include each other".to_owned()));
+            self.unreadable_includes.push((span, "too many files include each other".to_owned()));
             return;
         }
         // Servers resolve includes against their working directory. Assume that it is the file's directory.
@@ -175,14 +175,14 @@ impl Files {
                 Err(reason) => {
                     let access_help =
                         reader.access_help(&path).map(|help| format!("; {help}")).unwrap_or_default();
-                    self.missing.push((span, reason + &access_help));
+                    self.unreadable_includes.push((span, reason + &access_help));
                 }
             }
         }
     }
 
     /// The directives in the order in which the server reads them.
-    pub fn lines(&self) -> impl Iterator<Item = (SourceId, &Directive)> {
+    pub fn lines(&self) -> impl Iterator<Item = (SourceId, &ConfDirective)> {
         self.order.iter().filter_map(|(doc, line)| {
             let (id, doc) = &self.docs[*doc];
             Some((*id, doc.directive(*line)?))
@@ -191,10 +191,10 @@ impl Files {
 
     /// The span and name of each repeated user declaration.
     pub fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
-        let lines = self.lines().filter(|(_, line)| self.kind != Kind::Users && line.is("user"));
+        let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.is("user"));
         let in_conf =
             lines.filter_map(|(source, line)| Some((source, line.args.first()?.span, line.args[0].lossy())));
-        let in_file = self.users.iter().flat_map(|(source, file)| {
+        let in_file = self.acl_file.iter().flat_map(|(source, file)| {
             file.users().map(|(_, user)| (*source, user.name.span, user.name.lossy()))
         });
         let mut seen = BTreeSet::new();
@@ -206,7 +206,7 @@ impl Files {
 
     /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
     pub fn declares_default_user(&self) -> bool {
-        let is_default = |line: &Directive| {
+        let is_default = |line: &ConfDirective| {
             line.is("user") && line.args.first().is_some_and(|name| name.value == b"default")
         };
         self.lines().any(|(_, line)| line.is("aclfile") || is_default(line))
@@ -218,7 +218,7 @@ impl Files {
     }
 
     /// The beginning of the main file.
-    pub fn start(&self) -> Span {
+    pub fn start_span(&self) -> Span {
         Span { source: self.docs[0].0, start: 0, end: 0 }
     }
 

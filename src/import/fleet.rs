@@ -3,23 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::Kind;
+use super::ConfigKind;
 use super::files::sanitize_name;
 use super::groups::{ServerGroup, group_servers, name_from_path};
-use super::instance::Instance;
+use super::instance::ImportedInstance;
 use super::tables::{set_path, single_entry_table, text_node};
 use crate::diagnostic::Span;
 use crate::servers::catalog::Modules;
 use crate::spec::TopologyKind;
-use crate::spec::raw::{Raw, Table};
+use crate::spec::raw::{RawTable, RawValue};
 
 /// Limits how many placeholder sentinels are added to reach a quorum. A higher quorum is a typo.
 const MAX_SENTINELS: i64 = 15;
 
 /// A spec without settings, and which file each of its nodes comes from.
 #[derive(Debug)]
-pub struct Fleet {
-    pub root: Table,
+pub struct SpecDraft {
+    pub root: RawTable,
     /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
     /// Comments for entries, by their path.
@@ -27,14 +27,14 @@ pub struct Fleet {
 }
 
 /// The hosts, deployments and sentinels of some servers, without settings.
-pub fn fleet(name: &str, instances: &[Instance<'_>]) -> Fleet {
+pub fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> SpecDraft {
     let mut builder = SkeletonBuilder {
         hosts: BTreeMap::new(),
-        fleet: Fleet { root: Table::default(), nodes: BTreeMap::new(), comments: BTreeMap::new() },
+        fleet: SpecDraft { root: RawTable::default(), nodes: BTreeMap::new(), comments: BTreeMap::new() },
         instances,
     };
-    builder.fleet.root.set("format", Raw::Integer(1), Span::default());
-    builder.fleet.root.set("name", Raw::Text(sanitize_name(name)), Span::default());
+    builder.fleet.root.set("format", RawValue::Integer(1), Span::default());
+    builder.fleet.root.set("name", RawValue::Text(sanitize_name(name)), Span::default());
     for group in group_servers(instances) {
         builder.add_deployment(&group);
     }
@@ -46,8 +46,8 @@ pub fn fleet(name: &str, instances: &[Instance<'_>]) -> Fleet {
 struct SkeletonBuilder<'i, 'f> {
     /// The names of hosts by address.
     hosts: BTreeMap<String, String>,
-    fleet: Fleet,
-    instances: &'i [Instance<'f>],
+    fleet: SpecDraft,
+    instances: &'i [ImportedInstance<'f>],
 }
 
 impl SkeletonBuilder<'_, '_> {
@@ -133,12 +133,12 @@ impl SkeletonBuilder<'_, '_> {
         };
         let engine = target.engine.name();
         let span = Span::default();
-        let mut table = Table::default();
-        let mut set = |key: &str, value: Raw| table.set(key, value, span);
-        set("version", Raw::Text(target.versions.to_string()));
-        set("topology", Raw::Text(group.topology.name().to_owned()));
+        let mut table = RawTable::default();
+        let mut set = |key: &str, value: RawValue| table.set(key, value, span);
+        set("version", RawValue::Text(target.versions.to_string()));
+        set("topology", RawValue::Text(group.topology.name().to_owned()));
         if target.build.modules != Modules::NONE {
-            set("build", single_entry_table("modules", Raw::Bool(true)));
+            set("build", single_entry_table("modules", RawValue::Bool(true)));
         }
         let mut hosts: Vec<String> =
             group.members.iter().map(|index| self.add_instance_host(*index)).collect();
@@ -152,7 +152,7 @@ impl SkeletonBuilder<'_, '_> {
         let first_port = group.members.first().map(|index| instances[*index].port);
         let base_port = group.primary.as_ref().map(|(_, port)| *port).or(first_port).unwrap_or(6379);
         if base_port != 6379 {
-            set("port", Raw::Integer(base_port.into()));
+            set("port", RawValue::Integer(base_port.into()));
         }
         // Without files, the replicas are those that Sentinel found.
         let watched = instances
@@ -164,7 +164,7 @@ impl SkeletonBuilder<'_, '_> {
                 hosts.push(self.add_host(address, "replica"));
             }
         }
-        let mut nodes = Table::default();
+        let mut nodes = RawTable::default();
         let offset = usize::from(group.primary.is_some());
         for (position, index) in group.members.iter().enumerate() {
             let host = &hosts[position + offset];
@@ -180,28 +180,28 @@ impl SkeletonBuilder<'_, '_> {
                 _ => format!("{host}-{derived_port}"),
             };
             if port != derived_port && !is_cluster {
-                nodes.set(&id, single_entry_table("port", Raw::Integer(port.into())), span);
+                nodes.set(&id, single_entry_table("port", RawValue::Integer(port.into())), span);
             }
             self.fleet.nodes.insert((engine, group.name.clone(), id), *index);
         }
         self.add_topology(group, engine, &hosts, &mut table);
-        let mut set = |key: &str, value: Raw| table.set(key, value, span);
+        let mut set = |key: &str, value: RawValue| table.set(key, value, span);
         if let Some(name) = &group.watched_as {
             let watched = instances.iter().find_map(|instance| instance.watched.get(name));
             let mut sentinel = watched.map(|watched| watched.settings.clone()).unwrap_or_default();
             sentinel.entries.retain(|key, _| !key.starts_with("auth-"));
-            sentinel.set("set", Raw::Text("main".to_owned()), span);
+            sentinel.set("set", RawValue::Text("main".to_owned()), span);
             let quorum = watched.and_then(|watched| watched.quorum).map_or(1, |quorum| quorum.value);
-            sentinel.set("quorum", Raw::Integer(quorum), span);
-            set("sentinel", Raw::Table(sentinel));
+            sentinel.set("quorum", RawValue::Integer(quorum), span);
+            set("sentinel", RawValue::Table(sentinel));
         }
         if let Some(tls) = group.members.first().and_then(|index| instances[*index].tls()) {
-            set("tls", Raw::Table(tls));
+            set("tls", RawValue::Table(tls));
         }
         let machines: BTreeSet<&String> = hosts.iter().collect();
         if group.topology != TopologyKind::Standalone && machines.len() < hosts.len().max(2) {
             // They share a machine, and fail with it.
-            set("survives", Raw::Text("nothing".to_owned()));
+            set("survives", RawValue::Text("nothing".to_owned()));
         }
         if group.topology == TopologyKind::Standalone
             && group.members.iter().any(|index| instances[*index].in_cluster)
@@ -210,23 +210,23 @@ impl SkeletonBuilder<'_, '_> {
             self.fleet.comments.insert(format!("{engine}.{}", group.name), comment.to_owned());
             set(
                 "config",
-                single_entry_table("cluster-enabled", single_entry_table("override", Raw::Bool(true))),
+                single_entry_table("cluster-enabled", single_entry_table("override", RawValue::Bool(true))),
             );
         }
         if !nodes.entries.is_empty() {
-            set("nodes", Raw::Table(nodes));
+            set("nodes", RawValue::Table(nodes));
         }
-        set_path(&mut self.fleet.root, &[engine, &group.name], Raw::Table(table));
+        set_path(&mut self.fleet.root, &[engine, &group.name], RawValue::Table(table));
     }
 
     /// Sets the keys that depend on the topology.
-    fn add_topology(&mut self, group: &ServerGroup, engine: &str, hosts: &[String], table: &mut Table) {
-        let list = |hosts: &[String]| Raw::List(hosts.iter().map(|host| text_node(host)).collect());
-        let mut set = |key: &str, value: Raw| table.set(key, value, Span::default());
+    fn add_topology(&mut self, group: &ServerGroup, engine: &str, hosts: &[String], table: &mut RawTable) {
+        let list = |hosts: &[String]| RawValue::List(hosts.iter().map(|host| text_node(host)).collect());
+        let mut set = |key: &str, value: RawValue| table.set(key, value, Span::default());
         match group.topology {
             TopologyKind::Standalone => set("hosts", list(hosts)),
             TopologyKind::Replicated | TopologyKind::Sentinel => {
-                set("initial-primary", Raw::Text(hosts[0].clone()));
+                set("initial-primary", RawValue::Text(hosts[0].clone()));
                 if hosts.len() > 1 {
                     set("replicas", list(&hosts[1..]));
                 }
@@ -238,18 +238,18 @@ impl SkeletonBuilder<'_, '_> {
                 let mut distinct = hosts.to_vec();
                 distinct.dedup();
                 set("hosts", list(&distinct));
-                set("shards", Raw::Integer(shards.try_into().unwrap_or(1)));
-                set("replicas", Raw::Integer(replicas.try_into().unwrap_or(0)));
+                set("shards", RawValue::Integer(shards.try_into().unwrap_or(1)));
+                set("replicas", RawValue::Integer(replicas.try_into().unwrap_or(0)));
                 let ports: BTreeSet<u16> =
                     group.members.iter().map(|index| self.instances[*index].port).collect();
                 if ports.len() > 1 && distinct.len() > 1 {
                     // These ports cannot be derived from a single base port.
-                    set("pins", Raw::Table(guessed_pins(group, self.instances, hosts, shards)));
+                    set("pins", RawValue::Table(guessed_pins(group, self.instances, hosts, shards)));
                 }
                 if let Some((shards, replicas, pins)) = observed_pins(group, self.instances, hosts) {
-                    set("shards", Raw::Integer(shards));
-                    set("replicas", Raw::Integer(replicas));
-                    set("pins", Raw::Table(pins));
+                    set("shards", RawValue::Integer(shards));
+                    set("replicas", RawValue::Integer(replicas));
+                    set("pins", RawValue::Table(pins));
                 } else {
                     let comment =
                         "the files do not say how many shards there are: compare with CLUSTER SHARDS";
@@ -262,8 +262,9 @@ impl SkeletonBuilder<'_, '_> {
     /// All sentinels are one set.
     fn add_sentinels(&mut self) {
         let instances = self.instances;
-        let members: Vec<usize> =
-            (0..instances.len()).filter(|index| instances[*index].files.kind == Kind::Sentinel).collect();
+        let members: Vec<usize> = (0..instances.len())
+            .filter(|index| instances[*index].files.kind == ConfigKind::Sentinel)
+            .collect();
         let Some(first) = members.first().map(|index| &instances[*index]) else { return };
         let span = Span::default();
         let mut hosts: Vec<String> = members.iter().map(|index| self.add_instance_host(*index)).collect();
@@ -280,23 +281,23 @@ impl SkeletonBuilder<'_, '_> {
             self.fleet.comments.insert(format!("hosts.{host}"), comment.to_owned());
             hosts.push(host);
         }
-        let mut table = Table::default();
-        table.set("version", Raw::Text(first.target.versions.to_string()), span);
-        table.set("hosts", Raw::List(hosts.iter().map(|host| text_node(host)).collect()), span);
+        let mut table = RawTable::default();
+        table.set("version", RawValue::Text(first.target.versions.to_string()), span);
+        table.set("hosts", RawValue::List(hosts.iter().map(|host| text_node(host)).collect()), span);
         if first.port != 26379 {
-            table.set("port", Raw::Integer(first.port.into()), span);
+            table.set("port", RawValue::Integer(first.port.into()), span);
         }
         let watched = instances.iter().flat_map(|instance| instance.watched.values());
         let login =
             watched.map(|primary| &primary.settings).find(|settings| settings.get("auth-pass").is_some());
         if let Some(login) = login {
-            let mut auth = Table::default();
+            let mut auth = RawTable::default();
             for (key, name) in [("user", "auth-user"), ("password", "auth-pass")] {
                 if let Some(node) = login.get(name) {
                     auth.set(key, node.value.clone(), node.span);
                 }
             }
-            table.set("auth", Raw::Table(auth), span);
+            table.set("auth", RawValue::Table(auth), span);
         }
         for (position, (host, index)) in hosts.iter().zip(&members).enumerate() {
             let nodes_on_host = |hosts: &[String]| hosts.iter().filter(|other| *other == host).count();
@@ -309,7 +310,7 @@ impl SkeletonBuilder<'_, '_> {
             }
             self.fleet.nodes.insert(("sentinels", "main".to_owned(), id), *index);
         }
-        set_path(&mut self.fleet.root, &["sentinels", "main"], Raw::Table(table));
+        set_path(&mut self.fleet.root, &["sentinels", "main"], RawValue::Table(table));
     }
 
     /// Servers of memcached with the same port are one deployment.
@@ -317,7 +318,7 @@ impl SkeletonBuilder<'_, '_> {
         let instances = self.instances;
         let mut by_port: BTreeMap<u16, Vec<usize>> = BTreeMap::new();
         for (index, instance) in
-            instances.iter().enumerate().filter(|(_, instance)| instance.files.kind == Kind::Memcached)
+            instances.iter().enumerate().filter(|(_, instance)| instance.files.kind == ConfigKind::Memcached)
         {
             by_port.entry(instance.port).or_default().push(index);
         }
@@ -325,22 +326,22 @@ impl SkeletonBuilder<'_, '_> {
             let name = name_from_path(instances[members[0]].files, "fragments");
             let name = if position == 0 { name } else { format!("{name}-{port}") };
             let hosts: Vec<String> = members.iter().map(|index| self.add_instance_host(*index)).collect();
-            let mut table = Table::default();
+            let mut table = RawTable::default();
             let version = instances[members[0]].target.versions.to_string();
-            table.set("version", Raw::Text(version), Span::default());
+            table.set("version", RawValue::Text(version), Span::default());
             let list = hosts.iter().map(|host| text_node(host)).collect();
-            table.set("hosts", Raw::List(list), Span::default());
+            table.set("hosts", RawValue::List(list), Span::default());
             if port != 11211 {
-                table.set("port", Raw::Integer(port.into()), Span::default());
+                table.set("port", RawValue::Integer(port.into()), Span::default());
             }
-            set_path(&mut self.fleet.root, &["memcached", &name], Raw::Table(table));
+            set_path(&mut self.fleet.root, &["memcached", &name], RawValue::Table(table));
             for (host, index) in hosts.into_iter().zip(members) {
                 self.fleet.nodes.insert(("memcached", name.clone(), host), index);
             }
         }
     }
 
-    fn finish(mut self) -> Fleet {
+    fn finish(mut self) -> SpecDraft {
         for (address, name) in &self.hosts {
             // A template placeholder is not a valid address.
             let is_address = address.parse::<IpAddr>().is_ok()
@@ -353,7 +354,7 @@ impl SkeletonBuilder<'_, '_> {
             set_path(
                 &mut self.fleet.root,
                 &["hosts", name],
-                single_entry_table("address", Raw::Text(address.clone())),
+                single_entry_table("address", RawValue::Text(address.clone())),
             );
         }
         self.fleet
@@ -363,9 +364,9 @@ impl SkeletonBuilder<'_, '_> {
 /// The shards and replicas of a running cluster, and a pin for each of its nodes.
 fn observed_pins(
     group: &ServerGroup,
-    instances: &[Instance<'_>],
+    instances: &[ImportedInstance<'_>],
     hosts: &[String],
-) -> Option<(i64, i64, Table)> {
+) -> Option<(i64, i64, RawTable)> {
     let shard = |index: &usize| instances[*index].files.running.as_ref()?.shard.as_ref();
     let memberships = group.members.iter().map(shard).collect::<Option<Vec<_>>>()?;
     let first_slot = |slots: &str| slots.split(['-', ',']).next().and_then(|slot| slot.parse::<u16>().ok());
@@ -374,37 +375,42 @@ fn observed_pins(
         .filter_map(|membership| Some((first_slot(membership.slots.as_ref()?), membership.primary.as_str())))
         .collect();
     primaries.sort_unstable();
-    let mut pins = Table::default();
+    let mut pins = RawTable::default();
     for ((membership, host), index) in memberships.iter().zip(hosts).zip(&group.members) {
         let number = primaries.iter().position(|(_, primary)| *primary == membership.primary)? + 1;
         let port = instances[*index].port;
         let mut pin = pin(host, port, number, membership.slots.is_some());
         if let Some(slots) = &membership.slots {
-            pin.set("slots", Raw::Text(slots.clone()), Span::default());
+            pin.set("slots", RawValue::Text(slots.clone()), Span::default());
         }
-        pins.set(&format!("{host}-{port}"), Raw::Table(pin), Span::default());
+        pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
     let replicas = (memberships.len() - primaries.len()) / primaries.len().max(1);
     Some((primaries.len().try_into().ok()?, replicas.try_into().ok()?, pins))
 }
 
 /// A pin for each node of a cluster, primaries first.
-fn guessed_pins(group: &ServerGroup, instances: &[Instance<'_>], hosts: &[String], shards: usize) -> Table {
-    let mut pins = Table::default();
+fn guessed_pins(
+    group: &ServerGroup,
+    instances: &[ImportedInstance<'_>],
+    hosts: &[String],
+    shards: usize,
+) -> RawTable {
+    let mut pins = RawTable::default();
     for (index, (member, host)) in group.members.iter().zip(hosts).enumerate() {
         let port = instances[*member].port;
         let pin = pin(host, port, index % shards + 1, index < shards);
-        pins.set(&format!("{host}-{port}"), Raw::Table(pin), Span::default());
+        pins.set(&format!("{host}-{port}"), RawValue::Table(pin), Span::default());
     }
     pins
 }
 
-fn pin(host: &str, port: u16, shard: usize, is_primary: bool) -> Table {
-    let mut pin = Table::default();
-    let mut set = |key: &str, value: Raw| pin.set(key, value, Span::default());
-    set("host", Raw::Text(host.to_owned()));
-    set("port", Raw::Integer(port.into()));
-    set("shard", Raw::Integer(shard.try_into().unwrap_or(1)));
-    set("role", Raw::Text(if is_primary { "primary" } else { "replica" }.to_owned()));
+fn pin(host: &str, port: u16, shard: usize, is_primary: bool) -> RawTable {
+    let mut pin = RawTable::default();
+    let mut set = |key: &str, value: RawValue| pin.set(key, value, Span::default());
+    set("host", RawValue::Text(host.to_owned()));
+    set("port", RawValue::Integer(port.into()));
+    set("shard", RawValue::Integer(shard.try_into().unwrap_or(1)));
+    set("role", RawValue::Text(if is_primary { "primary" } else { "replica" }.to_owned()));
     pin
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::instance::{Instance, same_host};
-use super::{Files, Kind};
+use super::instance::{ImportedInstance, same_host};
+use super::{ConfigKind, ServerFiles};
 use crate::spec::TopologyKind;
 
 /// Servers that become one deployment.
@@ -24,8 +24,9 @@ pub(super) struct ServerGroup {
 const MIN_SHARDS: usize = 3;
 
 /// One group for all cluster nodes, one for each primary with its replicas, and one for each standalone server.
-pub(super) fn group_servers(instances: &[Instance<'_>]) -> Vec<ServerGroup> {
-    let is_server = |instance: &Instance<'_>| matches!(instance.files.kind, Kind::Server | Kind::Users);
+pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGroup> {
+    let is_server =
+        |instance: &ImportedInstance<'_>| matches!(instance.files.kind, ConfigKind::Server | ConfigKind::Acl);
     let servers = || (0..instances.len()).filter(|index| is_server(&instances[*index]));
     let mut groups = Vec::new();
     let mut cluster: Vec<usize> = servers().filter(|index| instances[*index].in_cluster).collect();
@@ -107,7 +108,7 @@ pub(super) fn group_servers(instances: &[Instance<'_>]) -> Vec<ServerGroup> {
 }
 
 /// Derives a name from the file name or else its directory, ignoring numbers and generic words.
-pub(super) fn name_from_path(files: &Files, fallback: &str) -> String {
+pub(super) fn name_from_path(files: &ServerFiles, fallback: &str) -> String {
     const GENERIC_WORDS: [&str; 14] = [
         "redis",
         "valkey",

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use super::secrets::Secrets;
+use super::secrets::ImportedSecrets;
 use super::sentinel::{MonitoredPrimary, read_sentinel};
 use super::server::{ServerTables, read_server};
 use super::tables::as_text;
-use super::{Files, Kind, memcached};
+use super::{ConfigKind, ServerFiles, memcached};
 use crate::diagnostic::Span;
 use crate::servers::catalog::Target;
-use crate::spec::raw::{Raw, Table};
+use crate::spec::raw::{RawTable, RawValue};
 
 #[derive(Debug)]
-pub struct Instance<'f> {
-    pub files: &'f Files,
+pub struct ImportedInstance<'f> {
+    pub files: &'f ServerFiles,
     pub target: Target,
     /// `None` if the files neither announce nor bind a specific address.
     pub(super) address: Option<String>,
@@ -22,13 +22,13 @@ pub struct Instance<'f> {
     /// Host and port of its primary.
     pub(super) replica_of: Option<(String, u16)>,
     pub(super) in_cluster: bool,
-    pub config: Table,
-    pub users: Table,
+    pub config: RawTable,
+    pub users: RawTable,
     pub(super) watched: BTreeMap<String, MonitoredPrimary>,
 }
 
 /// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
-pub const PLACES: [&str; 13] = [
+pub const LAYOUT_DIRECTIVES: [&str; 13] = [
     "port",
     "bind",
     "dir",
@@ -44,17 +44,17 @@ pub const PLACES: [&str; 13] = [
     "aclfile",
 ];
 
-impl<'f> Instance<'f> {
-    pub fn read(files: &'f Files, target: Target, secrets: &mut Secrets) -> Self {
+impl<'f> ImportedInstance<'f> {
+    pub fn read(files: &'f ServerFiles, target: Target, secrets: &mut ImportedSecrets) -> Self {
         let lines: Vec<_> = files.lines().collect();
-        let ServerTables { mut config, users } = if files.kind == Kind::Memcached {
-            let (config, _) = memcached::read_options(files.start().source, files.text());
-            ServerTables { config, users: Table::default() }
+        let ServerTables { mut config, users } = if files.kind == ConfigKind::Memcached {
+            let (config, _) = memcached::read_options(files.start_span().source, files.text());
+            ServerTables { config, users: RawTable::default() }
         } else {
             read_server(files, &target, secrets)
         };
         let watched = match files.kind {
-            Kind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
+            ConfigKind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
             _ => BTreeMap::new(),
         };
         let text = |names: &[&str]| names.iter().find_map(|name| as_text(&config.get(name)?.value));
@@ -74,9 +74,9 @@ impl<'f> Instance<'f> {
             Some((host.to_owned(), port.trim().parse().ok()?))
         });
         let default_port = match files.kind {
-            Kind::Sentinel => 26379,
-            Kind::Memcached => 11211,
-            Kind::Server | Kind::Users => 6379,
+            ConfigKind::Sentinel => 26379,
+            ConfigKind::Memcached => 11211,
+            ConfigKind::Server | ConfigKind::Acl => 6379,
         };
         // `port 0` disables plain TCP, so use the TLS port.
         let number = |name| text(&[name]).and_then(|port| port.parse::<u16>().ok());
@@ -84,7 +84,7 @@ impl<'f> Instance<'f> {
             Some(0) => number("tls-port").filter(|port| *port != 0),
             port => port,
         };
-        Instance {
+        ImportedInstance {
             address: files
                 .address
                 .clone()
@@ -103,7 +103,7 @@ impl<'f> Instance<'f> {
     }
 
     /// The spec's `tls` table. `None` if TLS is off, or the certificate or key is missing.
-    pub(super) fn tls(&self) -> Option<Table> {
+    pub(super) fn tls(&self) -> Option<RawTable> {
         const KEYS: [(&str, &str); 6] = [
             ("tls-cert-file", "cert-file"),
             ("tls-key-file", "key-file"),
@@ -114,26 +114,29 @@ impl<'f> Instance<'f> {
         ];
         let number = |name| as_text(&self.config.get(name)?.value)?.parse::<i64>().ok();
         let tls_port = number("tls-port").filter(|port| *port != 0)?;
-        let mut tls = Table::default();
+        let mut tls = RawTable::default();
         for (name, key) in KEYS {
             let Some(node) = self.config.get(name) else { continue };
             let value = match (&node.value, name) {
-                (Raw::Text(word), "tls-auth-clients") if word == "yes" => Raw::Text("required".to_owned()),
+                (RawValue::Text(word), "tls-auth-clients") if word == "yes" => {
+                    RawValue::Text("required".to_owned())
+                }
                 (value, _) => value.clone(),
             };
-            if value != Raw::Text(String::new()) {
+            if value != RawValue::Text(String::new()) {
                 tls.set(key, value, Span::default());
             }
         }
         if number("port") != Some(0) {
-            tls.set("port", Raw::Integer(tls_port), Span::default());
+            tls.set("port", RawValue::Integer(tls_port), Span::default());
         }
-        let is_on = |name| matches!(self.config.get(name).map(|node| &node.value), Some(Raw::Bool(true)));
+        let is_on =
+            |name| matches!(self.config.get(name).map(|node| &node.value), Some(RawValue::Bool(true)));
         if self.replica_of.is_some() || self.in_cluster {
-            tls.set("replication", Raw::Bool(is_on("tls-replication")), Span::default());
+            tls.set("replication", RawValue::Bool(is_on("tls-replication")), Span::default());
         }
         if self.in_cluster {
-            tls.set("cluster-bus", Raw::Bool(is_on("tls-cluster")), Span::default());
+            tls.set("cluster-bus", RawValue::Bool(is_on("tls-cluster")), Span::default());
         }
         let complete = tls.get("cert-file").is_some() && tls.get("key-file").is_some();
         complete.then_some(tls)

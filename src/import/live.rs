@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::{Files, Kind};
-use crate::live::{Address, ClusterNode, SentinelState, ServerState, Settings, State, cluster_nodes};
+use super::{ConfigKind, ServerFiles};
+use crate::live::{Address, ClusterNode, LiveSettings, NodeState, SentinelState, ServerState, cluster_nodes};
 use crate::model::users::password_hash;
-use crate::servers::catalog::memcached::{self, Spelling};
-use crate::servers::catalog::sentinel::{self, Scope};
-use crate::servers::catalog::{self, Owner, Special, Target};
+use crate::servers::catalog::memcached::{self, OptionSyntax};
+use crate::servers::catalog::sentinel::{self, SentinelScope};
+use crate::servers::catalog::{self, SettingOwner, SpecialSyntax, Target};
 use crate::servers::text::conf::write_directive;
-use crate::servers::value::{Defaults, Value, observed, option_of_row, printed_option};
+use crate::servers::value::{Defaults, Value, option_value_from_stat, parse_config_get, printed_option};
 use crate::spec::NoFiles;
 
 /// Fails if the server's settings could not be read. Source IDs start at `first_source`.
-pub fn from_state(first_source: usize, address: &Address, state: &State) -> Result<Files, String> {
+pub fn from_state(first_source: usize, address: &Address, state: &NodeState) -> Result<ServerFiles, String> {
     let (kind, identity, text) = match state {
-        State::Server(state) => (Kind::Server, &state.identity, server_conf(state)?),
-        State::Sentinel(state) => (Kind::Sentinel, &state.identity, sentinel_conf(address, state)?),
-        State::Memcached(state) => {
+        NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(state)?),
+        NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),
+        NodeState::Memcached(state) => {
             let rows = state.settings.as_ref().ok_or(
                 "before 1.6.40, reading the settings crashes a memcached that was started with -N. If it was not, \
                  add `--without-napi-ids`",
@@ -32,54 +32,60 @@ pub fn from_state(first_source: usize, address: &Address, state: &State) -> Resu
                 if !has_listen_address && printed_option(facts, None).is_none_or(|default| default == *row) {
                     continue;
                 }
-                let value = option_of_row(facts, row);
+                let value = option_value_from_stat(facts, row);
                 let value = if facts.takes_value() { format!("={value}") } else { String::new() };
                 // Writing to a String cannot fail.
                 let _ = match option.spelling {
-                    Spelling::Flag { long: Some(long), .. } => writeln!(text, "--{long}{value}"),
-                    Spelling::Flag { short, long: None } => {
+                    OptionSyntax::Flag { long: Some(long), .. } => writeln!(text, "--{long}{value}"),
+                    OptionSyntax::Flag { short, long: None } => {
                         writeln!(text, "-{short} {}", value.trim_start_matches('='))
                     }
-                    Spelling::Extended => writeln!(text, "-o {}{value}", option.name),
+                    OptionSyntax::Extended => writeln!(text, "-o {}{value}", option.name),
                 };
             }
-            (Kind::Memcached, &state.identity, text)
+            (ConfigKind::Memcached, &state.identity, text)
         }
-        State::Unknown(error) => return Err(error.to_string()),
+        NodeState::Unknown(error) => return Err(error.to_string()),
     };
-    let mut files = Files::read_after(first_source, kind, Path::new(&address.to_string()), text, &NoFiles);
-    let shard = if let State::Server(state) = state { shard_membership(state) } else { None };
+    let mut files = ServerFiles::read_with_first_source(
+        first_source,
+        kind,
+        Path::new(&address.to_string()),
+        text,
+        &NoFiles,
+    );
+    let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
     files.address = Some(address.host.clone());
-    files.running = Some(Running { target: identity.target(), shard });
+    files.running = Some(LiveServerInfo { target: identity.target(), shard });
     Ok(files)
 }
 
 /// What a running server reports besides its settings.
 #[derive(Debug)]
-pub struct Running {
+pub struct LiveServerInfo {
     pub target: Target,
     /// `None` outside a cluster.
-    pub shard: Option<Shard>,
+    pub shard: Option<ShardMembership>,
 }
 
 /// The shard that a cluster node belongs to.
 #[derive(Debug)]
-pub struct Shard {
+pub struct ShardMembership {
     /// The ID of the shard's primary.
     pub primary: String,
     /// The slots, if this is the primary.
     pub slots: Option<String>,
 }
 
-fn shard_membership(state: &ServerState) -> Option<Shard> {
+fn shard_membership(state: &ServerState) -> Option<ShardMembership> {
     let nodes = cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?)?;
-    let myself: &ClusterNode = nodes.iter().find(|node| node.is("myself"))?;
+    let myself: &ClusterNode = nodes.iter().find(|node| node.has_flag("myself"))?;
     let ranges = myself.slots.iter().map(|range| match (range.first, range.last) {
         (first, last) if first == last => first.to_string(),
         (first, last) => format!("{first}-{last}"),
     });
-    let slots = myself.follows.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
-    Some(Shard { primary: myself.shard().to_owned(), slots })
+    let slots = myself.primary_id.is_none().then(|| ranges.collect::<Vec<_>>().join(","));
+    Some(ShardMembership { primary: myself.shard().to_owned(), slots })
 }
 
 fn push_directive(text: &mut String, name: &str, args: &[Vec<u8>]) {
@@ -96,7 +102,7 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
     let identity = &state.identity;
     let target = identity.target();
     let password = settings.get("requirepass").filter(|password| !password.is_empty());
-    let defaults = Defaults::of(target, target.versions);
+    let defaults = Defaults::for_versions(target, target.versions);
     let mut text = String::new();
     let mut seen = BTreeSet::new();
     for name in settings.names() {
@@ -108,14 +114,14 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
         let is_acl_file = facts.name == "aclfile";
         if is_unset
             || is_acl_file
-            || matches!(facts.kind, catalog::Kind::Special(Special::NotInFiles))
+            || matches!(facts.kind, catalog::ValueKind::Special(SpecialSyntax::NotInFiles))
             || !seen.insert(directive.name)
         {
             continue;
         }
-        let value = observed(directive, identity.engine, identity.version, printed);
+        let value = parse_config_get(directive, identity.engine, identity.version, printed);
         // Keep defaults of settings that the spec derives: the derived value may differ from the default.
-        if directive.owner != Owner::Ours && value.as_ref() == defaults.get(directive) {
+        if directive.owner != SettingOwner::Ours && value.as_ref() == defaults.get(directive) {
             continue;
         }
         for args in value.iter().flat_map(Value::to_lines) {
@@ -168,20 +174,21 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Str
         add(&["monitor", name, host, port, quorum]);
         for (key, value) in fields {
             let Some(known) = sentinel::directive(target, key) else { continue };
-            let facts =
-                known.at(identity.version).filter(|facts| facts.shown && known.scope == Scope::Primary);
+            let facts = known
+                .at(identity.version)
+                .filter(|facts| facts.shown && known.scope == SentinelScope::Primary);
             if facts.is_some_and(|facts| facts.name != "monitor" && facts.default != Some(value)) {
                 add(&[key, name, value]);
             }
         }
-        let replicas = state.around.get(name).and_then(|around| around.replicas.as_ref().ok());
+        let replicas = state.peers.get(name).and_then(|around| around.replicas.as_ref().ok());
         for replica in replicas.into_iter().flatten() {
             if let (Some(host), Some(port)) = (replica.get("ip"), replica.get("port")) {
                 add(&["known-replica", name, host, port]);
             }
         }
     }
-    for name in state.settings.iter().flat_map(Settings::names) {
+    for name in state.settings.iter().flat_map(LiveSettings::names) {
         let value = state.settings.as_ref().ok().and_then(|settings| settings.get(name)).unwrap_or_default();
         let value = String::from_utf8_lossy(value);
         let known = sentinel::directive(target, name).and_then(|known| known.at(identity.version));

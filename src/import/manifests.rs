@@ -6,11 +6,11 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::Kind;
+use super::ConfigKind;
 use super::bitnami::{BitnamiEnv, environment};
 use super::commands::{is_unit, servers_in_tasks, servers_in_unit};
 use super::files::collapse_placeholders;
-use crate::servers::catalog::{Engine, Release, supported};
+use crate::servers::catalog::{Engine, Release, supported_minors};
 use crate::servers::text::conf::{split_args, write_directive};
 use crate::spec::ReadText;
 use crate::spec::secrets::may_hold_secret;
@@ -22,10 +22,10 @@ const MAX_PODS: u64 = 100;
 
 /// A server found in a manifest, compose file, playbook or unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Contained {
+pub struct ManifestServer {
     /// A file name for messages: `CONTAINER.conf`.
     pub name: String,
-    pub kind: Kind,
+    pub kind: ConfigKind,
     /// The equivalent configuration file.
     pub text: String,
     /// Its DNS name.
@@ -34,11 +34,11 @@ pub struct Contained {
     pub release: Option<Release>,
 }
 
-impl Contained {
+impl ManifestServer {
     /// Prepends a `dir` directive: a server keeps its data in its working directory unless a later `dir` overrides it.
     pub(super) fn with_working_dir(mut self, dir: Option<&str>) -> Self {
         if let Some(Ok(line)) =
-            dir.filter(|_| self.kind == Kind::Server).map(|dir| write_directive("dir", &[dir]))
+            dir.filter(|_| self.kind == ConfigKind::Server).map(|dir| write_directive("dir", &[dir]))
         {
             self.text = format!("{line}\n{}", self.text);
         }
@@ -58,7 +58,11 @@ pub fn is_manifest(path: &Path, text: &str) -> bool {
 }
 
 /// The servers in manifests, a compose file, a playbook or a unit.
-pub fn contained(path: &Path, text: &str, reader: &dyn ReadText) -> Result<Vec<Contained>, String> {
+pub fn servers_in_manifest(
+    path: &Path,
+    text: &str,
+    reader: &dyn ReadText,
+) -> Result<Vec<ManifestServer>, String> {
     if is_unit(text) {
         return Ok(servers_in_unit(path, text, reader));
     }
@@ -88,7 +92,7 @@ pub(super) fn server_in_service(
     service: &Value,
     path: &Path,
     reader: &dyn ReadText,
-) -> Option<Contained> {
+) -> Option<ManifestServer> {
     let engine = image_engine(service)?;
     let mut text = String::new();
     let volumes = service["volumes"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -103,7 +107,7 @@ pub(super) fn server_in_service(
 }
 
 /// One server per pod and container. Pods of a stateful set have their own DNS names.
-fn servers_in_workload(workload: &Value, documents: &[Value]) -> Vec<Contained> {
+fn servers_in_workload(workload: &Value, documents: &[Value]) -> Vec<ManifestServer> {
     let pod = &workload["spec"]["template"]["spec"];
     let name = workload["metadata"]["name"].as_str().unwrap_or("server");
     let namespace = workload["metadata"]["namespace"].as_str().unwrap_or("default");
@@ -179,7 +183,7 @@ fn image_release(container: &Value, engine: Engine) -> Option<Release> {
     let tag = container["image"].as_str()?.rsplit('/').next()?.split_once(':')?.1;
     let number = tag.split(|c: char| !c.is_ascii_digit() && c != '.').next()?;
     // `redis:7` is the newest 7.x.
-    let mut minors = supported(engine).iter().map(|minor| minor.range);
+    let mut minors = supported_minors(engine).iter().map(|minor| minor.range);
     let newest = minors.rfind(|minor| minor.to_string().starts_with(&format!("{number}.")));
     Some(Release { engine, versions: number.parse().ok().or(newest)? })
 }
@@ -218,16 +222,16 @@ pub(super) fn build_server(
     mut text: String,
     command: &[String],
     address: Option<String>,
-) -> Contained {
+) -> ManifestServer {
     let is_memcached = engine == Engine::Memcached;
     let is_sentinel = name.contains("sentinel")
         || container["image"].as_str().is_some_and(|image| image.contains("sentinel"))
         || text.lines().any(|line| line.trim_start().starts_with("sentinel "))
         || command.iter().any(|word| word == "--sentinel" || word.ends_with("-sentinel"));
     let kind = match engine {
-        Engine::Memcached => Kind::Memcached,
-        _ if is_sentinel => Kind::Sentinel,
-        _ => Kind::Server,
+        Engine::Memcached => ConfigKind::Memcached,
+        _ if is_sentinel => ConfigKind::Sentinel,
+        _ => ConfigKind::Server,
     };
     let (mut command, environment) = (command.to_vec(), environment(container));
     if let Some(variables) = BitnamiEnv::from_container(container).filter(|_| !is_memcached) {
@@ -261,7 +265,13 @@ pub(super) fn build_server(
             option[1..].iter().map(|arg| expand_variable(option[0], arg, &environment)).collect();
         text.extend(write_directive(option[0], &args).map(|line| line + "\n"));
     }
-    Contained { name: format!("{name}.conf"), kind, text, address, release: image_release(container, engine) }
+    ManifestServer {
+        name: format!("{name}.conf"),
+        kind,
+        text,
+        address,
+        release: image_release(container, engine),
+    }
 }
 
 /// Expands `$NAME` and `${NAME:-default}`. The default of a password is unlikely to be the real one, so it is not used.
@@ -288,7 +298,7 @@ mod tests {
     }
 
     fn read(text: &str) -> Vec<(String, String, String)> {
-        let servers = contained(Path::new("a.yaml"), text, &FixedContent).unwrap();
+        let servers = servers_in_manifest(Path::new("a.yaml"), text, &FixedContent).unwrap();
         servers
             .into_iter()
             .map(|server| (server.name, server.address.unwrap_or_default(), server.text))
@@ -319,8 +329,8 @@ mod tests {
 
     #[test]
     fn syntax_errors_do_not_quote_the_text() {
-        let error =
-            contained(Path::new("a.yaml"), "a: 1\npassword: hunter2: x\n", &FixedContent).unwrap_err();
+        let error = servers_in_manifest(Path::new("a.yaml"), "a: 1\npassword: hunter2: x\n", &FixedContent)
+            .unwrap_err();
         assert_eq!(error, "it is not valid YAML at line 2");
     }
 

@@ -2,27 +2,30 @@
 
 use super::source_span;
 use crate::diagnostic::{SourceId, Span};
-use crate::servers::catalog::memcached::{self, MemcachedOption, OptionFacts, OptionValue, Spelling};
-use crate::servers::text::argv::{Item, OptionSpec, Place, Takes, read_argv, read_sub_options};
+use crate::servers::catalog::memcached::{self, MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
+use crate::servers::text::argv::{
+    ArgLocation, ArgvItem, OptionSpec, TakesValue, read_argv, read_sub_options,
+};
 use crate::servers::text::env_file::EnvFile;
-use crate::servers::text::memcached_conf::MemcachedConf;
-use crate::servers::text::{Problem, Span as TextSpan, Word};
-use crate::spec::raw::{Node, Raw, Table};
+use crate::servers::text::memcached_conf::MemcachedConfFile;
+use crate::servers::text::{ByteRange, SyntaxErrorKind, Word};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 
 /// Sysconfig variables, and the options that the systemd unit passes them to.
 const VARIABLES: [(&str, &str); 4] =
     [("USER", "--user"), ("PORT", "--port"), ("MAXCONN", "--conn-limit"), ("CACHESIZE", "--memory-limit")];
 
 /// Returns the `config` table, and the arguments that memcached would reject.
-pub(super) fn read_options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, Problem)>) {
+pub(super) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
     let (words, mut problems) = read_arguments(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
-    let span = |location: Place| words.get(location.arg).map_or_else(TextSpan::default, |word| word.span);
-    let mut options = Table::default();
+    let span =
+        |location: ArgLocation| words.get(location.arg).map_or_else(ByteRange::default, |word| word.span);
+    let mut options = RawTable::default();
     for item in read_argv(&values, &specs) {
         match item {
-            Item::Option { spec, location, value } if spec.name == "extended" => {
+            ArgvItem::Option { spec, location, value } if spec.name == "extended" => {
                 let value = value.map_or((Vec::new(), location), |value| (value.bytes, value.location));
                 for sub in read_sub_options(&value.0) {
                     let text = sub.value.map(|value| value.lossy().into_owned());
@@ -30,7 +33,7 @@ pub(super) fn read_options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, 
                     add_option(&mut options, &sub.name.lossy(), text, span, span);
                 }
             }
-            Item::Option { spec, location, value } => {
+            ArgvItem::Option { spec, location, value } => {
                 let text = value.as_ref().map(|value| String::from_utf8_lossy(&value.bytes).into_owned());
                 let value = value.map_or(span(location), |value| span(value.location));
                 let name = spec.short.and_then(memcached::flag).map_or(spec.name, |option| option.name);
@@ -42,18 +45,18 @@ pub(super) fn read_options(source: SourceId, text: &[u8]) -> (Table, Vec<(Span, 
                     source_span(source, span(location)),
                 );
             }
-            Item::Bad { location, problem } => problems.push((span(location), problem)),
-            Item::Operand(_) | Item::Terminator(_) => {}
+            ArgvItem::Invalid { location, problem } => problems.push((span(location), problem)),
+            ArgvItem::Operand(_) | ArgvItem::Terminator(_) => {}
         }
     }
     (options, problems.into_iter().map(|(span, problem)| (source_span(source, span), problem)).collect())
 }
 
-fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(TextSpan, Problem)>) {
+fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(ByteRange, SyntaxErrorKind)>) {
     let file = EnvFile::parse(text);
     if file.get("CACHESIZE").is_none() && file.get("OPTIONS").is_none() {
-        let conf = MemcachedConf::parse(text);
-        let problems = conf.errors().iter().map(|error| (error.span, error.problem)).collect();
+        let conf = MemcachedConfFile::parse(text);
+        let problems = conf.errors().iter().map(|error| (error.span, error.kind)).collect();
         return (conf.words().to_vec(), problems);
     }
     let mut words = Vec::new();
@@ -68,11 +71,11 @@ fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(TextSpan, Problem)>) {
 }
 
 fn option_spec(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
-    let Spelling::Flag { short, long } = option.spelling else { return None };
+    let OptionSyntax::Flag { short, long } = option.spelling else { return None };
     let takes = match newest_facts(option) {
-        Some(facts) if !facts.takes_value() => Takes::Nothing,
-        Some(facts) if facts.without_value.is_some() => Takes::OptionalLong,
-        _ => Takes::Value,
+        Some(facts) if !facts.takes_value() => TakesValue::Nothing,
+        Some(facts) if facts.without_value.is_some() => TakesValue::OptionalLong,
+        _ => TakesValue::Value,
     };
     Some(OptionSpec { name: long.unwrap_or(option.name), short: Some(short), takes })
 }
@@ -82,25 +85,25 @@ fn newest_facts(option: &MemcachedOption) -> Option<&'static OptionFacts> {
 }
 
 /// Adds an option, which may be given several times.
-fn add_option(options: &mut Table, name: &str, value: Option<String>, span: Span, key: Span) {
+fn add_option(options: &mut RawTable, name: &str, value: Option<String>, span: Span, key: Span) {
     let known = memcached::option(name);
     let previous = options.get(name).map(|node| node.value.clone());
     let is_counter = known.and_then(newest_facts).is_some_and(|facts| facts.value == OptionValue::Counter);
     let value = match (value, previous) {
-        (None, Some(Raw::Integer(times))) if is_counter => Raw::Integer(times + 1),
-        (None, _) if is_counter => Raw::Integer(1),
-        (None, _) => Raw::Bool(true),
-        (Some(text), Some(Raw::List(mut items))) => {
-            items.push(Node { value: Raw::Text(text), span });
-            Raw::List(items)
+        (None, Some(RawValue::Integer(times))) if is_counter => RawValue::Integer(times + 1),
+        (None, _) if is_counter => RawValue::Integer(1),
+        (None, _) => RawValue::Bool(true),
+        (Some(text), Some(RawValue::List(mut items))) => {
+            items.push(RawNode { value: RawValue::Text(text), span });
+            RawValue::List(items)
         }
         (Some(text), _) if known.is_some_and(|known| known.accumulates) => {
-            Raw::List(vec![Node { value: Raw::Text(text), span }])
+            RawValue::List(vec![RawNode { value: RawValue::Text(text), span }])
         }
         (Some(text), _) => match text.parse::<i64>() {
-            Ok(number) if number.to_string() == text => Raw::Integer(number),
-            _ => Raw::Text(text),
+            Ok(number) if number.to_string() == text => RawValue::Integer(number),
+            _ => RawValue::Text(text),
         },
     };
-    options.set_at(name, key, value, span);
+    options.set_with_key_span(name, key, value, span);
 }

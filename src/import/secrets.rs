@@ -5,26 +5,26 @@ use std::fmt;
 
 use crate::diagnostic::Span;
 use crate::spec::is_env_var;
-use crate::spec::raw::{Node, Raw, Table};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 
 /// Maps each password found to the environment variable that replaces it.
 #[derive(Default)]
-pub struct Secrets {
+pub struct ImportedSecrets {
     variables: BTreeMap<Vec<u8>, String>,
     /// The spans to redact.
-    pub places: Vec<Span>,
+    pub spans: Vec<Span>,
 }
 
-impl fmt::Debug for Secrets {
+impl fmt::Debug for ImportedSecrets {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.variables.values()).finish()
     }
 }
 
-impl Secrets {
+impl ImportedSecrets {
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
-    pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> Node {
-        self.places.push(span);
+    pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
+        self.spans.push(span);
         // A placeholder is a reference already.
         let placeholder = placeholder_name(password);
         let name = placeholder.unwrap_or(name);
@@ -37,9 +37,9 @@ impl Secrets {
             .entry(password.to_vec())
             .or_insert_with(|| unused_name.unwrap_or_default())
             .clone();
-        let mut table = Table::default();
-        table.set("env", Raw::Text(variable), span);
-        Node { value: Raw::Table(table), span }
+        let mut table = RawTable::default();
+        table.set("env", RawValue::Text(variable), span);
+        RawNode { value: RawValue::Table(table), span }
     }
 
     pub fn names(&self) -> BTreeSet<&str> {

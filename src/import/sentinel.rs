@@ -2,46 +2,47 @@
 
 use std::collections::BTreeMap;
 
-use super::secrets::Secrets;
+use super::secrets::ImportedSecrets;
 use super::server::{SourceLine, password_variable};
 use super::{args_span, source_span};
-use crate::diagnostic::{At, Span};
-use crate::servers::catalog::sentinel::{Scope, SentinelRepeat, directive};
-use crate::servers::catalog::{Owner, Target};
+use crate::diagnostic::{Span, Spanned};
+use crate::servers::catalog::sentinel::{SentinelRepeat, SentinelScope, directive};
+use crate::servers::catalog::{SettingOwner, Target};
 use crate::servers::text::conf::quote_conf;
-use crate::spec::raw::{Node, Raw, Table};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 use crate::spec::secrets::may_hold_secret;
 
 #[derive(Debug, Default)]
 pub(super) struct MonitoredPrimary {
     /// Its address and port.
-    pub primary: Option<(At<String>, u16)>,
+    pub primary: Option<(Spanned<String>, u16)>,
     /// How many sentinels must agree that it is down.
-    pub quorum: Option<At<i64>>,
+    pub quorum: Option<Spanned<i64>>,
     /// The replicas that Sentinel found.
     pub replicas: Vec<(String, u16)>,
     /// Per-primary settings, such as `down-after-milliseconds`.
-    pub settings: Table,
+    pub settings: RawTable,
 }
 
 /// Adds the global settings to `config`, and returns the monitored primaries by name.
 pub(super) fn read_sentinel(
     lines: &[SourceLine<'_>],
     target: &Target,
-    config: &mut Table,
-    secrets: &mut Secrets,
+    config: &mut RawTable,
+    secrets: &mut ImportedSecrets,
 ) -> BTreeMap<String, MonitoredPrimary> {
     let mut watched: BTreeMap<String, MonitoredPrimary> = BTreeMap::new();
     for (source, line) in lines.iter().filter(|(_, line)| line.is("sentinel")) {
         let Some((name, args)) = line.args.split_first() else { continue };
         let name = name.lossy().to_ascii_lowercase();
         let known = directive(target, &name);
-        let is_per_primary = known.is_none_or(|known| known.scope == Scope::Primary) && !args.is_empty();
+        let is_per_primary =
+            known.is_none_or(|known| known.scope == SentinelScope::Primary) && !args.is_empty();
         let (primary, args) = if is_per_primary { (Some(args[0].lossy()), &args[1..]) } else { (None, args) };
         let words: Vec<String> = args.iter().map(|arg| arg.lossy().into_owned()).collect();
         let monitored = primary.map(|name| watched.entry(name.into_owned()).or_default());
         if known.is_some_and(|known| known.secret) || may_hold_secret(&name) {
-            secrets.places.extend(args.iter().map(|arg| source_span(*source, arg.span)));
+            secrets.spans.extend(args.iter().map(|arg| source_span(*source, arg.span)));
         }
         let facts = known.and_then(|known| known.within(target.versions).last());
         if facts.is_some_and(|facts| args.len() > facts.args.len()) {
@@ -51,13 +52,13 @@ pub(super) fn read_sentinel(
         match (name.as_str(), monitored, words.as_slice()) {
             ("monitor", Some(monitored), [host, port, quorum]) => {
                 let span = |arg: usize| source_span(*source, args[arg].span);
-                monitored.primary = port.parse().ok().map(|port| (At::new(host.clone(), span(0)), port));
-                monitored.quorum = quorum.parse().ok().map(|quorum| At::new(quorum, span(2)));
+                monitored.primary = port.parse().ok().map(|port| (Spanned::new(host.clone(), span(0)), port));
+                monitored.quorum = quorum.parse().ok().map(|quorum| Spanned::new(quorum, span(2)));
             }
             ("known-replica" | "known-slave", Some(monitored), [host, port]) => {
                 monitored.replicas.extend(port.parse().ok().map(|port| (host.clone(), port)));
             }
-            _ if known.is_some_and(|known| known.owner == Owner::Server) => {}
+            _ if known.is_some_and(|known| known.owner == SettingOwner::Server) => {}
             (_, monitored, _) => {
                 let span = args_span(*source, args, line);
                 let value = if known.is_some_and(|known| known.secret) {
@@ -71,7 +72,7 @@ pub(super) fn read_sentinel(
                         quoted.collect::<Vec<_>>().join(" ")
                     };
                     let number = text.parse::<i64>().ok().filter(|number| number.to_string() == text);
-                    Node { value: number.map_or(Raw::Text(text), Raw::Integer), span }
+                    RawNode { value: number.map_or(RawValue::Text(text), RawValue::Integer), span }
                 };
                 let settings = monitored.map_or(&mut *config, |monitored| &mut monitored.settings);
                 let accumulates = facts.is_some_and(|facts| facts.repeat == SentinelRepeat::Accumulate);
@@ -83,15 +84,15 @@ pub(super) fn read_sentinel(
 }
 
 /// Repeated directives that accumulate become a list; otherwise the last one wins.
-fn add_setting(settings: &mut Table, name: &str, value: Node, accumulates: bool, key: Span) {
+fn add_setting(settings: &mut RawTable, name: &str, value: RawNode, accumulates: bool, key: Span) {
     let span = value.span;
     let raw = match settings.entries.remove(name).map(|entry| entry.value.value) {
-        Some(Raw::List(mut items)) if accumulates => {
+        Some(RawValue::List(mut items)) if accumulates => {
             items.push(value);
-            Raw::List(items)
+            RawValue::List(items)
         }
-        _ if accumulates => Raw::List(vec![value]),
+        _ if accumulates => RawValue::List(vec![value]),
         _ => value.value,
     };
-    settings.set_at(name, key, raw, span);
+    settings.set_with_key_span(name, key, raw, span);
 }

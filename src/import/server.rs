@@ -2,32 +2,36 @@
 
 use std::collections::BTreeMap;
 
-use super::secrets::Secrets;
-use super::{Files, Kind, args_span, source_span};
+use super::secrets::ImportedSecrets;
+use super::{ConfigKind, ServerFiles, args_span, source_span};
 use crate::diagnostic::{SourceId, Span};
-use crate::servers::catalog::{self, Directive, Facts, Repeat, Target, Version};
+use crate::servers::catalog::{self, Directive, DirectiveFacts, Repeat, Target, Version};
 use crate::servers::text;
 use crate::servers::text::acl::{AclRule, AclUser, read_conf_user, write_rule};
-use crate::servers::text::conf::Directive as Line;
-use crate::servers::value::{line_text, size_text, takes_list};
-use crate::spec::raw::{Entry, Node, Raw, Table};
+use crate::servers::text::conf::ConfDirective;
+use crate::servers::value::{format_size, line_text, takes_list};
+use crate::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
 use crate::spec::secrets::may_hold_secret;
 
 /// The `config` and `users` tables of a deployment.
 #[derive(Debug, Default)]
 pub(super) struct ServerTables {
     /// The settings, by their names as written, in lower case.
-    pub config: Table,
-    pub users: Table,
+    pub config: RawTable,
+    pub users: RawTable,
 }
 
 /// A line and the file that it is in.
-pub(super) type SourceLine<'f> = (SourceId, &'f Line);
+pub(super) type SourceLine<'f> = (SourceId, &'f ConfDirective);
 
-pub(super) fn read_server(files: &Files, target: &Target, secrets: &mut Secrets) -> ServerTables {
-    let lines: Vec<SourceLine<'_>> = files.lines().filter(|_| files.kind != Kind::Users).collect();
+pub(super) fn read_server(
+    files: &ServerFiles,
+    target: &Target,
+    secrets: &mut ImportedSecrets,
+) -> ServerTables {
+    let lines: Vec<SourceLine<'_>> = files.lines().filter(|_| files.kind != ConfigKind::Acl).collect();
     let mut server = ServerTables::default();
-    if let Some((source, file)) = &files.users {
+    if let Some((source, file)) = &files.acl_file {
         for (_, user) in file.users() {
             server.add_user(*source, user, secrets);
         }
@@ -49,15 +53,15 @@ pub(super) fn read_server(files: &Files, target: &Target, secrets: &mut Secrets)
     }
     if !server.users.entries.is_empty() {
         // With an ACL file, `requirepass` has no effect.
-        let password = server.config.get("requirepass").filter(|_| files.users.is_none()).cloned();
-        server.add_implicit_default_user(files.start(), password, target);
+        let password = server.config.get("requirepass").filter(|_| files.acl_file.is_none()).cloned();
+        server.add_implicit_default_user(files.start_span(), password, target);
     }
     server
 }
 
 impl ServerTables {
     /// Adds one setting. `lines` are all occurrences of its directive, in order.
-    fn add_setting(&mut self, lines: &[SourceLine<'_>], target: &Target, secrets: &mut Secrets) {
+    fn add_setting(&mut self, lines: &[SourceLine<'_>], target: &Target, secrets: &mut ImportedSecrets) {
         let Some((source, last)) = lines.last() else { return };
         let known = catalog::directive(target, &last.key());
         let known = known.and_then(|directive| Some((directive, directive.within(target.versions).last()?)));
@@ -69,31 +73,36 @@ impl ServerTables {
                 .map(|(source, line)| source_span(*source, line.name.span))
                 .collect(),
         };
-        let entry = Entry { key: source_span(*source, last.name.span), value, overrode };
+        let entry = RawEntry { key_span: source_span(*source, last.name.span), value, overrode };
         self.config.entries.insert(last.key().into_owned(), Box::new(entry));
     }
 
     /// Unless it is declared, the default user has all permissions.
-    pub(super) fn add_implicit_default_user(&mut self, span: Span, password: Option<Node>, target: &Target) {
+    pub(super) fn add_implicit_default_user(
+        &mut self,
+        span: Span,
+        password: Option<RawNode>,
+        target: &Target,
+    ) {
         if self.users.get("default").is_some() {
             return;
         }
-        let password = password.filter(|password| matches!(password.value, Raw::Table(_)));
+        let password = password.filter(|password| matches!(password.value, RawValue::Table(_)));
         let nopass = if password.is_none() { "nopass " } else { "" };
-        let mut user = Table::default();
+        let mut user = RawTable::default();
         // Versions before 6.2 have no rules for channels.
         let channels = if target.versions.first < Version::new(6, 2, 0) { "" } else { "&* " };
-        user.set("rules", Raw::Text(format!("{nopass}~* {channels}+@all")), span);
+        user.set("rules", RawValue::Text(format!("{nopass}~* {channels}+@all")), span);
         if let Some(password) = password {
             user.set("passwords", password.value, password.span);
         }
-        self.users.set("default", Raw::Table(user), span);
+        self.users.set("default", RawValue::Table(user), span);
     }
 
     /// A later declaration replaces an earlier one, as in Redis 6.
-    pub(super) fn add_user(&mut self, source: SourceId, user: &AclUser, secrets: &mut Secrets) {
+    pub(super) fn add_user(&mut self, source: SourceId, user: &AclUser, secrets: &mut ImportedSecrets) {
         let name = user.name.lossy().into_owned();
-        let mut record = Table::default();
+        let mut record = RawTable::default();
         let (mut enabled, mut rules, mut passwords) = (None, Vec::new(), Vec::new());
         for rule in &user.rules.rules {
             let span = source_span(source, rule.span);
@@ -105,8 +114,8 @@ impl ServerTables {
                 AclRule::AddHash(hash) => {
                     let name = format!("{}_SHA256", password_variable(&name));
                     let mut reference = secrets.reference(hash.0.as_bytes(), &name, span);
-                    if let Raw::Table(table) = &mut reference.value {
-                        table.set("hashed", Raw::Bool(true), span);
+                    if let RawValue::Table(table) = &mut reference.value {
+                        table.set("hashed", RawValue::Bool(true), span);
                     }
                     passwords.push(reference);
                 }
@@ -115,26 +124,29 @@ impl ServerTables {
                         passwords.clear();
                     }
                     let text = write_rule(rule).unwrap_or_default();
-                    rules.push(Node { value: Raw::Text(String::from_utf8_lossy(&text).into_owned()), span });
+                    rules.push(RawNode {
+                        value: RawValue::Text(String::from_utf8_lossy(&text).into_owned()),
+                        span,
+                    });
                 }
             }
         }
         // An invalid rule may be a password that is missing its `>`.
-        secrets.places.extend(user.rules.errors.iter().map(|error| source_span(source, error.span)));
+        secrets.spans.extend(user.rules.errors.iter().map(|error| source_span(source, error.span)));
         let key = source_span(source, user.name.span);
         // Users are disabled unless they have the rule `on`.
         match enabled {
             Some((true, _)) => {}
-            Some((false, span)) => record.set("enabled", Raw::Bool(false), span),
-            None => record.set("enabled", Raw::Bool(false), key),
+            Some((false, span)) => record.set("enabled", RawValue::Bool(false), span),
+            None => record.set("enabled", RawValue::Bool(false), key),
         }
         if !passwords.is_empty() {
-            record.set("passwords", Raw::List(passwords), key);
+            record.set("passwords", RawValue::List(passwords), key);
         }
         if !rules.is_empty() {
-            record.set("rules", Raw::List(rules), key);
+            record.set("rules", RawValue::List(rules), key);
         }
-        self.users.set(&name, Raw::Table(record), key);
+        self.users.set(&name, RawValue::Table(record), key);
     }
 }
 
@@ -142,16 +154,16 @@ impl ServerTables {
 /// unknown directive that may hold a password.
 fn spec_value(
     lines: &[SourceLine<'_>],
-    known: Option<(&Directive, &Facts)>,
-    secrets: &mut Secrets,
-) -> Option<Node> {
+    known: Option<(&Directive, &DirectiveFacts)>,
+    secrets: &mut ImportedSecrets,
+) -> Option<RawNode> {
     let (source, last) = lines.last()?;
-    let span = |source: SourceId, line: &Line| args_span(source, &line.args, line);
+    let span = |source: SourceId, line: &ConfDirective| args_span(source, &line.args, line);
     let last_span = span(*source, last);
     let is_malformed_secret = last.args.len() > 1 && known.is_some_and(|(directive, _)| directive.secret);
     let may_be_secret = is_malformed_secret || may_hold_secret(&last.key());
     if may_be_secret {
-        secrets.places.extend(last.args.iter().map(|arg| source_span(*source, arg.span)));
+        secrets.spans.extend(last.args.iter().map(|arg| source_span(*source, arg.span)));
     }
     let Some((directive, facts)) = known else {
         // Probably a misspelled password directive: keep its value out of the spec.
@@ -160,11 +172,11 @@ fn spec_value(
             return None;
         }
         let items = last.args.iter().map(|arg| string_node(&arg_text(arg), source_span(*source, arg.span)));
-        let mut items: Vec<Node> = items.collect();
+        let mut items: Vec<RawNode> = items.collect();
         return if items.len() == 1 {
             items.pop()
         } else {
-            Some(Node { value: Raw::List(items), span: last_span })
+            Some(RawNode { value: RawValue::List(items), span: last_span })
         };
     };
     if directive.secret {
@@ -183,24 +195,24 @@ fn spec_value(
         let text = line_text(facts, &args);
         let number = text.parse::<i64>().ok().filter(|number| number.to_string() == text);
         let value = match (facts.kind, text.as_str()) {
-            (catalog::Kind::Bool, "yes" | "no") => Raw::Bool(text == "yes"),
-            (catalog::Kind::Memory(_), _) => match number {
-                Some(bytes) if bytes > 0 => Raw::Text(size_text(bytes.unsigned_abs())),
-                _ => number.map_or(Raw::Text(text), Raw::Integer),
+            (catalog::ValueKind::Bool, "yes" | "no") => RawValue::Bool(text == "yes"),
+            (catalog::ValueKind::Memory(_), _) => match number {
+                Some(bytes) if bytes > 0 => RawValue::Text(format_size(bytes.unsigned_abs())),
+                _ => number.map_or(RawValue::Text(text), RawValue::Integer),
             },
-            (catalog::Kind::Integer(_), _) => number.map_or(Raw::Text(text), Raw::Integer),
-            _ => Raw::Text(text),
+            (catalog::ValueKind::Integer(_), _) => number.map_or(RawValue::Text(text), RawValue::Integer),
+            _ => RawValue::Text(text),
         };
-        Node { value, span: span(*source, line) }
+        RawNode { value, span: span(*source, line) }
     };
     if facts.repeat == Repeat::LastWins || lines.len() == 1 {
         return lines.last().map(node);
     }
-    Some(Node { value: Raw::List(lines.iter().map(node).collect()), span: last_span })
+    Some(RawNode { value: RawValue::List(lines.iter().map(node).collect()), span: last_span })
 }
 
-pub(super) fn string_node(text: &str, span: Span) -> Node {
-    Node { value: Raw::Text(text.to_owned()), span }
+pub(super) fn string_node(text: &str, span: Span) -> RawNode {
+    RawNode { value: RawValue::Text(text.to_owned()), span }
 }
 
 fn arg_text(arg: &text::conf::Arg) -> String {

@@ -1,110 +1,113 @@
 //! Wraps one server's settings in a minimal spec, so that the rules for specs can check them.
 
-use super::secrets::Secrets;
+use super::secrets::ImportedSecrets;
 use super::sentinel::read_sentinel;
 use super::server::{ServerTables, read_server};
-use super::{Files, Kind, memcached};
+use super::{ConfigKind, ServerFiles, memcached};
 use crate::diagnostic::{SourceId, Span};
 use crate::servers::catalog::{Engine, Modules, Target, Version};
 use crate::servers::text;
-use crate::servers::text::conf::Directive;
-use crate::spec::raw::{Node, Raw, Table};
+use crate::servers::text::conf::ConfDirective;
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 use crate::spec::secrets::may_hold_secret;
 
 /// Placeholder host name: a configuration file does not say where it runs.
 const HOST: &str = "server";
 
 /// A syntax error that the spec tables cannot represent.
-pub type Problem = (Span, text::Problem);
+pub type SpannedSyntaxError = (Span, text::SyntaxErrorKind);
 
 /// Builds the root table of the spec, and records the passwords in `secrets`.
-pub fn spec(files: &Files, target: &Target, secrets: &mut Secrets) -> (Table, Vec<Problem>) {
-    let start = files.start();
-    let text = |text: &str| Raw::Text(text.to_owned());
-    let list = |text: &str| Raw::List(vec![Node { value: Raw::Text(text.to_owned()), span: start }]);
-    let named = |name: &str, table: Table| {
-        let mut named = Table::default();
-        named.set(name, Raw::Table(table), start);
-        Raw::Table(named)
+pub fn single_server_spec(
+    files: &ServerFiles,
+    target: &Target,
+    secrets: &mut ImportedSecrets,
+) -> (RawTable, Vec<SpannedSyntaxError>) {
+    let start = files.start_span();
+    let text = |text: &str| RawValue::Text(text.to_owned());
+    let list =
+        |text: &str| RawValue::List(vec![RawNode { value: RawValue::Text(text.to_owned()), span: start }]);
+    let named = |name: &str, table: RawTable| {
+        let mut named = RawTable::default();
+        named.set(name, RawValue::Table(table), start);
+        RawValue::Table(named)
     };
     let mut problems = Vec::new();
-    let mut root = Table::default();
-    root.set("format", Raw::Integer(1), start);
+    let mut root = RawTable::default();
+    root.set("format", RawValue::Integer(1), start);
     root.set("name", text("existing"), start);
-    let mut hosts = Table::default();
+    let mut hosts = RawTable::default();
     let mut host = |name: &str, address: &str, span: Span| {
-        let mut host = Table::default();
-        host.set("address", Raw::Text(address.to_owned()), span);
-        hosts.set(name, Raw::Table(host), start);
+        let mut host = RawTable::default();
+        host.set("address", RawValue::Text(address.to_owned()), span);
+        hosts.set(name, RawValue::Table(host), start);
     };
     host(HOST, HOST, start);
-    let mut record = Table::default();
+    let mut record = RawTable::default();
     record.set("version", text(&target.versions.to_string()), start);
     record.set("hosts", list(HOST), start);
     if target.build.modules != Modules::NONE {
-        let mut build = Table::default();
-        build.set("modules", Raw::Bool(true), start);
-        record.set("build", Raw::Table(build), start);
+        let mut build = RawTable::default();
+        build.set("modules", RawValue::Bool(true), start);
+        record.set("build", RawValue::Table(build), start);
     }
     let lines: Vec<_> = files.lines().collect();
     for (source, line) in &lines {
         record_secret_spans(*source, line, secrets);
     }
     match files.kind {
-        Kind::Server | Kind::Users => {
+        ConfigKind::Server | ConfigKind::Acl => {
             let ServerTables { config, users } = read_server(files, target, secrets);
             // Since 8.8, an ACL file can have comments (8.6.2 refuses them, 8.10.2 does not).
             let allows_comments =
                 target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
-            problems.extend(files.users.iter().flat_map(|(source, file)| {
+            problems.extend(files.acl_file.iter().flat_map(|(source, file)| {
                 let errors = file
                     .errors()
-                    .filter(|error| !allows_comments || error.problem != text::Problem::AclComment);
-                errors
-                    .map(|error| (super::source_span(*source, error.span), error.problem))
-                    .collect::<Vec<_>>()
+                    .filter(|error| !allows_comments || error.kind != text::SyntaxErrorKind::AclComment);
+                errors.map(|error| (super::source_span(*source, error.span), error.kind)).collect::<Vec<_>>()
             }));
             record.set("topology", text("standalone"), start);
-            record.set("config", Raw::Table(config), start);
+            record.set("config", RawValue::Table(config), start);
             if !users.entries.is_empty() {
-                record.set("users", Raw::Table(users), start);
+                record.set("users", RawValue::Table(users), start);
             }
             root.set(target.engine.name(), named(&files.name(), record), start);
         }
-        Kind::Sentinel => {
+        ConfigKind::Sentinel => {
             let ServerTables { mut config, .. } = read_server(files, target, secrets);
-            let mut deployments = Table::default();
+            let mut deployments = RawTable::default();
             for (name, watched) in read_sentinel(&lines, target, &mut config, secrets) {
                 let (Some((address, _)), Some(quorum)) = (watched.primary, watched.quorum) else { continue };
                 host(&name, &address.value, address.span);
                 let mut sentinel = watched.settings;
                 sentinel.set("set", text(&files.name()), start);
-                sentinel.set("quorum", Raw::Integer(quorum.value), quorum.span);
-                let mut deployment = Table::default();
+                sentinel.set("quorum", RawValue::Integer(quorum.value), quorum.span);
+                let mut deployment = RawTable::default();
                 deployment.set("version", text(&target.versions.to_string()), start);
                 deployment.set("topology", text("sentinel"), start);
-                deployment.set("initial-primary", Raw::Text(name.clone()), start);
-                deployment.set("sentinel", Raw::Table(sentinel), start);
-                deployments.set(&name, Raw::Table(deployment), start);
+                deployment.set("initial-primary", RawValue::Text(name.clone()), start);
+                deployment.set("sentinel", RawValue::Table(sentinel), start);
+                deployments.set(&name, RawValue::Table(deployment), start);
             }
             record.set("engine", text(target.engine.name()), start);
-            record.set("config", Raw::Table(config), start);
+            record.set("config", RawValue::Table(config), start);
             root.set("sentinels", named(&files.name(), record), start);
-            root.set(target.engine.name(), Raw::Table(deployments), start);
+            root.set(target.engine.name(), RawValue::Table(deployments), start);
         }
-        Kind::Memcached => {
+        ConfigKind::Memcached => {
             let (options, rejected) = memcached::read_options(start.source, files.text());
             problems.extend(rejected);
-            record.set("config", Raw::Table(options), start);
+            record.set("config", RawValue::Table(options), start);
             root.set("memcached", named(&files.name(), record), start);
         }
     }
-    root.set("hosts", Raw::Table(hosts), start);
+    root.set("hosts", RawValue::Table(hosts), start);
     (root, problems)
 }
 
 /// Records every possible password, even on lines that the server rejects or that a later line overrides.
-fn record_secret_spans(source: SourceId, line: &Directive, secrets: &mut Secrets) {
+fn record_secret_spans(source: SourceId, line: &ConfDirective, secrets: &mut ImportedSecrets) {
     // `sentinel auth-pass NAME PASSWORD`
     let (name, args) = match line.args.split_first() {
         Some((subcommand, args)) if line.is("sentinel") => (subcommand.lossy(), args),
@@ -112,6 +115,6 @@ fn record_secret_spans(source: SourceId, line: &Directive, secrets: &mut Secrets
     };
     let args = if name == "masteruser" { args.get(1..).unwrap_or_default() } else { args };
     if name == "masteruser" || may_hold_secret(&name) {
-        secrets.places.extend(args.iter().map(|arg| super::source_span(source, arg.span)));
+        secrets.spans.extend(args.iter().map(|arg| super::source_span(source, arg.span)));
     }
 }

@@ -1,47 +1,49 @@
 //! Builds the tables of a spec.
 
 use crate::diagnostic::Span;
-use crate::spec::raw::{Node, Raw, Table};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 
 /// Sets an entry in nested tables, which are created if needed.
-pub(crate) fn set_path(table: &mut Table, path: &[&str], value: Raw) {
+pub(crate) fn set_path(table: &mut RawTable, path: &[&str], value: RawValue) {
     set_path_with_span(table, path, value, Span::default());
 }
 
 /// Like [`set_path`], for a value that comes from a file.
-pub(crate) fn set_path_with_span(table: &mut Table, path: &[&str], value: Raw, span: Span) {
+pub(crate) fn set_path_with_span(table: &mut RawTable, path: &[&str], value: RawValue, span: Span) {
     match path {
         [] => {}
         [key] => table.set(key, value, span),
         [key, rest @ ..] => {
-            if !matches!(table.get(key).map(|node| &node.value), Some(Raw::Table(_))) {
-                table.set(key, Raw::Table(Table::default()), Span::default());
+            if !matches!(table.get(key).map(|node| &node.value), Some(RawValue::Table(_))) {
+                table.set(key, RawValue::Table(RawTable::default()), Span::default());
             }
-            if let Some(Raw::Table(inner)) = table.entries.get_mut(*key).map(|entry| &mut entry.value.value) {
+            if let Some(RawValue::Table(inner)) =
+                table.entries.get_mut(*key).map(|entry| &mut entry.value.value)
+            {
                 set_path_with_span(inner, rest, value, span);
             }
         }
     }
 }
 
-pub(super) fn single_entry_table(key: &str, value: Raw) -> Raw {
-    let mut table = Table::default();
+pub(super) fn single_entry_table(key: &str, value: RawValue) -> RawValue {
+    let mut table = RawTable::default();
     table.set(key, value, Span::default());
-    Raw::Table(table)
+    RawValue::Table(table)
 }
 
 /// A string that has no source location.
-pub(super) fn text_node(text: &str) -> Node {
-    Node { value: Raw::Text(text.to_owned()), span: Span::default() }
+pub(super) fn text_node(text: &str) -> RawNode {
+    RawNode { value: RawValue::Text(text.to_owned()), span: Span::default() }
 }
 
 /// A single value, or the words of a list, as text.
-pub(crate) fn as_text(value: &Raw) -> Option<String> {
+pub(crate) fn as_text(value: &RawValue) -> Option<String> {
     match value {
-        Raw::Text(text) => Some(text.clone()),
-        Raw::Integer(number) => Some(number.to_string()),
-        Raw::Bool(flag) => Some(if *flag { "yes" } else { "no" }.to_owned()),
-        Raw::List(items) => items
+        RawValue::Text(text) => Some(text.clone()),
+        RawValue::Integer(number) => Some(number.to_string()),
+        RawValue::Bool(flag) => Some(if *flag { "yes" } else { "no" }.to_owned()),
+        RawValue::List(items) => items
             .iter()
             .map(|item| as_text(&item.value))
             .collect::<Option<Vec<_>>>()

@@ -1,21 +1,21 @@
 //! Detects the build features of a running server.
 
 use super::config_set::{ConfigSetProbe, ProbeResult};
-use crate::live::Failure;
-use crate::live::redis::RedisServer;
+use crate::live::ClientError;
+use crate::live::redis::RedisClient;
 use crate::servers::catalog::{Build, Feature, Modules, Version};
 
 /// Like [`detect_read_only`], but also uses `CONFIG SET` to test for active defragmentation.
-pub(super) fn detect(server: &mut RedisServer, version: Version) -> Result<Build, Failure> {
+pub(super) fn detect(server: &mut RedisClient, version: Version) -> Result<Build, ClientError> {
     let defrag = ConfigSetProbe::new(server, version).probe("activedefrag", "yes")? == ProbeResult::Accepted;
     Ok(Build { defrag, ..detect_read_only(server)? })
 }
 
 /// Assumes support for defragmentation and systemd, which no read-only command shows. TLS is only detectable before
 /// 7.0: later builds always list its directives, so names and defaults do not depend on it.
-pub(super) fn detect_read_only(server: &mut RedisServer) -> Result<Build, Failure> {
+pub(super) fn detect_read_only(server: &mut RedisClient) -> Result<Build, ClientError> {
     let tls = !server.config("tls-port")?.is_empty();
-    let modules = match server.texts(&["MODULE", "LIST"]) {
+    let modules = match server.strings(&["MODULE", "LIST"]) {
         Ok(loaded) => loaded.iter().fold(Modules::NONE, |modules, name| match name.as_str() {
             "search" => modules.with(Feature::Search),
             "ReJSON" => modules.with(Feature::Json),
@@ -23,9 +23,9 @@ pub(super) fn detect_read_only(server: &mut RedisServer) -> Result<Build, Failur
             "bf" => modules.with(Feature::Bloom),
             // Part of every Redis since 8.0.
             "vectorset" => modules,
-            _ => Modules::OTHERS,
+            _ => Modules::UNKNOWN,
         }),
-        Err(Failure::Refused(_)) => Modules::NONE,
+        Err(ClientError::Rejected(_)) => Modules::NONE,
         Err(failure) => return Err(failure),
     };
     Ok(Build { tls, defrag: true, systemd: true, modules })

@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use redis::Value;
 
 use super::report::{Aspect, CatalogComparison};
-use crate::live::Failure;
-use crate::live::redis::RedisServer;
-use crate::servers::catalog::{Changes, Entry, Target, acl};
+use crate::live::ClientError;
+use crate::live::redis::RedisClient;
+use crate::servers::catalog::{FactChanges, FactTable, Target, acl};
 
 /// The commands that were added, removed or moved to other ACL categories, compared with the catalog.
 pub(super) fn learn(
-    server: &mut RedisServer,
+    server: &mut RedisClient,
     target: &Target,
     report: &mut CatalogComparison,
-) -> Result<Changes, Failure> {
+) -> Result<FactChanges, ClientError> {
     let mut found = query_commands(server)?;
     let known = acl::commands(target).iter().filter_map(|command| {
         let facts = command.at(target.versions.first)?;
@@ -22,12 +22,12 @@ pub(super) fn learn(
     });
     let mut known: BTreeMap<String, String> = known.collect();
     let names: BTreeSet<String> = known.keys().chain(found.keys()).cloned().collect();
-    let mut changes = Changes::new();
+    let mut changes = FactChanges::new();
     for name in names {
         let (known, found) = (known.remove(&name), found.remove(&name));
         if report.differs(Aspect::Commands, &name, &known, &found) {
             let fields =
-                found.map(|categories| Entry::from_iter([("categories".to_owned(), categories.into())]));
+                found.map(|categories| FactTable::from_iter([("categories".to_owned(), categories.into())]));
             changes.insert(name, fields);
         }
     }
@@ -35,12 +35,12 @@ pub(super) fn learn(
 }
 
 /// Every command and subcommand of the server, in lower case, with its categories.
-fn query_commands(server: &mut RedisServer) -> Result<BTreeMap<String, String>, Failure> {
+fn query_commands(server: &mut RedisClient) -> Result<BTreeMap<String, String>, ClientError> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let mut categories = server.texts(&["ACL", "CAT"])?;
+    let mut categories = server.strings(&["ACL", "CAT"])?;
     categories.sort();
     for category in categories {
-        for command in server.texts(&["ACL", "CAT", &category])? {
+        for command in server.strings(&["ACL", "CAT", &category])? {
             found.entry(command.to_ascii_lowercase()).or_default().push(category.clone());
         }
     }

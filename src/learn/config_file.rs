@@ -5,14 +5,15 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use super::config_set::ProbeResult;
-use crate::live::Failure;
+use crate::live::ClientError;
 
 /// Every known version rejects the first line. The second is a fallback for future versions.
 const INVALID_LINES: &str = "rdbcompression ?\nno-such-setting ?\n";
 
 /// `value` is not quoted, so several words become several arguments.
-pub(super) fn probe(binary: &Path, name: &str, value: &str) -> Result<ProbeResult, Failure> {
-    let io_failure = |error: std::io::Error| Failure::Lost(format!("{}: {error}", binary.display()));
+pub(super) fn probe(binary: &Path, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
+    let io_failure =
+        |error: std::io::Error| ClientError::ConnectionLost(format!("{}: {error}", binary.display()));
     let mut command = Command::new(binary);
     command.arg("-").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut child = command.spawn().map_err(io_failure)?;
@@ -29,7 +30,9 @@ pub(super) fn probe(binary: &Path, name: &str, value: &str) -> Result<ProbeResul
         _ => {
             let last = stderr.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("(nothing)");
             let binary = binary.display();
-            Err(Failure::Lost(format!("{binary} did not report which line it rejected: {last}")))
+            Err(ClientError::ConnectionLost(format!(
+                "{binary} did not report which line it rejected: {last}"
+            )))
         }
     }
 }

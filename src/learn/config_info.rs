@@ -6,21 +6,21 @@ use std::collections::BTreeMap;
 use redis::Value;
 use serde_json::json;
 
-use crate::live::Failure;
-use crate::live::redis::RedisServer;
-use crate::servers::catalog::Entry;
+use crate::live::ClientError;
+use crate::live::redis::RedisClient;
+use crate::servers::catalog::FactTable;
 
 /// The server's own description of its settings, by name; empty if it does not have the command.
-pub(super) fn query(server: &mut RedisServer) -> Result<BTreeMap<String, Entry>, Failure> {
+pub(super) fn query(server: &mut RedisClient) -> Result<BTreeMap<String, FactTable>, ClientError> {
     match server.command(&["CONFIG", "INFO", "*"]) {
         Ok(Value::Array(settings)) => Ok(settings.iter().filter_map(parse_setting).collect()),
-        Ok(_) | Err(Failure::Refused(_)) => Ok(BTreeMap::new()),
+        Ok(_) | Err(ClientError::Rejected(_)) => Ok(BTreeMap::new()),
         Err(failure) => Err(failure),
     }
 }
 
 /// Parses a flat array of alternating field names and values.
-fn parse_setting(setting: &Value) -> Option<(String, Entry)> {
+fn parse_setting(setting: &Value) -> Option<(String, FactTable)> {
     let Value::Array(parts) = setting else { return None };
     let field = |name: &str| {
         let (fields, _) = parts.as_chunks::<2>();
@@ -38,7 +38,7 @@ fn parse_setting(setting: &Value) -> Option<(String, Entry)> {
         ("numeric", [min, max]) => json!({ "integer": format!("{min}..{max}") }),
         _ => json!({ "text": {} }),
     };
-    let mut fields = Entry::from_iter([("kind".to_owned(), kind)]);
+    let mut fields = FactTable::from_iter([("kind".to_owned(), kind)]);
     for (flag, name, value) in
         [("immutable", "runtime", false), ("protected", "protected", true), ("sensitive", "secret", true)]
     {

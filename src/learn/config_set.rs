@@ -1,7 +1,7 @@
 //! Probes a running server with `CONFIG SET`, leaving its configuration unchanged.
 
-use crate::live::Failure;
-use crate::live::redis::RedisServer;
+use crate::live::ClientError;
+use crate::live::redis::RedisClient;
 use crate::servers::catalog::Version;
 
 /// How a server responded to a setting and value.
@@ -18,34 +18,34 @@ pub(super) enum ProbeResult {
 }
 
 pub(super) struct ConfigSetProbe<'a> {
-    server: &'a mut RedisServer,
+    server: &'a mut RedisClient,
     /// Whether `CONFIG SET` validates all pairs before it applies any (Redis 7.0 and later, and Valkey). Only then is
     /// it safe to try arbitrary values.
     pub(super) is_atomic: bool,
 }
 
 impl<'a> ConfigSetProbe<'a> {
-    pub(super) fn new(server: &'a mut RedisServer, version: Version) -> Self {
+    pub(super) fn new(server: &'a mut RedisClient, version: Version) -> Self {
         ConfigSetProbe { server, is_atomic: version >= Version::new(7, 0, 0) }
     }
 
-    pub(super) fn probe(&mut self, name: &str, value: &str) -> Result<ProbeResult, Failure> {
+    pub(super) fn probe(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
         if self.is_atomic { self.probe_with_guard(name, value) } else { self.probe_and_restore(name, value) }
     }
 
     /// Appends an invalid pair, so that nothing is applied. The error names the first pair that was rejected.
-    fn probe_with_guard(&mut self, name: &str, value: &str) -> Result<ProbeResult, Failure> {
+    fn probe_with_guard(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
         // A setting must not appear twice.
         let guard = if name == "rdbcompression" { "activerehashing" } else { "rdbcompression" };
         match self.server.command(&["CONFIG", "SET", name, value, guard, "?"]) {
-            Ok(_) => Err(Failure::Nonsense("CONFIG SET rdbcompression ?")),
-            Err(Failure::Refused(message)) => Ok(classify_error(message, guard)),
+            Ok(_) => Err(ClientError::Malformed("CONFIG SET rdbcompression ?")),
+            Err(ClientError::Rejected(message)) => Ok(classify_error(message, guard)),
             Err(failure) => Err(failure),
         }
     }
 
     /// Applies the value, then restores the previous one.
-    fn probe_and_restore(&mut self, name: &str, value: &str) -> Result<ProbeResult, Failure> {
+    fn probe_and_restore(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
         let previous = self.server.config(name)?.remove(name);
         match self.server.command(&["CONFIG", "SET", name, value]) {
             Ok(_) => {
@@ -54,11 +54,11 @@ impl<'a> ConfigSetProbe<'a> {
                 }
                 Ok(ProbeResult::Accepted)
             }
-            Err(Failure::Refused(message)) if message.contains("Unsupported CONFIG parameter") => {
+            Err(ClientError::Rejected(message)) if message.contains("Unsupported CONFIG parameter") => {
                 // 6.x uses this message for both immutable and unknown settings.
                 Ok(if previous.is_some() { ProbeResult::Immutable } else { ProbeResult::Unknown })
             }
-            Err(Failure::Refused(message)) => Ok(ProbeResult::Rejected(message)),
+            Err(ClientError::Rejected(message)) => Ok(ProbeResult::Rejected(message)),
             Err(failure) => Err(failure),
         }
     }

@@ -5,18 +5,18 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use crate::escape::string_literal;
-use crate::servers::catalog::{Changes, Learned, minor};
+use crate::servers::catalog::{FactChanges, LearnedFacts, minor};
 
 /// Identifies a generated file, which is safe to overwrite.
-pub const FIRST_LINE: &str = "# Written by `cachewright learn`.";
+pub const FACTS_FILE_HEADER: &str = "# Written by `cachewright learn`.";
 
 /// Has one line for each setting and command that differs from the built-in catalog.
-pub fn facts_file(learned: &Learned) -> String {
-    let Learned { engine, version, settings, commands } = learned;
+pub fn facts_file(learned: &LearnedFacts) -> String {
+    let LearnedFacts { engine, version, settings, commands } = learned;
     let baseline = minor(*engine, *version).map(|minor| minor.range.to_string()).unwrap_or_default();
     let title = engine.title();
     let mut text = format!(
-        "{FIRST_LINE} List this file under `facts` in a spec to support {title} {version}.\n\
+        "{FACTS_FILE_HEADER} List this file under `facts` in a spec to support {title} {version}.\n\
          # It only has the differences from {title} {baseline}; `false` marks what {version} does not have.\n\
          format = 1\nengine = \"{engine}\"\nversion = \"{version}\"\n"
     );
@@ -25,7 +25,7 @@ pub fn facts_file(learned: &Learned) -> String {
     text
 }
 
-fn write_table(text: &mut String, name: &str, changes: &Changes, select: &dyn Fn(&Value) -> Value) {
+fn write_table(text: &mut String, name: &str, changes: &FactChanges, select: &dyn Fn(&Value) -> Value) {
     if changes.is_empty() {
         return;
     }

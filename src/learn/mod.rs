@@ -16,21 +16,21 @@ use std::path::Path;
 
 use self::settings::SettingsLearner;
 use self::temp_server::STARTUP_SETTINGS;
-use crate::live::redis::{Login, RedisServer};
-use crate::live::{Address, Failure, Identity, Protocol};
-use crate::servers::catalog::{Catalog, Learned, Target, VersionRange, supported};
+use crate::live::redis::{Credentials, RedisClient};
+use crate::live::{Address, ClientError, Identity, Protocol};
+use crate::servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, supported_minors};
 
-pub use facts_file::{FIRST_LINE, facts_file};
+pub use facts_file::{FACTS_FILE_HEADER, facts_file};
 pub use report::{Aspect, CatalogComparison};
 pub use temp_server::TempServer;
 
 /// Starts a server on loopback in a temporary directory, probes it and stops it. Returns the differences from
 /// `baseline`, which defaults to the built-in catalog.
-pub fn learn_program(
+pub fn learn_from_binary(
     binary: &Path,
     arguments: &[String],
     baseline: Option<Catalog>,
-) -> Result<(Learned, CatalogComparison), Failure> {
+) -> Result<(LearnedFacts, CatalogComparison), ClientError> {
     let process = TempServer::new(binary, arguments, Protocol::Redis)?;
     let mut server = process.connect()?;
     let identity = identity(&mut server)?;
@@ -44,30 +44,37 @@ pub fn learn_program(
     let settings = SettingsLearner { server: &mut server, target, report: &mut report };
     let settings = settings.learn(binary, &overridden)?;
     let commands = commands::learn(&mut server, &target, &mut report)?;
-    Ok((Learned { engine: target.engine, version: target.versions.first, settings, commands }, report))
+    Ok((LearnedFacts { engine: target.engine, version: target.versions.first, settings, commands }, report))
 }
 
 /// Queries a running server with read-only commands. This finds new settings and commands, but only Valkey 9.2 and
 /// later also report which values a setting accepts.
-pub fn learn_server(address: &Address, login: Option<&Login>) -> Result<Learned, Failure> {
-    let mut server = RedisServer::connect(address, login)?;
+pub fn learn_from_server(
+    address: &Address,
+    login: Option<&Credentials>,
+) -> Result<LearnedFacts, ClientError> {
+    let mut server = RedisClient::connect(address, login)?;
     let identity = identity(&mut server)?;
     let build = build::detect_read_only(&mut server)?;
     let target = Target::new(identity.engine, VersionRange::exactly(identity.version), build);
     let mut report = CatalogComparison::new(identity);
     let settings = SettingsLearner { server: &mut server, target, report: &mut report }.learn_read_only()?;
     let commands = commands::learn(&mut server, &target, &mut report)?;
-    Ok(Learned { engine: target.engine, version: target.versions.first, settings, commands })
+    Ok(LearnedFacts { engine: target.engine, version: target.versions.first, settings, commands })
 }
 
-fn identity(server: &mut RedisServer) -> Result<Identity, Failure> {
+fn identity(server: &mut RedisClient) -> Result<Identity, ClientError> {
     let identity = server.identity()?;
     if identity.sentinel {
-        return Err(Failure::Lost("it is a Sentinel; ask a server of the same version".to_owned()));
+        return Err(ClientError::ConnectionLost(
+            "it is a Sentinel; ask a server of the same version".to_owned(),
+        ));
     }
-    let oldest = supported(identity.engine).first();
+    let oldest = supported_minors(identity.engine).first();
     if oldest.is_none_or(|oldest| identity.version < oldest.range.first) {
-        return Err(Failure::Lost(format!("{identity} is older than all versions that are supported")));
+        return Err(ClientError::ConnectionLost(format!(
+            "{identity} is older than all versions that are supported"
+        )));
     }
     Ok(identity)
 }

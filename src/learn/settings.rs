@@ -9,46 +9,47 @@ use super::config_set::{ConfigSetProbe, ProbeResult};
 use super::report::{Aspect, CatalogComparison};
 use super::values::ValueDomain;
 use super::{config_file, config_info};
-use crate::live::Failure;
-use crate::live::redis::RedisServer;
+use crate::live::ClientError;
+use crate::live::redis::RedisClient;
 use crate::servers::catalog::{
-    Changes, Directive, Engine, Entry, Facts, Kind, Shown, Special, Target, Version, WithoutFeature,
-    directives,
+    Directive, DirectiveFacts, Engine, FactChanges, FactTable, SpecialSyntax, Target, ValueKind, Version,
+    Visibility, WithoutFeature, directives,
 };
 use crate::spec::secrets::may_hold_secret;
 
 pub(super) struct SettingsLearner<'a> {
-    pub(super) server: &'a mut RedisServer,
+    pub(super) server: &'a mut RedisClient,
     pub(super) target: Target,
     pub(super) report: &'a mut CatalogComparison,
 }
 
 /// The visibility and current value of each setting, by name.
-type ReportedSettings = BTreeMap<String, (Shown, String)>;
+type ReportedSettings = BTreeMap<String, (Visibility, String)>;
 
 struct ProbedSetting {
     name: String,
     value: String,
     /// Its catalog entry; `None` for a new setting.
-    known: Option<(&'static Directive, &'static Facts)>,
+    known: Option<(&'static Directive, &'static DirectiveFacts)>,
     /// The fields that differ from the catalog.
-    fields: Entry,
+    fields: FactTable,
 }
 
 impl SettingsLearner<'_> {
     /// Probes every setting with `CONFIG SET` or a configuration file. The `overridden` settings were set at startup,
     /// so their values are not defaults.
-    pub(super) fn learn(mut self, binary: &Path, overridden: &[&str]) -> Result<Changes, Failure> {
+    pub(super) fn learn(mut self, binary: &Path, overridden: &[&str]) -> Result<FactChanges, ClientError> {
         let mut names = self.names()?;
         // Some versions accept any name in a file, because a module may define it.
         let rejects_unknown_names =
             config_file::probe(binary, "no-such-setting", "x")? == ProbeResult::Unknown;
         for (name, facts) in self.spellings().into_iter().filter(|_| rejects_unknown_names) {
             if !names.contains_key(name) && !is_statement(facts) {
-                let takes_two_args = matches!(facts.kind, Kind::Special(Special::Replicaof { .. }));
+                let takes_two_args =
+                    matches!(facts.kind, ValueKind::Special(SpecialSyntax::Replicaof { .. }));
                 let value = if takes_two_args { "no one" } else { "x" };
                 if config_file::probe(binary, name, value)? != ProbeResult::Unknown {
-                    names.insert(name.to_owned(), (Shown::Never, String::new()));
+                    names.insert(name.to_owned(), (Visibility::Never, String::new()));
                 }
             }
         }
@@ -61,7 +62,7 @@ impl SettingsLearner<'_> {
     }
 
     /// Learns which settings exist, without probing their values.
-    pub(super) fn learn_read_only(mut self) -> Result<Changes, Failure> {
+    pub(super) fn learn_read_only(mut self) -> Result<FactChanges, ClientError> {
         let names = self.names()?;
         let (mut changes, settings) = self.compare_names(names, false);
         let mut described = config_info::query(self.server)?;
@@ -81,23 +82,23 @@ impl SettingsLearner<'_> {
     }
 
     /// Queries `CONFIG GET *`, then asks for known hidden settings by name.
-    fn names(&mut self) -> Result<ReportedSettings, Failure> {
+    fn names(&mut self) -> Result<ReportedSettings, ClientError> {
         let listed = self.server.config("*")?.into_iter();
         let mut names: ReportedSettings =
-            listed.map(|(name, value)| (name, (Shown::Listed, value))).collect();
+            listed.map(|(name, value)| (name, (Visibility::Listed, value))).collect();
         // Before 7.0, no setting is hidden, and CONFIG GET takes only one name.
         if self.target.versions.first >= Version::new(7, 0, 0) {
             let spellings = self.spellings();
             let hidden = spellings.keys().copied().filter(|name| !names.contains_key(*name));
             let command: Vec<&str> = ["CONFIG", "GET"].into_iter().chain(hidden).collect();
             let hidden = self.server.pairs(&command)?.into_iter();
-            names.extend(hidden.map(|(name, value)| (name, (Shown::ByExactName, value))));
+            names.extend(hidden.map(|(name, value)| (name, (Visibility::ByExactName, value))));
         }
         Ok(names)
     }
 
     /// Every name that any version has.
-    fn spellings(&self) -> BTreeMap<&'static str, &'static Facts> {
+    fn spellings(&self) -> BTreeMap<&'static str, &'static DirectiveFacts> {
         directives(self.target).iter().flat_map(spellings).collect()
     }
 
@@ -106,38 +107,38 @@ impl SettingsLearner<'_> {
         &mut self,
         mut names: ReportedSettings,
         rejects_unknown_names: bool,
-    ) -> (Changes, Vec<ProbedSetting>) {
-        let (mut changes, mut settings) = (Changes::new(), Vec::new());
+    ) -> (FactChanges, Vec<ProbedSetting>) {
+        let (mut changes, mut settings) = (FactChanges::new(), Vec::new());
         for directive in directives(self.target) {
             let Some(facts) = directive.at(self.target.versions.first) else {
                 for name in spellings(directive).into_keys() {
                     if directive.backported {
                         names.remove(name);
                     } else if !names.contains_key(name) {
-                        self.report.differs(Aspect::Names, name, None::<Shown>, None);
+                        self.report.differs(Aspect::Names, name, None::<Visibility>, None);
                     }
                 }
                 continue;
             };
             let lacks_feature = facts.needs.is_some_and(|feature| !self.target.build.has(feature));
-            if facts.shown == Shown::SpecialBuilds
+            if facts.shown == Visibility::SpecialBuilds
                 || (lacks_feature && facts.without_feature == WithoutFeature::Unknown)
-                || (facts.shown == Shown::Never && (!rejects_unknown_names || is_statement(facts)))
+                || (facts.shown == Visibility::Never && (!rejects_unknown_names || is_statement(facts)))
             {
                 continue;
             }
             let (name, shown) = match facts.shown {
-                Shown::ByAlias => (facts.aliases[0], Shown::Listed),
+                Visibility::ByAlias => (facts.aliases[0], Visibility::Listed),
                 shown => (facts.name, shown),
             };
             let found = names.remove(name);
-            let mut fields = Entry::new();
+            let mut fields = FactTable::new();
             let (mut aliases, mut aliases_differ) = (Vec::new(), false);
             for other in spellings(directive).into_keys().filter(|other| *other != name) {
                 let is_known = names.remove(other).is_some()
-                    || (facts.shown == Shown::ByAlias && !rejects_unknown_names);
+                    || (facts.shown == Visibility::ByAlias && !rejects_unknown_names);
                 aliases.extend(is_known.then_some(other));
-                aliases_differ |= self.report.differs(Aspect::Names, other, facts.knows(other), is_known);
+                aliases_differ |= self.report.differs(Aspect::Names, other, facts.has_name(other), is_known);
             }
             if aliases_differ {
                 fields.insert("aliases".to_owned(), json!(aliases));
@@ -145,7 +146,7 @@ impl SettingsLearner<'_> {
             let found_shown = found.as_ref().map(|(shown, _)| *shown);
             let differs = self.report.differs(Aspect::Names, name, Some(shown), found_shown);
             match found {
-                Some((shown, value)) if shown != Shown::Never => {
+                Some((shown, value)) if shown != Visibility::Never => {
                     fields.extend(differs.then(|| ("shown".to_owned(), json!(shown))));
                     let known = Some((directive, facts));
                     settings.push(ProbedSetting { name: name.to_owned(), value, known, fields });
@@ -159,10 +160,10 @@ impl SettingsLearner<'_> {
         }
         for (name, (shown, value)) in names {
             self.report.differs(Aspect::Names, &name, None, Some(shown));
-            if shown == Shown::Never {
+            if shown == Visibility::Never {
                 changes.insert(name, Some(ignored_setting()));
             } else {
-                let hidden = (shown != Shown::Listed).then(|| ("shown".to_owned(), json!(shown)));
+                let hidden = (shown != Visibility::Listed).then(|| ("shown".to_owned(), json!(shown)));
                 let secret = may_hold_secret(&name).then(|| ("secret".to_owned(), true.into()));
                 let fields = hidden.into_iter().chain(secret).collect();
                 settings.push(ProbedSetting { name, value, known: None, fields });
@@ -177,7 +178,7 @@ impl SettingsLearner<'_> {
         setting: &mut ProbedSetting,
         binary: &Path,
         overridden: &[&str],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ClientError> {
         let ProbedSetting { name, value, known, fields } = setting;
         let facts = known.map(|(_, facts)| facts);
         if name == "tls-port" && tls_port_probe_crashes(&self.target) {
@@ -216,7 +217,7 @@ impl SettingsLearner<'_> {
         // The current value is not a default if it depends on the host or was set at startup.
         let is_overridden = overridden
             .iter()
-            .any(|overridden| facts.map_or(overridden == name, |facts| facts.knows(overridden)));
+            .any(|overridden| facts.map_or(overridden == name, |facts| facts.has_name(overridden)));
         let has_default = known
             .is_none_or(|(directive, facts)| directive.default_varies.is_none() && facts.default.is_some());
         let expected = facts.and_then(|facts| facts.default);
@@ -230,7 +231,7 @@ impl SettingsLearner<'_> {
 
 impl ProbedSetting {
     /// Adds it to the changes if it is new or differs.
-    fn record(self, changes: &mut Changes) {
+    fn record(self, changes: &mut FactChanges) {
         let ProbedSetting { name, known, fields, .. } = self;
         if known.is_none() || !fields.is_empty() {
             changes.insert(known.map_or(name, |(_, facts)| facts.name.to_owned()), Some(fields));
@@ -239,19 +240,19 @@ impl ProbedSetting {
 }
 
 /// Every name that some version has for a directive, with the newest facts that have it.
-fn spellings(directive: &'static Directive) -> BTreeMap<&'static str, &'static Facts> {
-    let names = |facts: &'static Facts| facts.names().map(move |name| (name, facts));
+fn spellings(directive: &'static Directive) -> BTreeMap<&'static str, &'static DirectiveFacts> {
+    let names = |facts: &'static DirectiveFacts| facts.names().map(move |name| (name, facts));
     directive.revisions.iter().flat_map(names).collect()
 }
 
 /// Whether it is a line that does something (`include`, `user`) instead of a setting. All versions have the same.
-fn is_statement(facts: &Facts) -> bool {
-    facts.shown == Shown::Never && matches!(facts.kind, Kind::Special(_))
+fn is_statement(facts: &DirectiveFacts) -> bool {
+    facts.shown == Visibility::Never && matches!(facts.kind, ValueKind::Special(_))
 }
 
 /// The fields for an obsolete setting: files may still contain it, but `CONFIG GET` never shows it.
-fn ignored_setting() -> Entry {
-    let fields = [("kind", json!("ignored")), ("runtime", json!(false)), ("shown", json!(Shown::Never))];
+fn ignored_setting() -> FactTable {
+    let fields = [("kind", json!("ignored")), ("runtime", json!(false)), ("shown", json!(Visibility::Never))];
     fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
 }
 

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::live::memcached::MemcachedServer;
-use crate::live::redis::{Login, RedisServer};
-use crate::live::{Address, Failure, Protocol, TIMEOUT};
+use crate::live::memcached::MemcachedClient;
+use crate::live::redis::{Credentials, RedisClient};
+use crate::live::{Address, ClientError, Protocol, TIMEOUT};
 use crate::render::sha256_hex;
 use crate::servers::text::acl::Sensitive;
 
@@ -30,12 +30,12 @@ pub struct TempServer {
     dir: TempDir,
     server: Option<Child>,
     pub address: Address,
-    login: Login,
+    login: Credentials,
 }
 
 impl TempServer {
-    pub fn new(binary: &Path, arguments: &[String], protocol: Protocol) -> Result<Self, Failure> {
-        let io_failure = |error: std::io::Error| Failure::Lost(error.to_string());
+    pub fn new(binary: &Path, arguments: &[String], protocol: Protocol) -> Result<Self, ClientError> {
+        let io_failure = |error: std::io::Error| ClientError::ConnectionLost(error.to_string());
         let try_start = || {
             let mut server = TempServer::prepare(protocol).map_err(io_failure)?;
             server.start(binary, arguments).map_err(io_failure)?;
@@ -55,7 +55,7 @@ impl TempServer {
             .tempdir()?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let address = Address { protocol, host: "127.0.0.1".to_owned(), port };
-        let login = Login { user: None, password: Sensitive(password.into()) };
+        let login = Credentials { user: None, password: Sensitive(password.into()) };
         Ok(TempServer { dir, server: None, address, login })
     }
 
@@ -87,13 +87,13 @@ impl TempServer {
         self.dir.path().join("log")
     }
 
-    fn wait_until_ready(&mut self) -> Result<(), Failure> {
+    fn wait_until_ready(&mut self) -> Result<(), ClientError> {
         let start = Instant::now();
         loop {
             let identity = match self.address.protocol {
                 Protocol::Redis => self.connect().and_then(|mut server| server.identity()),
                 Protocol::Memcached => {
-                    MemcachedServer::connect(&self.address).and_then(|mut server| server.identity())
+                    MemcachedClient::connect(&self.address).and_then(|mut server| server.identity())
                 }
             };
             let Err(failure) = identity else { return Ok(()) };
@@ -101,7 +101,7 @@ impl TempServer {
                 let log = fs::read(self.log()).unwrap_or_default();
                 let log = String::from_utf8_lossy(&log);
                 let last = log.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
-                return Err(Failure::Lost(format!("it does not start: {}", last.trim())));
+                return Err(ClientError::ConnectionLost(format!("it does not start: {}", last.trim())));
             }
             if start.elapsed() > TIMEOUT {
                 return Err(failure);
@@ -110,8 +110,8 @@ impl TempServer {
         }
     }
 
-    pub fn connect(&self) -> Result<RedisServer, Failure> {
-        RedisServer::connect(&self.address, Some(&self.login))
+    pub fn connect(&self) -> Result<RedisClient, ClientError> {
+        RedisClient::connect(&self.address, Some(&self.login))
     }
 }
 

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::config_set::ProbeResult;
 use super::report::Aspect;
-use crate::live::Failure;
-use crate::servers::catalog::{EnumWord, Facts, Kind, Numeric, Unit};
+use crate::live::ClientError;
+use crate::servers::catalog::{DirectiveFacts, EnumWord, NumericRange, ValueKind, ValueUnit};
 
 /// The set of values that a setting accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,28 +30,29 @@ pub(super) enum NumberFormat {
 
 impl ValueDomain {
     /// `None` for kinds that cannot be inferred from error messages.
-    pub(super) fn from_kind(kind: Kind) -> Option<Self> {
+    pub(super) fn from_kind(kind: ValueKind) -> Option<Self> {
         let words = |words: &[EnumWord]| words.iter().map(|word| word.word.to_owned()).collect();
-        let number = |format, numeric: Numeric| Some(ValueDomain::Range(format, numeric.min, numeric.max));
+        let number =
+            |format, numeric: NumericRange| Some(ValueDomain::Range(format, numeric.min, numeric.max));
         match kind {
-            Kind::Bool => Some(ValueDomain::Bool),
-            Kind::Enum(all) => Some(ValueDomain::Words(words(all), false)),
-            Kind::Flags(all) => Some(ValueDomain::Words(words(all), true)),
-            Kind::Integer(numeric) => number(NumberFormat::Integer, numeric),
-            Kind::Octal(numeric) => number(NumberFormat::Octal, numeric),
-            Kind::Memory(numeric) => number(NumberFormat::Memory, numeric),
-            Kind::MemoryOrPercent { numeric, max_percent } => {
+            ValueKind::Bool => Some(ValueDomain::Bool),
+            ValueKind::Enum(all) => Some(ValueDomain::Words(words(all), false)),
+            ValueKind::Flags(all) => Some(ValueDomain::Words(words(all), true)),
+            ValueKind::Integer(numeric) => number(NumberFormat::Integer, numeric),
+            ValueKind::Octal(numeric) => number(NumberFormat::Octal, numeric),
+            ValueKind::Memory(numeric) => number(NumberFormat::Memory, numeric),
+            ValueKind::MemoryOrPercent { numeric, max_percent } => {
                 number(NumberFormat::MemoryOrPercent(max_percent), numeric)
             }
-            Kind::Text { .. } | Kind::Special(_) | Kind::Ignored => None,
+            ValueKind::Text { .. } | ValueKind::Special(_) | ValueKind::Ignored => None,
         }
     }
 
     /// Sends invalid and extreme values to `probe`, and parses the errors.
     pub(super) fn infer(
         known: Option<&ValueDomain>,
-        mut probe: impl FnMut(&str) -> Result<ProbeResult, Failure>,
-    ) -> Result<Self, Failure> {
+        mut probe: impl FnMut(&str) -> Result<ProbeResult, ClientError>,
+    ) -> Result<Self, ClientError> {
         let mut error_for = |value: &str| {
             probe(value)
                 .map(|result| if let ProbeResult::Rejected(message) = result { Some(message) } else { None })
@@ -114,13 +115,13 @@ impl ValueDomain {
     }
 
     /// The `kind` field for `schemas/directives.toml`. Units cannot be probed, so they are copied from `known`.
-    pub(super) fn to_kind_field(&self, known: Option<&Facts>) -> Value {
+    pub(super) fn to_kind_field(&self, known: Option<&DirectiveFacts>) -> Value {
         match self {
             ValueDomain::Bool => json!("bool"),
             ValueDomain::Text => json!({ "text": {} }),
             ValueDomain::Words(words, multiple) => {
                 let known_words = match known.map(|facts| facts.kind) {
-                    Some(Kind::Enum(words) | Kind::Flags(words)) => words,
+                    Some(ValueKind::Enum(words) | ValueKind::Flags(words)) => words,
                     _ => &[],
                 };
                 let words: Vec<Value> = words.iter().map(|word| enum_value(word, known_words)).collect();
@@ -156,19 +157,19 @@ fn parse_max_percent(reason: &str) -> Option<u8> {
 }
 
 /// The unit suffix of a range: the known unit, or bytes for a new memory setting.
-fn unit(known: Option<&Facts>, is_unitless: bool) -> String {
+fn unit(known: Option<&DirectiveFacts>, is_unitless: bool) -> String {
     let unit = match known.map(|facts| facts.kind) {
         Some(
-            Kind::Integer(numeric)
-            | Kind::Memory(numeric)
-            | Kind::Octal(numeric)
-            | Kind::MemoryOrPercent { numeric, .. },
+            ValueKind::Integer(numeric)
+            | ValueKind::Memory(numeric)
+            | ValueKind::Octal(numeric)
+            | ValueKind::MemoryOrPercent { numeric, .. },
         ) => numeric.unit,
-        _ if is_unitless => Unit::None,
-        _ => Unit::Bytes,
+        _ if is_unitless => ValueUnit::None,
+        _ => ValueUnit::Bytes,
     };
     match json!(unit).as_str() {
-        Some(name) if unit != Unit::None => format!(" {name}"),
+        Some(name) if unit != ValueUnit::None => format!(" {name}"),
         _ => String::new(),
     }
 }

@@ -5,9 +5,9 @@ use std::io;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
-use super::connection::{Connection, Limits};
-use super::query::Server;
-use super::{Error, Failure, TIMEOUT};
+use super::connection::{Connection, Timeouts};
+use super::query::ConnectOptions;
+use super::{ClientError, Error, TIMEOUT};
 
 /// Connections mostly wait for I/O, so one thread is enough.
 pub(super) fn runtime() -> io::Result<Runtime> {
@@ -20,9 +20,10 @@ pub(super) struct BlockingConnection {
 }
 
 impl BlockingConnection {
-    pub(super) fn open(server: &Server) -> Result<Self, Failure> {
-        let limits = Limits { connect: TIMEOUT, answer: TIMEOUT, retries: 0 };
-        let runtime = runtime().map_err(|error| Failure::Lost(crate::diagnostic::io_message(&error)))?;
+    pub(super) fn open(server: &ConnectOptions) -> Result<Self, ClientError> {
+        let limits = Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 };
+        let runtime =
+            runtime().map_err(|error| ClientError::ConnectionLost(crate::diagnostic::io_message(&error)))?;
         let connection = runtime.block_on(Connection::open(server, limits))?;
         Ok(BlockingConnection { runtime, connection })
     }
@@ -31,8 +32,8 @@ impl BlockingConnection {
     pub(super) fn wait<T>(
         &mut self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, Error>,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, ClientError> {
         let work = async { timeout(TIMEOUT, work(&mut self.connection)).await };
-        Ok(self.runtime.block_on(work).unwrap_or(Err(Error::NoAnswer))?)
+        Ok(self.runtime.block_on(work).unwrap_or(Err(Error::Timeout))?)
     }
 }

@@ -14,10 +14,10 @@ pub struct ClusterNode {
     /// `myself`, `master`, `slave`, `fail?`, `fail`, `handshake`, `noaddr`, `nofailover`.
     pub flags: Vec<String>,
     /// The ID of its primary, if it is a replica.
-    pub follows: Option<String>,
+    pub primary_id: Option<String>,
     pub slots: Vec<SlotRange>,
     /// Slots that it is migrating or importing.
-    pub open: Vec<OpenSlot>,
+    pub open_slots: Vec<OpenSlot>,
 }
 
 /// A slot migration in progress. A node reports only its own.
@@ -25,19 +25,19 @@ pub struct ClusterNode {
 pub struct OpenSlot {
     pub slot: u16,
     /// True if the slot is migrating away, false if it is being imported.
-    pub leaves: bool,
+    pub is_migrating: bool,
     /// The ID of the other node.
-    pub other: String,
+    pub peer_id: String,
 }
 
 impl ClusterNode {
-    pub fn is(&self, flag: &str) -> bool {
+    pub fn has_flag(&self, flag: &str) -> bool {
         self.flags.iter().any(|set| set == flag)
     }
 
     /// The ID of its shard's primary, which may be the node itself.
     pub fn shard(&self) -> &str {
-        self.follows.as_deref().unwrap_or(&self.id)
+        self.primary_id.as_deref().unwrap_or(&self.id)
     }
 }
 
@@ -70,9 +70,9 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
         host: host.trim_matches(['[', ']']).to_owned(),
         port: port.parse().ok()?,
         flags,
-        follows: (follows != "-").then(|| follows.to_owned()),
+        primary_id: (follows != "-").then(|| follows.to_owned()),
         slots,
-        open,
+        open_slots: open,
     })
 }
 
@@ -85,7 +85,7 @@ fn parse_range(word: &str) -> Option<SlotRange> {
 fn parse_migration(text: &str) -> Option<OpenSlot> {
     let leaves = text.contains("->-");
     let (slot, other) = text.split_once(if leaves { "->-" } else { "-<-" })?;
-    Some(OpenSlot { slot: slot.parse().ok()?, leaves, other: other.to_owned() })
+    Some(OpenSlot { slot: slot.parse().ok()?, is_migrating: leaves, peer_id: other.to_owned() })
 }
 
 #[cfg(test)]
@@ -100,14 +100,18 @@ e7d1ee [::1]:30001@31001,,tls-port=0,shard-id=69bc myself,master - 0 0 1 connect
 67ed2d :0@0 master,noaddr - 1426238316232 1426238316232 2 disconnected
 ";
         let nodes = cluster_nodes(text).unwrap();
-        assert_eq!((nodes[0].shard(), nodes[0].port, nodes[0].is("slave")), ("e7d1ee", 30004, true));
+        assert_eq!((nodes[0].shard(), nodes[0].port, nodes[0].has_flag("slave")), ("e7d1ee", 30004, true));
         assert_eq!((nodes[1].host.as_str(), nodes[1].shard()), ("::1", "e7d1ee"));
         assert_eq!(
             nodes[1].slots,
             [SlotRange { first: 0, last: 5460 }, SlotRange { first: 5462, last: 5462 }]
         );
         assert_eq!(
-            (nodes[1].open[0].slot, nodes[1].open[0].leaves, nodes[1].open[1].leaves),
+            (
+                nodes[1].open_slots[0].slot,
+                nodes[1].open_slots[0].is_migrating,
+                nodes[1].open_slots[1].is_migrating
+            ),
             (5461, true, false)
         );
         assert_eq!(nodes[2].host, "");

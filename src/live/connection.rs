@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::tls::{self, Served, TlsClient};
-use super::{Address, Error, Server};
+use super::tls::{self, PeerCertificate, TlsClient};
+use super::{Address, ConnectOptions, Error};
 
 /// Far more than `CONFIG GET *`, thousands of users and a cluster of a thousand nodes need.
 const MAX_REPLY_BYTES: u64 = 32 << 20;
@@ -30,18 +30,18 @@ const ARGUMENT_ECHO: &str = "with args beginning with";
 
 /// Timeouts and retries for one server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
+pub struct Timeouts {
     /// Covers all connection attempts and the TLS handshake.
     pub connect: Duration,
     /// Covers all replies to one pipeline.
-    pub answer: Duration,
+    pub reply: Duration,
     /// Retries after a refused or reset connection, within the connect timeout.
     pub retries: u32,
 }
 
-impl Default for Limits {
+impl Default for Timeouts {
     fn default() -> Self {
-        Limits { connect: Duration::from_secs(3), answer: Duration::from_secs(5), retries: 1 }
+        Timeouts { connect: Duration::from_secs(3), reply: Duration::from_secs(5), retries: 1 }
     }
 }
 
@@ -53,12 +53,12 @@ pub(super) struct Connection {
     reply_timeout: Duration,
     /// Kept so that it can be redacted if the server echoes it.
     password: String,
-    pub(super) served: Option<Served>,
+    pub(super) certificate: Option<PeerCertificate>,
 }
 
 impl Connection {
     /// Sends nothing but the TLS handshake, and fails if the certificate is not trusted.
-    pub(super) async fn open(server: &Server, limits: Limits) -> Result<Self, Error> {
+    pub(super) async fn open(server: &ConnectOptions, limits: Timeouts) -> Result<Self, Error> {
         let deadline = Instant::now() + limits.connect;
         let mut retries = limits.retries;
         let tcp = loop {
@@ -77,8 +77,8 @@ impl Connection {
             None => (Box::new(tcp), None),
             Some(client) => {
                 let handshake = handshake(client, &server.address, tcp);
-                let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::NoAnswer))?;
-                let served = stream.get_ref().1.peer_certificates().and_then(Served::from_chain);
+                let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
+                let served = stream.get_ref().1.peer_certificates().and_then(PeerCertificate::from_chain);
                 (Box::new(stream), served)
             }
         };
@@ -87,9 +87,9 @@ impl Connection {
         Ok(Connection {
             reader: BufReader::new(reader.take(MAX_REPLY_BYTES)),
             writer,
-            reply_timeout: limits.answer,
+            reply_timeout: limits.reply,
             password: password.unwrap_or_default().into_owned(),
-            served,
+            certificate: served,
         })
     }
 
@@ -100,7 +100,7 @@ impl Connection {
         let mut replies = Vec::with_capacity(commands.len());
         let limit = self.reply_timeout;
         let read = timeout(limit, self.read_replies(commands, &mut replies)).await;
-        replies.extend(read.unwrap_or(Err(Error::NoAnswer)).err().map(Err));
+        replies.extend(read.unwrap_or(Err(Error::Timeout)).err().map(Err));
         replies
     }
 
@@ -128,7 +128,7 @@ impl Connection {
         if error.is_connection_dropped() {
             self.eof_error()
         } else if error.is_io_error() {
-            Error::Lost(error.to_string())
+            Error::ConnectionLost(error.to_string())
         } else {
             self.unknown_server(first_bytes)
         }
@@ -156,7 +156,7 @@ impl Connection {
         if self.reader.get_ref().limit() == 0 {
             Error::UnknownServer(format!("it answers with more than {} MB", MAX_REPLY_BYTES >> 20))
         } else {
-            Error::Lost("the server closed it".to_owned())
+            Error::ConnectionLost("the server closed it".to_owned())
         }
     }
 
@@ -215,7 +215,7 @@ fn tls_error(error: &io::Error) -> Option<Error> {
 impl From<io::Error> for Error {
     /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
     fn from(error: io::Error) -> Self {
-        tls_error(&error).unwrap_or_else(|| Error::Lost(crate::diagnostic::io_message(&error)))
+        tls_error(&error).unwrap_or_else(|| Error::ConnectionLost(crate::diagnostic::io_message(&error)))
     }
 }
 

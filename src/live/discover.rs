@@ -6,29 +6,33 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::blocking::{BlockingConnection, runtime};
-use super::query::{Server, log_in_and_query};
-use super::request::{HELLO_CHANNEL, Question};
+use super::query::{ConnectOptions, log_in_and_query};
+use super::request::{HELLO_CHANNEL, Request};
 use super::{
-    Address, Error, Fields, Limits, Protocol, Refusal, ServerState, State, cluster_nodes, observe_memcached,
-    observe_sentinel, observe_server,
+    Address, Error, InfoFields, NodeState, Protocol, RequestError, ServerState, Timeouts, cluster_nodes,
+    observe_memcached, observe_sentinel, observe_server,
 };
-use crate::model::hidden;
+use crate::model::hidden_directives;
 
 /// Detects the kind of server, then reads its full state.
-pub fn observe_unknown(server: &Server, without_napi_ids: bool, limits: Limits) -> Result<State, Error> {
+pub fn observe_unknown(
+    server: &ConnectOptions,
+    without_napi_ids: bool,
+    limits: Timeouts,
+) -> Result<NodeState, Error> {
     let runtime = runtime().map_err(|error| Error::NoConnection(crate::diagnostic::io_message(&error)))?;
     let state = runtime.block_on(async {
         if server.address.protocol == Protocol::Memcached {
             let state = observe_memcached(server, without_napi_ids, limits).await?;
-            return Ok(State::Memcached(Box::new(state)));
+            return Ok(NodeState::Memcached(Box::new(state)));
         }
         let first = observe_server(server, &[], false, limits).await?;
         if first.identity.sentinel {
             return observe_unknown_sentinel(server, limits).await;
         }
-        let hidden = hidden(&first.identity.target());
+        let hidden = hidden_directives(&first.identity.target());
         let in_cluster = first.info.get("cluster_enabled").is_some_and(|enabled| enabled == "1");
-        Ok(State::Server(Box::new(observe_server(server, &hidden, in_cluster, limits).await?)))
+        Ok(NodeState::Server(Box::new(observe_server(server, &hidden, in_cluster, limits).await?)))
     });
     // Dropping the runtime would block on pending DNS lookups.
     runtime.shutdown_background();
@@ -36,21 +40,24 @@ pub fn observe_unknown(server: &Server, without_napi_ids: bool, limits: Limits) 
 }
 
 /// Reads a sentinel's state for all primaries that it monitors.
-pub(super) async fn observe_unknown_sentinel(server: &Server, limits: Limits) -> Result<State, Error> {
+pub(super) async fn observe_unknown_sentinel(
+    server: &ConnectOptions,
+    limits: Timeouts,
+) -> Result<NodeState, Error> {
     let watched = observe_sentinel(server, &[], limits).await?.watched.unwrap_or_default();
     let names: Vec<String> = watched.into_keys().collect();
-    Ok(State::Sentinel(Box::new(observe_sentinel(server, &names, limits).await?)))
+    Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, limits).await?)))
 }
 
 /// Finds the sentinels that monitor a server. Empty if the user may not subscribe to their channel.
-pub fn sentinels_of(server: &Server) -> Vec<Address> {
+pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
     // Sentinels announce themselves every two seconds (`SENTINEL_PUBLISH_PERIOD` in sentinel.c).
     const LISTEN_TIMEOUT: Duration = Duration::from_secs(4);
     let mut found: Vec<Address> = Vec::new();
     let Ok(mut connection) = BlockingConnection::open(server) else { return found };
     // On an error, keep the sentinels found so far.
     let _ = connection.wait(async |connection| {
-        let reply = log_in_and_query(connection, server, &[Question::Listeners]).await?.pop();
+        let reply = log_in_and_query(connection, server, &[Request::HelloSubscribers]).await?.pop();
         let count = reply.and_then(|reply| ::redis::from_redis_value::<(String, usize)>(reply.ok()?).ok());
         let Some((_, count @ 1..)) = count else { return Ok(()) };
         connection.send(&::redis::cmd("SUBSCRIBE").arg(HELLO_CHANNEL).get_packed_command()).await;
@@ -74,7 +81,7 @@ pub fn sentinels_of(server: &Server) -> Vec<Address> {
 
 /// The peers that a server reports. The flag is true for peers of its own kind (server or sentinel), which share its
 /// login.
-pub fn reported(state: &State) -> Vec<(Address, bool)> {
+pub fn reported_peers(state: &NodeState) -> Vec<(Address, bool)> {
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
     let mut add = |host: &str, port: &str, shares_login: bool| {
@@ -84,20 +91,20 @@ pub fn reported(state: &State) -> Vec<(Address, bool)> {
         }
     };
     match state {
-        State::Server(state) => {
+        NodeState::Server(state) => {
             for (host, port) in replication_peers(state) {
                 add(host, port, true);
             }
             if let Some(Ok(text)) = &state.cluster_nodes {
                 for node in cluster_nodes(text).unwrap_or_default() {
-                    if !node.is("myself") {
+                    if !node.has_flag("myself") {
                         add(&node.host, &node.port.to_string(), true);
                     }
                 }
             }
         }
-        State::Sentinel(state) => {
-            let mut add_all = |list: &Result<Vec<Fields>, Refusal>, shares_login| {
+        NodeState::Sentinel(state) => {
+            let mut add_all = |list: &Result<Vec<InfoFields>, RequestError>, shares_login| {
                 for fields in list.iter().flatten() {
                     if let (Some(host), Some(port)) = (fields.get("ip"), fields.get("port")) {
                         add(host, port, shares_login);
@@ -106,12 +113,12 @@ pub fn reported(state: &State) -> Vec<(Address, bool)> {
             };
             let watched = state.watched.as_ref().map(|watched| watched.values().cloned().collect());
             add_all(&watched.map_err(Clone::clone), false);
-            for peers in state.around.values() {
+            for peers in state.peers.values() {
                 add_all(&peers.replicas, false);
                 add_all(&peers.sentinels, true);
             }
         }
-        State::Memcached(_) | State::Unknown(_) => {}
+        NodeState::Memcached(_) | NodeState::Unknown(_) => {}
     }
     found
 }

@@ -8,23 +8,23 @@ pub enum Error {
     #[error("no connection: {0}")]
     NoConnection(String),
     #[error("it accepts connections, but does not answer in time")]
-    NoAnswer,
+    Timeout,
     #[error("the connection was closed: {0}")]
-    Lost(String),
+    ConnectionLost(String),
     #[error("TLS failed: {0}")]
     Tls(String),
     #[error("its certificate is not valid for {expected}{}", describe_names(.names))]
-    OtherName { expected: String, names: Vec<String> },
+    NameMismatch { expected: String, names: Vec<String> },
     #[error("it requires a login, and none is known")]
     NeedsLogin,
     #[error("it refuses the login: {0}")]
     WrongLogin(String),
     /// `BUSY`, `LOADING` or `MASTERDOWN`.
     #[error("it cannot answer now: {0}")]
-    Occupied(String),
+    Busy(String),
     /// The client limit is reached, or the server is in protected mode.
     #[error("it refuses the connection: {0}")]
-    TurnedAway(String),
+    ConnectionRejected(String),
     #[error("the user lacks a permission: {0}")]
     Forbidden(String),
     #[error("another kind of server answered: {0}")]
@@ -64,12 +64,13 @@ impl ErrorKind {
 impl Error {
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Error::NoConnection(_) | Error::Lost(_) | Error::Tls(_) | Error::OtherName { .. } => {
-                ErrorKind::Unreachable
-            }
-            Error::NoAnswer => ErrorKind::Timeout,
+            Error::NoConnection(_)
+            | Error::ConnectionLost(_)
+            | Error::Tls(_)
+            | Error::NameMismatch { .. } => ErrorKind::Unreachable,
+            Error::Timeout => ErrorKind::Timeout,
             Error::NeedsLogin | Error::WrongLogin(_) => ErrorKind::WrongPassword,
-            Error::Occupied(_) | Error::TurnedAway(_) => ErrorKind::Occupied,
+            Error::Busy(_) | Error::ConnectionRejected(_) => ErrorKind::Occupied,
             Error::Forbidden(_) => ErrorKind::Forbidden,
             Error::UnknownServer(_) => ErrorKind::UnknownServer,
             Error::Unsupported(_) => ErrorKind::Unsupported,
@@ -80,8 +81,8 @@ impl Error {
     pub fn code(&self) -> Option<&'static str> {
         match self {
             Error::NeedsLogin => Some("NOAUTH"),
-            Error::TurnedAway(message) if !message.starts_with("DENIED") => Some("max-clients"),
-            Error::WrongLogin(message) | Error::Occupied(message) | Error::Forbidden(message) => {
+            Error::ConnectionRejected(message) if !message.starts_with("DENIED") => Some("max-clients"),
+            Error::WrongLogin(message) | Error::Busy(message) | Error::Forbidden(message) => {
                 errors::find(message).map(|(name, _)| name)
             }
             _ => None,
@@ -89,7 +90,7 @@ impl Error {
     }
 
     /// A message suffix that points to the error's `explain` page; empty if it has none.
-    pub fn see_page(&self) -> String {
+    pub fn explain_hint(&self) -> String {
         self.code().map(errors::see_page).unwrap_or_default()
     }
 
@@ -99,10 +100,10 @@ impl Error {
         match code {
             "NOAUTH" => Some(Error::NeedsLogin),
             "WRONGPASS" => Some(Error::WrongLogin(reply)),
-            "BUSY" | "LOADING" | "MASTERDOWN" => Some(Error::Occupied(reply)),
-            "DENIED" => Some(Error::TurnedAway(reply)),
+            "BUSY" | "LOADING" | "MASTERDOWN" => Some(Error::Busy(reply)),
+            "DENIED" => Some(Error::ConnectionRejected(reply)),
             "NOPERM" => Some(Error::Forbidden(reply)),
-            _ if message.contains("max number of clients") => Some(Error::TurnedAway(reply)),
+            _ if message.contains("max number of clients") => Some(Error::ConnectionRejected(reply)),
             _ => None,
         }
     }

@@ -7,16 +7,16 @@ use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 
 use super::blocking::runtime;
-use super::connection::Limits;
+use super::connection::Timeouts;
 use super::memcached::{MemcachedState, observe_memcached};
-use super::query::Server;
+use super::query::ConnectOptions;
 use super::route::Route;
 use super::sentinel::{SentinelState, observe_sentinel};
-use super::server_state::{Fields, ServerState, observe_server};
-use super::tls::{Served, TlsClient, TlsSettings};
+use super::server_state::{InfoFields, ServerState, observe_server};
+use super::tls::{PeerCertificate, TlsClient, TlsSettings};
 use super::{Address, Error, Protocol};
-use crate::diagnostic::At;
-use crate::model::{AnyNode, Assigned, Model, Node, Setting, Topology, hidden};
+use crate::diagnostic::Spanned;
+use crate::model::{AnyNode, Model, Node, Setting, SettingValue, Topology, hidden_directives};
 use crate::render::SecretSource;
 use crate::servers::text::acl::Sensitive;
 use crate::servers::value::Value;
@@ -24,38 +24,38 @@ use crate::spec::TlsSpec;
 
 /// The observed state of a node.
 #[derive(Debug, Clone)]
-pub enum State {
+pub enum NodeState {
     Server(Box<ServerState>),
     Sentinel(Box<SentinelState>),
     Memcached(Box<MemcachedState>),
     Unknown(Error),
 }
 
-impl State {
+impl NodeState {
     /// The fields of `INFO`, or memcached's `stats`.
-    pub fn fields(&self) -> Option<&Fields> {
+    pub fn fields(&self) -> Option<&InfoFields> {
         match self {
-            State::Server(state) => Some(&state.info),
-            State::Sentinel(state) => Some(&state.info),
-            State::Memcached(state) => Some(&state.stats),
-            State::Unknown(_) => None,
+            NodeState::Server(state) => Some(&state.info),
+            NodeState::Sentinel(state) => Some(&state.info),
+            NodeState::Memcached(state) => Some(&state.stats),
+            NodeState::Unknown(_) => None,
         }
     }
 
-    pub fn served(&self) -> Option<&Served> {
+    pub fn certificate(&self) -> Option<&PeerCertificate> {
         match self {
-            State::Server(state) => state.served.as_ref(),
-            State::Sentinel(state) => state.served.as_ref(),
-            State::Memcached(state) => state.served.as_ref(),
-            State::Unknown(_) => None,
+            NodeState::Server(state) => state.certificate.as_ref(),
+            NodeState::Sentinel(state) => state.certificate.as_ref(),
+            NodeState::Memcached(state) => state.certificate.as_ref(),
+            NodeState::Unknown(_) => None,
         }
     }
 }
 
 /// Connection options that add to or override the spec.
-pub struct Access<'a> {
+pub struct FleetAccess<'a> {
     /// A login to use instead of the one in the spec.
-    pub login: Option<GivenLogin>,
+    pub login: Option<LoginOverride>,
     /// TLS settings from the command line. Missing ones are read from the files that the spec names, if they exist
     /// locally.
     pub tls: TlsSettings,
@@ -69,14 +69,14 @@ pub struct Access<'a> {
     pub secrets: &'a dyn SecretSource,
     /// Reads a local file.
     pub read: &'a dyn Fn(&Path) -> Option<Vec<u8>>,
-    pub limits: Limits,
+    pub limits: Timeouts,
     /// How many servers are queried at a time.
-    pub at_once: usize,
+    pub concurrency: usize,
 }
 
 /// A login from the command line. If the password is missing, it is looked up in the spec.
 #[derive(Debug, Clone)]
-pub struct GivenLogin {
+pub struct LoginOverride {
     /// `None` for the default user.
     pub user: Option<String>,
     pub password: Option<Sensitive<Vec<u8>>>,
@@ -88,39 +88,47 @@ pub struct GivenLogin {
 pub fn observe<'m>(
     model: &'m Model,
     nodes: &[AnyNode<'m>],
-    access: &Access<'_>,
+    access: &FleetAccess<'_>,
     on_done: impl Fn(),
-) -> Vec<(AnyNode<'m>, State)> {
-    let targets = nodes.iter().zip(servers(model, nodes, access));
-    let states = side_by_side(targets, access.at_once, async |(node, server)| {
+) -> Vec<(AnyNode<'m>, NodeState)> {
+    let targets = nodes.iter().zip(connect_options(model, nodes, access));
+    let states = run_concurrently(targets, access.concurrency, async |(node, server)| {
         let state = async { observe_node(model, node, &server?, access).await }.await;
         on_done();
         state
     });
-    nodes.iter().copied().zip(states.into_iter().map(|state| state.unwrap_or_else(State::Unknown))).collect()
+    nodes
+        .iter()
+        .copied()
+        .zip(states.into_iter().map(|state| state.unwrap_or_else(NodeState::Unknown)))
+        .collect()
 }
 
 /// How to connect to each node, or why that is not possible.
-pub fn servers(model: &Model, nodes: &[AnyNode<'_>], access: &Access<'_>) -> Vec<Result<Server, Error>> {
+pub fn connect_options(
+    model: &Model,
+    nodes: &[AnyNode<'_>],
+    access: &FleetAccess<'_>,
+) -> Vec<Result<ConnectOptions, Error>> {
     let clients = TlsClients::new(nodes, access);
     let server = |node: &AnyNode<'_>| {
         if let AnyNode::Memcached(_, node) = node {
             require_ascii_protocol(node)?;
         }
-        let route = Route::to(model, node, access);
-        Ok(Server {
-            address: route.asked(),
+        let route = Route::new(model, node, access);
+        Ok(ConnectOptions {
+            address: route.connect_address(),
             login: route.login.as_ref().and_then(|source| source.login(access)),
             // Verify the certificate against the server's address, not the tunnel's.
             tls: clients.get(node)?.map(|client| client.with_default_name(&route.address.host)),
-            renamed: renamed(node.setting("rename-command")),
+            renamed_commands: renamed_commands(node.setting("rename-command")),
         })
     };
     nodes.iter().map(server).collect()
 }
 
 /// Runs `work` on every item with limited concurrency. Results are in input order.
-pub fn side_by_side<I, T>(
+pub fn run_concurrently<I, T>(
     items: impl Iterator<Item = I>,
     at_once: usize,
     work: impl AsyncFn(I) -> Result<T, Error>,
@@ -142,47 +150,48 @@ pub fn side_by_side<I, T>(
 async fn observe_node(
     model: &Model,
     node: &AnyNode<'_>,
-    server: &Server,
-    access: &Access<'_>,
-) -> Result<State, Error> {
+    server: &ConnectOptions,
+    access: &FleetAccess<'_>,
+) -> Result<NodeState, Error> {
     let limits = access.limits;
     match node {
         AnyNode::Server(deployment, _) => {
             let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
-            let state = observe_server(server, &hidden(&deployment.target), in_cluster, limits).await?;
-            Ok(State::Server(Box::new(state)))
+            let state =
+                observe_server(server, &hidden_directives(&deployment.target), in_cluster, limits).await?;
+            Ok(NodeState::Server(Box::new(state)))
         }
         AnyNode::Sentinel(set, _) => {
             let names: Vec<String> =
                 model.watches(set).map(|(_, _, watch)| watch.master_name.clone()).collect();
-            Ok(State::Sentinel(Box::new(observe_sentinel(server, &names, limits).await?)))
+            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, limits).await?)))
         }
         AnyNode::Memcached(..) => {
             let state = observe_memcached(server, access.without_napi_ids, limits).await?;
-            Ok(State::Memcached(Box::new(state)))
+            Ok(NodeState::Memcached(Box::new(state)))
         }
     }
 }
 
 fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
-    if node.own.get("enable-sasl").is_some() {
+    if node.overrides.get("enable-sasl").is_some() {
         return Err(Error::Unsupported("it only accepts SASL logins, in the binary protocol".to_owned()));
     }
-    match node.own.get("protocol").and_then(|option| option.text()) {
+    match node.overrides.get("protocol").and_then(|option| option.text()) {
         Some("binary") => Err(Error::Unsupported("it only speaks the binary protocol".to_owned())),
         _ => Ok(()),
     }
 }
 
 /// A node's address according to the spec, with its TLS port if it has one.
-pub fn address_of(model: &Model, node: &AnyNode<'_>) -> Address {
+pub fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
     let host = model.host(node.host()).address.value.clone();
     let protocol = if matches!(node, AnyNode::Memcached(..)) { Protocol::Memcached } else { Protocol::Redis };
     Address { protocol, host, port: node.client_port() }
 }
 
 /// The options that make redis-cli and valkey-cli connect to a node as we do.
-pub(super) fn tls_options(node: &AnyNode<'_>, access: &Access<'_>) -> Vec<String> {
+pub(super) fn tls_options(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Vec<String> {
     let Some(files) = declared_tls(node) else { return Vec::new() };
     let given = &access.tls_options;
     let mut options = vec!["--tls".to_owned()];
@@ -201,11 +210,11 @@ pub(super) fn tls_options(node: &AnyNode<'_>, access: &Access<'_>) -> Vec<String
 }
 
 /// Turns a `rename-command` setting into a map from lowercase original name to new name.
-pub fn renamed(setting: Option<&Setting>) -> BTreeMap<String, String> {
+pub fn renamed_commands(setting: Option<&Setting>) -> BTreeMap<String, String> {
     let Some(setting) = setting else { return BTreeMap::new() };
     let values = match &setting.value {
-        Assigned::Values(values) => values.as_slice(),
-        Assigned::Value(value) => std::slice::from_ref(value),
+        SettingValue::Values(values) => values.as_slice(),
+        SettingValue::Value(value) => std::slice::from_ref(value),
         _ => &[],
     };
     let word = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -220,18 +229,18 @@ pub fn renamed(setting: Option<&Setting>) -> BTreeMap<String, String> {
 struct TlsClients(BTreeMap<String, Result<TlsClient, Error>>);
 
 impl TlsClients {
-    fn new(nodes: &[AnyNode<'_>], access: &Access<'_>) -> Self {
+    fn new(nodes: &[AnyNode<'_>], access: &FleetAccess<'_>) -> Self {
         let mut clients = BTreeMap::new();
         for node in nodes {
             let Some(spec) = declared_tls(node) else { continue };
             let make = || TlsClient::new(&merged_tls_settings(spec, access)).map_err(Error::Tls);
-            clients.entry(node.group()).or_insert_with(make);
+            clients.entry(node.group_dir()).or_insert_with(make);
         }
         TlsClients(clients)
     }
 
     fn get(&self, node: &AnyNode<'_>) -> Result<Option<TlsClient>, Error> {
-        self.0.get(&node.group()).cloned().transpose()
+        self.0.get(&node.group_dir()).cloned().transpose()
     }
 }
 
@@ -246,7 +255,7 @@ struct DeclaredTls<'m> {
 
 impl<'m> DeclaredTls<'m> {
     fn from_spec(spec: &'m TlsSpec) -> Self {
-        fn text(value: Option<&At<String>>) -> Option<&str> {
+        fn text(value: Option<&Spanned<String>>) -> Option<&str> {
             value.map(|value| value.value.as_str())
         }
         DeclaredTls {
@@ -258,8 +267,8 @@ impl<'m> DeclaredTls<'m> {
     }
 
     fn from_memcached(node: &'m Node) -> Option<Self> {
-        let value = |name| node.own.get(name).and_then(|option| option.text());
-        node.own.get("enable-ssl").map(|_| DeclaredTls {
+        let value = |name| node.overrides.get(name).and_then(|option| option.text());
+        node.overrides.get("enable-ssl").map(|_| DeclaredTls {
             server_name: None,
             authorities: value("ssl_ca_cert"),
             certificate: value("ssl_chain_cert"),
@@ -277,7 +286,7 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
 }
 
 /// Command-line settings take precedence; the rest come from the spec's files, if they exist locally.
-fn merged_tls_settings(spec: DeclaredTls<'_>, access: &Access<'_>) -> TlsSettings {
+fn merged_tls_settings(spec: DeclaredTls<'_>, access: &FleetAccess<'_>) -> TlsSettings {
     let given = &access.tls;
     let read = |path: Option<&str>| path.and_then(|path| (access.read)(Path::new(path)));
     let use_server_certificate = given.certificate.is_none();

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use ::redis::{FromRedisValue, Pipeline, Value, from_redis_value};
 
 use super::connection::Connection;
-use super::query::{Refusal, Server, classify_reply, log_in_and_query};
-use super::{Error, Limits, ServerState};
+use super::query::{ConnectOptions, RequestError, classify_reply, log_in_and_query};
+use super::{Error, ServerState, Timeouts};
 use crate::servers::catalog::Version;
 
 const SAMPLE_SIZE: usize = 10_000;
@@ -20,7 +20,7 @@ const BATCH_SIZE: usize = 100;
 const MAX_NAME_CHARS: usize = 80;
 
 #[derive(Debug, Clone, Default)]
-pub struct Key {
+pub struct SampledKey {
     /// The hash of its whole name.
     pub id: u64,
     /// Truncated, and set only in the first sample.
@@ -32,29 +32,29 @@ pub struct Key {
     /// Seconds until it expires.
     pub ttl: Option<f64>,
     /// Its type and its encoding.
-    pub form: Option<(String, String)>,
+    pub type_and_encoding: Option<(String, String)>,
 }
 
 /// The keys in one slice of database 0.
 #[derive(Debug, Clone)]
-pub struct Sample {
-    pub at: Instant,
-    pub keys: Vec<Key>,
+pub struct KeySample {
+    pub taken_at: Instant,
+    pub keys: Vec<SampledKey>,
     /// Where the slice ends, in the order of SCAN.
     pub end: u64,
 }
 
 /// Samples the keys of a server. With an earlier sample, it reads the same slice again.
 pub async fn sample(
-    server: &Server,
+    server: &ConnectOptions,
     state: &ServerState,
-    previous: Option<&Sample>,
-    limits: Limits,
-) -> Result<Sample, Error> {
+    previous: Option<&KeySample>,
+    limits: Timeouts,
+) -> Result<KeySample, Error> {
     let mut session = Session::open(server, limits).await?;
     let is_lfu = state.info.get("maxmemory_policy").is_some_and(|policy| policy.ends_with("lfu"));
-    let by_slot = state.cluster_state.is_some() && state.identity.version >= Version::new(7, 4, 0);
-    let mut sample = Sample { at: Instant::now(), keys: Vec::new(), end: 0 };
+    let by_slot = state.cluster_info.is_some() && state.identity.version >= Version::new(7, 4, 0);
+    let mut sample = KeySample { taken_at: Instant::now(), keys: Vec::new(), end: 0 };
     let (mut cursor, mut seen) = (0_u64, BTreeSet::new());
     loop {
         // Small steps near the end, so that the slice ends where it did before.
@@ -72,15 +72,15 @@ pub async fn sample(
         }
         sample.keys.append(&mut keys);
         (cursor, sample.end) = (next, scan_position(next, by_slot));
-        let elapsed = sample.at.elapsed();
+        let elapsed = sample.taken_at.elapsed();
         match previous {
-            None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > limits.answer / 2 => {
+            None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > limits.reply / 2 => {
                 return Ok(sample);
             }
             Some(previous) if sample.end >= previous.end => {
-                return Ok(Sample { end: previous.end, ..sample });
+                return Ok(KeySample { end: previous.end, ..sample });
             }
-            Some(_) if seen.len() > 3 * SAMPLE_SIZE || elapsed > limits.answer * 2 => {
+            Some(_) if seen.len() > 3 * SAMPLE_SIZE || elapsed > limits.reply * 2 => {
                 return Err(Error::Unsupported("the sample grew too large or took too long".to_owned()));
             }
             _ => {}
@@ -107,13 +107,17 @@ fn display_name(name: &[u8]) -> String {
 }
 
 /// Makes the server track its busiest keys (Redis 8.6). It stops by itself, and refuses if it is tracking already.
-pub async fn start_tracking(server: &Server, time: Duration, limits: Limits) -> Result<(), Error> {
+pub async fn start_hot_key_tracking(
+    server: &ConnectOptions,
+    time: Duration,
+    limits: Timeouts,
+) -> Result<(), Error> {
     let start = format!("HOTKEYS START METRICS 1 CPU COUNT 10 DURATION {}", time.as_secs() + 1);
     Session::open(server, limits).await?.query_one(&start).await
 }
 
-/// The busiest keys since [`start_tracking`], each with its share of the time that commands took.
-pub async fn tracked(server: &Server, limits: Limits) -> Result<Vec<(String, f64)>, Error> {
+/// The busiest keys since [`start_hot_key_tracking`], each with its share of the time that commands took.
+pub async fn hot_keys(server: &ConnectOptions, limits: Timeouts) -> Result<Vec<(String, f64)>, Error> {
     let reply: Vec<Value> = Session::open(server, limits).await?.query_one("HOTKEYS GET").await?;
     let keys = reply.into_iter().next().and_then(|fields| {
         let mut fields: BTreeMap<String, Value> = from_redis_value(fields).ok()?;
@@ -121,17 +125,17 @@ pub async fn tracked(server: &Server, limits: Limits) -> Result<Vec<(String, f64
         let keys: Vec<(Vec<u8>, f64)> = from_redis_value(fields.remove("by-cpu-time-us")?).ok()?;
         Some(keys.iter().map(|(name, time)| (display_name(name), time / total_time.max(1.0))).collect())
     });
-    keys.ok_or_else(|| command_error("HOTKEYS GET", &Refusal::Nonsense))
+    keys.ok_or_else(|| command_error("HOTKEYS GET", &RequestError::Malformed))
 }
 
 /// A connection that has logged in.
 struct Session<'s> {
-    server: &'s Server,
+    server: &'s ConnectOptions,
     connection: Connection,
 }
 
 impl<'s> Session<'s> {
-    async fn open(server: &'s Server, limits: Limits) -> Result<Self, Error> {
+    async fn open(server: &'s ConnectOptions, limits: Timeouts) -> Result<Self, Error> {
         let mut connection = Connection::open(server, limits).await?;
         log_in_and_query(&mut connection, server, &[]).await?;
         Ok(Session { server, connection })
@@ -143,7 +147,7 @@ impl<'s> Session<'s> {
         names: &[Vec<u8>],
         is_lfu: bool,
         with_encoding: bool,
-    ) -> Result<Vec<Key>, Error> {
+    ) -> Result<Vec<SampledKey>, Error> {
         let mut requests =
             vec![if is_lfu { "OBJECT FREQ" } else { "OBJECT IDLETIME" }, "MEMORY USAGE", "TTL"];
         if with_encoding {
@@ -159,13 +163,13 @@ impl<'s> Session<'s> {
                 text(index)?.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0)
             };
             let (usage, bytes, ttl) = (number(0)?, number(1)?, number(2));
-            Some(Key {
+            Some(SampledKey {
                 id: id(name),
                 name: display_name(name),
                 usage,
                 bytes,
                 ttl,
-                form: text(3).zip(text(4)),
+                type_and_encoding: text(3).zip(text(4)),
             })
         };
         Ok(names.iter().zip(replies.chunks(requests.len())).filter_map(key).collect())
@@ -174,7 +178,7 @@ impl<'s> Session<'s> {
     async fn query_one<T: FromRedisValue>(&mut self, command_line: &str) -> Result<T, Error> {
         let reply =
             self.query(&[(command_line, None)]).await?.pop().and_then(|reply| from_redis_value(reply).ok());
-        reply.ok_or_else(|| command_error(command_line, &Refusal::Nonsense))
+        reply.ok_or_else(|| command_error(command_line, &RequestError::Malformed))
     }
 
     /// Sends commands, each with its key if it has one.
@@ -183,14 +187,14 @@ impl<'s> Session<'s> {
         for (command_line, key) in requests {
             let mut parts = command_line.split(' ');
             let command = parts.next().and_then(|name| self.server.command(name));
-            let command = command.ok_or_else(|| command_error(command_line, &Refusal::Removed))?;
+            let command = command.ok_or_else(|| command_error(command_line, &RequestError::Disabled))?;
             commands.add_command(command).arg(parts.collect::<Vec<_>>()).arg(key);
         }
         let replies = self.connection.query(&commands).await.into_iter().zip(requests);
         let has_moved = |message: &str| message.starts_with("ASK ") || message.starts_with("MOVED ");
         let values =
             replies.map(|(reply, (command_line, _))| match classify_reply(reply?, &self.connection)? {
-                Err(Refusal::Said(message)) if has_moved(&message) => Ok(Value::Nil),
+                Err(RequestError::ErrorReply(message)) if has_moved(&message) => Ok(Value::Nil),
                 reply => reply.map_err(|refusal| command_error(command_line, &refusal)),
             });
         values.collect()
@@ -198,14 +202,16 @@ impl<'s> Session<'s> {
 }
 
 /// Names the missing permission, if that is why the command failed.
-fn command_error(command_line: &str, refusal: &Refusal) -> Error {
+fn command_error(command_line: &str, refusal: &RequestError) -> Error {
     let name: Vec<&str> =
         command_line.split(' ').take(2).filter(|word| word.parse::<u64>().is_err()).collect();
     match refusal {
-        Refusal::Said(message) if message.starts_with("NOPERM") && message.contains("to access") => {
+        RequestError::ErrorReply(message)
+            if message.starts_with("NOPERM") && message.contains("to access") =>
+        {
             Error::Forbidden("`~*`".to_owned())
         }
-        Refusal::Said(message) if message.starts_with("NOPERM") => {
+        RequestError::ErrorReply(message) if message.starts_with("NOPERM") => {
             Error::Forbidden(format!("`+{}`", name.join("|").to_lowercase()))
         }
         _ => Error::Unsupported(format!("{}: {refusal}", name.join(" "))),

@@ -1,8 +1,8 @@
 //! Chooses each node's login: from the command line, or else from the spec.
 
-use super::fleet::Access;
-use super::query::Login;
-use crate::model::{self, AnyNode, Assigned, Deployment, Node, Sentinel, SentinelSet, Setting, User};
+use super::fleet::FleetAccess;
+use super::query::Credentials;
+use crate::model::{self, AnyNode, Deployment, Node, Sentinel, SentinelSet, Setting, SettingValue, User};
 use crate::servers::catalog::sentinel::behaviour;
 use crate::servers::text::acl::Sensitive;
 use crate::spec::SecretRef;
@@ -20,40 +20,40 @@ pub struct LoginSource {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PasswordSource {
     /// From `REDISCLI_AUTH`.
-    Given,
+    Override,
     /// From a secret reference in the spec.
     Spec(SecretRef),
     /// The spec refers to a secret that is empty or unavailable.
     Missing(SecretRef),
     /// The spec has no password for the user.
-    Nowhere,
+    Undeclared,
 }
 
 impl LoginSource {
-    fn from_spec(user: Option<String>, reference: &SecretRef, access: &Access<'_>) -> Self {
+    fn from_spec(user: Option<String>, reference: &SecretRef, access: &FleetAccess<'_>) -> Self {
         let is_available = access.secrets.get(reference).is_some_and(|secret| !secret.0.is_empty());
         let source = if is_available { PasswordSource::Spec } else { PasswordSource::Missing };
         LoginSource { user, password: source(reference.clone()) }
     }
 
-    fn from_observer(login: &model::Login, access: &Access<'_>) -> Self {
+    fn from_observer(login: &model::Login, access: &FleetAccess<'_>) -> Self {
         let user = login.user.as_ref().map(|user| user.value.clone());
         LoginSource::from_spec(user, &login.password.value, access)
     }
 
     /// Resolves the password; `None` if it is unavailable.
-    pub(super) fn login(&self, access: &Access<'_>) -> Option<Login> {
+    pub(super) fn login(&self, access: &FleetAccess<'_>) -> Option<Credentials> {
         let password = match &self.password {
-            PasswordSource::Given => access.login.as_ref()?.password.clone()?,
+            PasswordSource::Override => access.login.as_ref()?.password.clone()?,
             PasswordSource::Spec(reference) => Sensitive(access.secrets.get(reference)?.0),
-            PasswordSource::Missing(_) | PasswordSource::Nowhere => return None,
+            PasswordSource::Missing(_) | PasswordSource::Undeclared => return None,
         };
-        Some(Login { user: self.user.clone(), password })
+        Some(Credentials { user: self.user.clone(), password })
     }
 }
 
 /// Chooses at most one login. Retrying with another would reveal a password that is not meant for this server.
-pub(super) fn login(node: &AnyNode<'_>, access: &Access<'_>) -> Option<LoginSource> {
+pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<LoginSource> {
     match node {
         AnyNode::Server(deployment, node) => Some(server_login(deployment, node, access)),
         AnyNode::Sentinel(set, node) => sentinel_login(set, node, access),
@@ -62,31 +62,31 @@ pub(super) fn login(node: &AnyNode<'_>, access: &Access<'_>) -> Option<LoginSour
 }
 
 /// Prefers the command line, then the observer, then the default user.
-fn server_login(deployment: &Deployment, node: &Node, access: &Access<'_>) -> LoginSource {
+fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) -> LoginSource {
     let given = access.login.as_ref();
     let user = given.and_then(|given| given.user.clone());
     if given.is_some_and(|given| given.password.is_some()) {
-        return LoginSource { user, password: PasswordSource::Given };
+        return LoginSource { user, password: PasswordSource::Override };
     }
     if let (None, Some(observer)) = (&user, &deployment.observer) {
         return LoginSource::from_observer(observer, access);
     }
     match password_of(deployment, node, user.as_deref().unwrap_or(DEFAULT_USER)) {
         Some(reference) => LoginSource::from_spec(user, reference, access),
-        None => LoginSource { user, password: PasswordSource::Nowhere },
+        None => LoginSource { user, password: PasswordSource::Undeclared },
     }
 }
 
 /// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
 /// choose between the observer and the default user.
-fn sentinel_login(set: &SentinelSet, sentinel: &Sentinel, access: &Access<'_>) -> Option<LoginSource> {
+fn sentinel_login(set: &SentinelSet, sentinel: &Sentinel, access: &FleetAccess<'_>) -> Option<LoginSource> {
     let given = access.login.as_ref();
     if let Some(given) = given.filter(|given| given.for_sentinels && given.password.is_some()) {
         // Sentinels of 6.0 have a password, but no users.
         let target = &set.target;
         let users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);
         let user = given.user.clone().filter(|_| users);
-        return Some(LoginSource { user, password: PasswordSource::Given });
+        return Some(LoginSource { user, password: PasswordSource::Override });
     }
     let as_default = given.is_some_and(|given| given.user.as_deref() == Some(DEFAULT_USER));
     if let Some(observer) = set.observer.as_ref().filter(|_| !as_default) {
@@ -106,7 +106,7 @@ fn password_of<'d>(deployment: &'d Deployment, node: &'d Node, name: &str) -> Op
 
 fn secret(setting: Option<&Setting>) -> Option<&SecretRef> {
     match &setting?.value {
-        Assigned::Secret(reference) => Some(reference),
+        SettingValue::Secret(reference) => Some(reference),
         _ => None,
     }
 }

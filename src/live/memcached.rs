@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use tokio::time::timeout;
 
 use super::blocking::BlockingConnection;
-use super::connection::{Connection, Limits};
-use super::query::Server;
-use super::tls::Served;
-use super::{Address, Error, Failure, Identity};
+use super::connection::{Connection, Timeouts};
+use super::query::ConnectOptions;
+use super::tls::PeerCertificate;
+use super::{Address, ClientError, Error, Identity};
 use crate::servers::catalog::{Engine, Version};
 
 /// In older versions, `stats settings` crashes a server that was started with `-N` (observed on 1.6.18 and 1.6.38).
@@ -21,7 +21,7 @@ pub struct MemcachedState {
     pub stats: BTreeMap<String, String>,
     /// The output of `stats settings`, if it was requested.
     pub settings: Option<BTreeMap<String, String>>,
-    pub served: Option<Served>,
+    pub certificate: Option<PeerCertificate>,
 }
 
 /// Reads the state that `drift` compares.
@@ -30,55 +30,55 @@ pub struct MemcachedState {
 /// it was, and the spec may differ from the running server. So old versions are asked for their settings only if the
 /// caller knows that they run without `-N` (`without_napi_ids`). `stats` is safe in all versions.
 pub async fn observe_memcached(
-    server: &Server,
+    server: &ConnectOptions,
     without_napi_ids: bool,
-    limits: Limits,
+    limits: Timeouts,
 ) -> Result<MemcachedState, Error> {
     let mut connection = Connection::open(server, limits).await?;
-    let served = connection.served.take();
+    let served = connection.certificate.take();
     let requests = async {
         connection.send(b"version\r\nstats\r\n").await;
         let identity = identity(&mut connection).await?;
         let stats = stat_lines(&mut connection).await?;
         let is_safe = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
         let settings = if is_safe { Some(settings(&mut connection).await?) } else { None };
-        Ok(MemcachedState { identity, stats, settings, served })
+        Ok(MemcachedState { identity, stats, settings, certificate: served })
     };
-    timeout(limits.answer, requests).await.unwrap_or(Err(Error::NoAnswer))
+    timeout(limits.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }
 
 /// Reads `stats` and `stats slabs`.
-pub(super) async fn counters(server: &Server, limits: Limits) -> Result<MemcachedState, Error> {
+pub(super) async fn counters(server: &ConnectOptions, limits: Timeouts) -> Result<MemcachedState, Error> {
     let mut connection = Connection::open(server, limits).await?;
     let requests = async {
         connection.send(b"version\r\nstats\r\nstats slabs\r\n").await;
         let identity = identity(&mut connection).await?;
         let mut stats = stat_lines(&mut connection).await?;
         stats.extend(stat_lines(&mut connection).await?);
-        Ok(MemcachedState { identity, stats, settings: None, served: connection.served.take() })
+        Ok(MemcachedState { identity, stats, settings: None, certificate: connection.certificate.take() })
     };
-    timeout(limits.answer, requests).await.unwrap_or(Err(Error::NoAnswer))
+    timeout(limits.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }
 
 /// A synchronous memcached client.
-pub struct MemcachedServer(BlockingConnection);
+pub struct MemcachedClient(BlockingConnection);
 
-impl MemcachedServer {
-    pub fn connect(address: &Address) -> Result<Self, Failure> {
-        BlockingConnection::open(&Server::at(address)).map(MemcachedServer)
+impl MemcachedClient {
+    pub fn connect(address: &Address) -> Result<Self, ClientError> {
+        BlockingConnection::open(&ConnectOptions::new(address)).map(MemcachedClient)
     }
 
     /// Sends a command that has a one-line reply.
-    pub fn command(&mut self, line: &str) -> Result<String, Failure> {
+    pub fn command(&mut self, line: &str) -> Result<String, ClientError> {
         let reply = self.0.wait(async |connection| {
             connection.send(format!("{line}\r\n").as_bytes()).await;
             connection.line().await
         })?;
         let is_error = ["ERROR", "CLIENT_ERROR", "SERVER_ERROR"].iter().any(|word| reply.starts_with(word));
-        if is_error { Err(Failure::Refused(reply)) } else { Ok(reply) }
+        if is_error { Err(ClientError::Rejected(reply)) } else { Ok(reply) }
     }
 
-    pub fn identity(&mut self) -> Result<Identity, Failure> {
+    pub fn identity(&mut self) -> Result<Identity, ClientError> {
         self.0.wait(async |connection| {
             connection.send(b"version\r\n").await;
             identity(connection).await
@@ -89,7 +89,7 @@ impl MemcachedServer {
     pub fn settings(
         &mut self,
         started_with_napi_ids: bool,
-    ) -> Result<Option<BTreeMap<String, String>>, Failure> {
+    ) -> Result<Option<BTreeMap<String, String>>, ClientError> {
         if started_with_napi_ids && self.identity()?.version < SETTINGS_SAFE_SINCE {
             return Ok(None);
         }
@@ -129,9 +129,9 @@ fn error(connection: &Connection, line: &str) -> Error {
     if line.starts_with("CLIENT_ERROR unauthenticated") {
         Error::NeedsLogin
     } else if line.contains("Too many open connections") {
-        Error::TurnedAway(line.to_owned())
+        Error::ConnectionRejected(line.to_owned())
     } else if line.starts_with("SERVER_ERROR") {
-        Error::Occupied(line.to_owned())
+        Error::Busy(line.to_owned())
     } else {
         connection.unknown_server(line)
     }

@@ -27,21 +27,24 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use cluster_nodes::{ClusterNode, OpenSlot, cluster_nodes};
-pub use connection::Limits;
-pub use discover::{observe_unknown, reported, sentinels_of};
+pub use connection::Timeouts;
+pub use discover::{discover_sentinels, observe_unknown, reported_peers};
 pub use error::{Error, ErrorKind};
-pub use fleet::{Access, GivenLogin, State, address_of, observe, renamed, servers, side_by_side};
+pub use fleet::{
+    FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, renamed_commands,
+    run_concurrently,
+};
 pub use identity::Identity;
-pub use keys::{Key, Sample, sample, start_tracking, tracked};
+pub use keys::{KeySample, SampledKey, hot_keys, sample, start_hot_key_tracking};
 pub use login::{LoginSource, PasswordSource};
 pub use memcached::{MemcachedState, observe_memcached};
-pub use query::{Login, Refusal, Server};
+pub use query::{ConnectOptions, Credentials, RequestError};
 pub use reading::{Reading, read};
-pub use request::Question;
+pub use request::Request;
 pub use route::Route;
-pub use sentinel::{Around, SentinelState, observe_sentinel};
-pub use server_state::{Fields, ServerState, Settings, observe_server};
-pub use tls::{Served, TlsClient, TlsSettings};
+pub use sentinel::{PrimaryPeers, SentinelState, observe_sentinel};
+pub use server_state::{InfoFields, LiveSettings, ServerState, observe_server};
+pub use tls::{PeerCertificate, TlsClient, TlsSettings};
 
 /// The connect and reply timeout of the synchronous clients.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
@@ -86,47 +89,51 @@ impl fmt::Display for Address {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("an address is written as `redis://127.0.0.1:6379`, `memcached://127.0.0.1:11211` or `[::1]:6379`")]
-pub struct BadAddress;
+pub struct ParseAddressError;
 
 impl FromStr for Address {
-    type Err = BadAddress;
+    type Err = ParseAddressError;
 
     /// Reads `redis://HOST:PORT`, `valkey://`, `sentinel://` (all the same protocol) or `memcached://`; without a
     /// scheme it is a Redis.
-    fn from_str(text: &str) -> Result<Self, BadAddress> {
+    fn from_str(text: &str) -> Result<Self, ParseAddressError> {
         let (protocol, rest) = match text.split_once("://") {
             None => (Protocol::Redis, text),
             Some(("redis" | "valkey" | "sentinel", rest)) => (Protocol::Redis, rest),
             Some(("memcached", rest)) => (Protocol::Memcached, rest),
-            Some(_) => return Err(BadAddress),
+            Some(_) => return Err(ParseAddressError),
         };
-        let (host, port) = rest.trim_end_matches('/').rsplit_once(':').ok_or(BadAddress)?;
+        let (host, port) = rest.trim_end_matches('/').rsplit_once(':').ok_or(ParseAddressError)?;
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let host = match bare {
             Some(inner) => inner,
-            None if host.contains([':', '[', ']', '/', '@']) => return Err(BadAddress),
+            None if host.contains([':', '[', ']', '/', '@']) => return Err(ParseAddressError),
             None => host,
         };
-        let port = port.parse().map_err(|_| BadAddress)?;
-        if host.is_empty() { Err(BadAddress) } else { Ok(Address { protocol, host: host.to_owned(), port }) }
+        let port = port.parse().map_err(|_| ParseAddressError)?;
+        if host.is_empty() {
+            Err(ParseAddressError)
+        } else {
+            Ok(Address { protocol, host: host.to_owned(), port })
+        }
     }
 }
 
 /// An error of the synchronous clients.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Failure {
+pub enum ClientError {
     /// An error reply, without the generic `ERR` prefix.
     #[error("the server refuses: {0}")]
-    Refused(String),
+    Rejected(String),
     #[error("lost the connection to the server: {0}")]
-    Lost(String),
+    ConnectionLost(String),
     #[error("could not parse the server's answer to {0}")]
-    Nonsense(&'static str),
+    Malformed(&'static str),
 }
 
-impl From<Error> for Failure {
+impl From<Error> for ClientError {
     fn from(error: Error) -> Self {
-        Failure::Lost(error.to_string())
+        ClientError::ConnectionLost(error.to_string())
     }
 }
 
@@ -142,7 +149,7 @@ mod tests {
         assert_eq!(read("valkey://[::1]:7000/"), Ok((Protocol::Redis, "[::1]:7000".to_owned())));
         assert_eq!(read("memcached://cache-1:11211"), Ok((Protocol::Memcached, "cache-1:11211".to_owned())));
         for text in ["", "localhost", ":6379", "::1:6379", "http://a:1", "a:70000", "redis://u@a:1"] {
-            assert_eq!(read(text), Err(BadAddress), "{text}");
+            assert_eq!(read(text), Err(ParseAddressError), "{text}");
         }
     }
 

@@ -3,29 +3,29 @@
 use std::time::Instant;
 
 use super::discover::observe_unknown_sentinel;
-use super::query::{Refusal, Server, query};
+use super::query::{ConnectOptions, RequestError, query};
 use super::server_state::identify;
-use super::{Error, Limits, Protocol, Question, ServerState, Settings, State, memcached};
+use super::{Error, LiveSettings, NodeState, Protocol, Request, ServerState, Timeouts, memcached};
 
 /// What a server reported, and when.
 #[derive(Debug, Clone)]
 pub struct Reading {
-    pub at: Instant,
-    pub state: State,
+    pub taken_at: Instant,
+    pub state: NodeState,
 }
 
-impl From<State> for Reading {
-    fn from(state: State) -> Self {
-        Reading { at: Instant::now(), state }
+impl From<NodeState> for Reading {
+    fn from(state: NodeState) -> Self {
+        Reading { taken_at: Instant::now(), state }
     }
 }
 
 /// Reads the counters and settings of any kind of server.
-pub async fn read(server: &Server, limits: Limits) -> Result<Reading, Error> {
+pub async fn read(server: &ConnectOptions, limits: Timeouts) -> Result<Reading, Error> {
     if server.address.protocol == Protocol::Memcached {
-        return Ok(State::Memcached(Box::new(memcached::counters(server, limits).await?)).into());
+        return Ok(NodeState::Memcached(Box::new(memcached::counters(server, limits).await?)).into());
     }
-    let mut replies = query(server, &[Question::Statistics, Question::Settings], limits).await?;
+    let mut replies = query(server, &[Request::Statistics, Request::Settings], limits).await?;
     let at = Instant::now();
     let (identity, info) = identify(replies.fields())?;
     if identity.sentinel {
@@ -33,11 +33,18 @@ pub async fn read(server: &Server, limits: Limits) -> Result<Reading, Error> {
     }
     let (mut cluster_nodes, mut cluster_state) = (None, None);
     if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
-        let mut cluster = query(server, &[Question::ClusterNodes, Question::ClusterState], limits).await?;
+        let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], limits).await?;
         (cluster_nodes, cluster_state) = (Some(cluster.text()), Some(cluster.fields()));
     }
-    let (settings, users) = (replies.next().map(Settings), Err(Refusal::NotAsked));
-    let state =
-        ServerState { identity, info, settings, users, cluster_nodes, cluster_state, served: replies.served };
-    Ok(Reading { at, state: State::Server(Box::new(state)) })
+    let (settings, users) = (replies.next().map(LiveSettings), Err(RequestError::NotRequested));
+    let state = ServerState {
+        identity,
+        info,
+        settings,
+        users,
+        cluster_nodes,
+        cluster_info: cluster_state,
+        certificate: replies.certificate,
+    };
+    Ok(Reading { taken_at: at, state: NodeState::Server(Box::new(state)) })
 }

@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use ::redis::{Cmd, Pipeline, Value};
 
 use super::blocking::BlockingConnection;
-pub use super::query::Login;
-use super::query::{Server, fields, log_in_and_query};
-use super::{Address, Error, Failure, Identity};
+pub use super::query::Credentials;
+use super::query::{ConnectOptions, fields, log_in_and_query};
+use super::{Address, ClientError, Error, Identity};
 
-pub struct RedisServer(BlockingConnection);
+pub struct RedisClient(BlockingConnection);
 
-impl RedisServer {
-    pub fn connect(address: &Address, login: Option<&Login>) -> Result<Self, Failure> {
-        let server = Server { login: login.cloned(), ..Server::at(address) };
+impl RedisClient {
+    pub fn connect(address: &Address, login: Option<&Credentials>) -> Result<Self, ClientError> {
+        let server = ConnectOptions { login: login.cloned(), ..ConnectOptions::new(address) };
         let mut connection = BlockingConnection::open(&server)?;
         connection.wait(async |connection| log_in_and_query(connection, &server, &[]).await)?;
-        Ok(RedisServer(connection))
+        Ok(RedisClient(connection))
     }
 
-    pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, Failure> {
+    pub fn command<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value, ClientError> {
         let mut command = Cmd::new();
         for argument in arguments {
             command.arg(argument.as_ref());
@@ -28,46 +28,51 @@ impl RedisServer {
         commands.add_command(command);
         let reply = self
             .0
-            .wait(async |connection| connection.query(&commands).await.pop().unwrap_or(Err(Error::NoAnswer)));
+            .wait(async |connection| connection.query(&commands).await.pop().unwrap_or(Err(Error::Timeout)));
         match reply? {
             Value::ServerError(error) => {
                 let message = error.details().unwrap_or_default();
                 // The generic `ERR` prefix adds no information.
                 let code = Some(error.code()).filter(|code| *code != "ERR");
-                Err(Failure::Refused(code.map_or(message.to_owned(), |code| format!("{code} {message}"))))
+                Err(ClientError::Rejected(
+                    code.map_or(message.to_owned(), |code| format!("{code} {message}")),
+                ))
             }
             value => Ok(value),
         }
     }
 
     /// Runs a command and flattens its reply into strings.
-    pub fn texts<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Vec<String>, Failure> {
+    pub fn strings<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Vec<String>, ClientError> {
         let mut texts = Vec::new();
         flatten(self.command(arguments)?, &mut texts);
         Ok(texts)
     }
 
     /// Runs a command whose reply alternates names and values.
-    pub fn pairs<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<BTreeMap<String, String>, Failure> {
-        let mut texts = self.texts(arguments)?.into_iter();
+    pub fn pairs<A: AsRef<[u8]>>(
+        &mut self,
+        arguments: &[A],
+    ) -> Result<BTreeMap<String, String>, ClientError> {
+        let mut texts = self.strings(arguments)?.into_iter();
         let mut pairs = BTreeMap::new();
         while let Some(name) = texts.next() {
-            pairs.insert(name, texts.next().ok_or(Failure::Nonsense("a command that returns pairs"))?);
+            pairs.insert(name, texts.next().ok_or(ClientError::Malformed("a command that returns pairs"))?);
         }
         Ok(pairs)
     }
 
     /// All fields of INFO.
-    pub fn info(&mut self) -> Result<BTreeMap<String, String>, Failure> {
-        Ok(fields(&self.texts(&["INFO"])?.concat()))
+    pub fn info(&mut self) -> Result<BTreeMap<String, String>, ClientError> {
+        Ok(fields(&self.strings(&["INFO"])?.concat()))
     }
 
-    pub fn identity(&mut self) -> Result<Identity, Failure> {
-        Identity::from_info(&self.info()?).ok_or(Failure::Nonsense("INFO"))
+    pub fn identity(&mut self) -> Result<Identity, ClientError> {
+        Identity::from_info(&self.info()?).ok_or(ClientError::Malformed("INFO"))
     }
 
     /// The rows of `CONFIG GET` for a pattern, by name.
-    pub fn config(&mut self, pattern: &str) -> Result<BTreeMap<String, String>, Failure> {
+    pub fn config(&mut self, pattern: &str) -> Result<BTreeMap<String, String>, ClientError> {
         self.pairs(&["CONFIG", "GET", pattern])
     }
 }

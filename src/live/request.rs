@@ -6,7 +6,7 @@ use std::borrow::Cow;
 pub(super) const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Question {
+pub enum Request {
     Info,
     /// INFO including command statistics.
     Statistics,
@@ -15,37 +15,37 @@ pub enum Question {
     Setting(&'static str),
     Users,
     ClusterNodes,
-    ClusterState,
-    Watched,
+    ClusterInfo,
+    Masters,
     ReplicasOf(String),
     SentinelsOf(String),
     /// Whether enough sentinels are reachable for a failover.
     Quorum(String),
     SentinelSettings,
     /// How many sentinels subscribe to a server's hello channel.
-    Listeners,
+    HelloSubscribers,
 }
 
-impl Question {
+impl Request {
     /// The command and its arguments.
-    pub fn words(&self) -> Vec<Cow<'_, str>> {
+    pub fn args(&self) -> Vec<Cow<'_, str>> {
         let fixed = |words: &'static [&'static str]| words.iter().map(|word| Cow::Borrowed(*word)).collect();
         let sentinel =
             |subcommand: &'static str, name| vec!["SENTINEL".into(), subcommand.into(), Cow::Borrowed(name)];
         match self {
-            Question::Info => fixed(&["INFO"]),
-            Question::Statistics => fixed(&["INFO", "all"]),
-            Question::Settings => fixed(&["CONFIG", "GET", "*"]),
-            Question::Setting(name) => vec!["CONFIG".into(), "GET".into(), Cow::Borrowed(name)],
-            Question::Users => fixed(&["ACL", "LIST"]),
-            Question::ClusterNodes => fixed(&["CLUSTER", "NODES"]),
-            Question::ClusterState => fixed(&["CLUSTER", "INFO"]),
-            Question::Watched => fixed(&["SENTINEL", "MASTERS"]),
-            Question::ReplicasOf(name) => sentinel("SLAVES", name),
-            Question::SentinelsOf(name) => sentinel("SENTINELS", name),
-            Question::Quorum(name) => sentinel("CKQUORUM", name),
-            Question::Listeners => fixed(&["PUBSUB", "NUMSUB", HELLO_CHANNEL]),
-            Question::SentinelSettings => fixed(&["SENTINEL", "CONFIG", "GET", "*"]),
+            Request::Info => fixed(&["INFO"]),
+            Request::Statistics => fixed(&["INFO", "all"]),
+            Request::Settings => fixed(&["CONFIG", "GET", "*"]),
+            Request::Setting(name) => vec!["CONFIG".into(), "GET".into(), Cow::Borrowed(name)],
+            Request::Users => fixed(&["ACL", "LIST"]),
+            Request::ClusterNodes => fixed(&["CLUSTER", "NODES"]),
+            Request::ClusterInfo => fixed(&["CLUSTER", "INFO"]),
+            Request::Masters => fixed(&["SENTINEL", "MASTERS"]),
+            Request::ReplicasOf(name) => sentinel("SLAVES", name),
+            Request::SentinelsOf(name) => sentinel("SENTINELS", name),
+            Request::Quorum(name) => sentinel("CKQUORUM", name),
+            Request::HelloSubscribers => fixed(&["PUBSUB", "NUMSUB", HELLO_CHANNEL]),
+            Request::SentinelSettings => fixed(&["SENTINEL", "CONFIG", "GET", "*"]),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! How a node is reached.
 
 use super::Address;
-use super::fleet::{Access, address_of, tls_options};
+use super::fleet::{FleetAccess, declared_address, tls_options};
 use super::login::{LoginSource, login};
 use crate::model::{AnyNode, Model};
 
@@ -18,14 +18,14 @@ pub struct Route {
 }
 
 impl Route {
-    pub fn to(model: &Model, node: &AnyNode<'_>, access: &Access<'_>) -> Self {
-        let address = address_of(model, node);
+    pub fn new(model: &Model, node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Self {
+        let address = declared_address(model, node);
         let via = access.via.get(&address.to_string()).cloned();
         Route { address, via, login: login(node, access), tls_options: tls_options(node, access) }
     }
 
     /// The address to connect to. The protocol always comes from the spec.
-    pub fn asked(&self) -> Address {
+    pub fn connect_address(&self) -> Address {
         let address = self.via.as_ref().unwrap_or(&self.address);
         Address { protocol: self.address.protocol, ..address.clone() }
     }

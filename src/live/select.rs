@@ -1,6 +1,6 @@
 //! Resolves selectors such as `sessions`, `sessions/cache-a1` and `@cache-a1` to nodes.
 
-use crate::diagnostic::nearest;
+use crate::diagnostic::closest_match;
 use crate::model::{AnyNode, Model, SentinelSet};
 
 /// The nodes that the selectors name, in the order of the spec; all without selectors.
@@ -9,8 +9,9 @@ pub(crate) fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<An
     if all.is_empty() {
         return Err("the spec declares no server".to_owned());
     }
-    let names =
-        |node: &AnyNode<'_>| [node.group(), node.name(), format!("@{}", model.host(node.host()).name.value)];
+    let names = |node: &AnyNode<'_>| {
+        [node.group_dir(), node.name(), format!("@{}", model.host(node.host()).name.value)]
+    };
     for selector in selectors {
         if !all.iter().any(|node| names(node).contains(selector)) {
             let known: Vec<String> = all.iter().flat_map(names).collect();
@@ -35,7 +36,7 @@ pub(crate) fn nodes_with_sentinels<'m>(
         .iter()
         .filter(|set| model.watches(set).any(|(deployment, ..)| selectors.contains(&deployment.name)));
     let selectors: Vec<String> =
-        sets.map(|set| SentinelSet::folder(&set.name)).chain(selectors.to_vec()).collect();
+        sets.map(|set| SentinelSet::dir_name(&set.name)).chain(selectors.to_vec()).collect();
     nodes(model, &selectors)
 }
 
@@ -44,11 +45,12 @@ fn hint(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> String {
     let as_host = format!("@{selector}");
     let node_suffix = format!("/{selector}");
     let exact = known.iter().find(|name| **name == as_host || name.ends_with(&node_suffix));
-    let near = exact.map(String::as_str).or_else(|| nearest(selector, known.iter().map(String::as_str)));
+    let near =
+        exact.map(String::as_str).or_else(|| closest_match(selector, known.iter().map(String::as_str)));
     match near {
         Some(near) => format!("did you mean `{near}`?"),
         None => {
-            let mut groups: Vec<String> = all.iter().map(AnyNode::group).collect();
+            let mut groups: Vec<String> = all.iter().map(AnyNode::group_dir).collect();
             groups.dedup();
             format!("its deployments are {}", groups.join(", "))
         }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::connection::Limits;
-use super::query::{Refusal, Server, query};
-use super::request::Question;
-use super::server_state::{Fields, Settings, identify};
-use super::tls::Served;
+use super::connection::Timeouts;
+use super::query::{ConnectOptions, RequestError, query};
+use super::request::Request;
+use super::server_state::{InfoFields, LiveSettings, identify};
+use super::tls::PeerCertificate;
 use super::{Error, Identity};
 use crate::servers::text::acl::Sensitive;
 
@@ -15,57 +15,65 @@ use crate::servers::text::acl::Sensitive;
 pub struct SentinelState {
     pub identity: Identity,
     /// `INFO`.
-    pub info: Fields,
+    pub info: InfoFields,
     /// `SENTINEL MASTERS`, keyed by master name.
-    pub watched: Result<BTreeMap<String, Fields>, Refusal>,
+    pub watched: Result<BTreeMap<String, InfoFields>, RequestError>,
     /// Details of the requested primaries, keyed by master name.
-    pub around: BTreeMap<String, Around>,
+    pub peers: BTreeMap<String, PrimaryPeers>,
     /// Its own settings, as `SENTINEL CONFIG GET` prints them (6.2 and later). May hold a password.
-    pub settings: Result<Settings, Refusal>,
+    pub settings: Result<LiveSettings, RequestError>,
     /// Its users, each as a line of an ACL file (6.2 and later).
-    pub users: Result<Sensitive<Vec<Vec<u8>>>, Refusal>,
-    pub served: Option<Served>,
+    pub users: Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
+    pub certificate: Option<PeerCertificate>,
 }
 
 /// A sentinel's view of the replicas and other sentinels of one primary.
 #[derive(Debug, Clone)]
-pub struct Around {
+pub struct PrimaryPeers {
     /// Its replicas: `SENTINEL SLAVES`.
-    pub replicas: Result<Vec<Fields>, Refusal>,
+    pub replicas: Result<Vec<InfoFields>, RequestError>,
     /// The other sentinels: `SENTINEL SENTINELS`.
-    pub sentinels: Result<Vec<Fields>, Refusal>,
+    pub sentinels: Result<Vec<InfoFields>, RequestError>,
     /// `SENTINEL CKQUORUM`, which replies with a `NOQUORUM` error if a failover is impossible.
-    pub quorum: Result<String, Refusal>,
+    pub quorum: Result<String, RequestError>,
 }
 
 /// Reads the state that `drift` compares. `names` are the primaries that it should monitor.
 pub async fn observe_sentinel(
-    server: &Server,
+    server: &ConnectOptions,
     names: &[String],
-    limits: Limits,
+    limits: Timeouts,
 ) -> Result<SentinelState, Error> {
-    let mut requests = vec![Question::Info, Question::Watched, Question::SentinelSettings, Question::Users];
+    let mut requests = vec![Request::Info, Request::Masters, Request::SentinelSettings, Request::Users];
     for name in names {
         requests.extend([
-            Question::ReplicasOf(name.clone()),
-            Question::SentinelsOf(name.clone()),
-            Question::Quorum(name.clone()),
+            Request::ReplicasOf(name.clone()),
+            Request::SentinelsOf(name.clone()),
+            Request::Quorum(name.clone()),
         ]);
     }
     let mut replies = query(server, &requests, limits).await?;
     let (identity, info) = identify(replies.fields())?;
-    let watched = replies.next::<Vec<Fields>>();
-    let by_name = |fields: Fields| Some((fields.get("name")?.clone(), fields));
+    let watched = replies.next::<Vec<InfoFields>>();
+    let by_name = |fields: InfoFields| Some((fields.get("name")?.clone(), fields));
     let watched = watched.map(|list| list.into_iter().filter_map(by_name).collect());
-    let settings = replies.next().map(Settings);
+    let settings = replies.next().map(LiveSettings);
     let users = replies.next().map(Sensitive);
     let around = names
         .iter()
         .map(|name| {
             let around =
-                Around { replicas: replies.next(), sentinels: replies.next(), quorum: replies.next() };
+                PrimaryPeers { replicas: replies.next(), sentinels: replies.next(), quorum: replies.next() };
             (name.clone(), around)
         })
         .collect();
-    Ok(SentinelState { identity, info, watched, around, settings, users, served: replies.served })
+    Ok(SentinelState {
+        identity,
+        info,
+        watched,
+        peers: around,
+        settings,
+        users,
+        certificate: replies.certificate,
+    })
 }

@@ -3,38 +3,38 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::connection::Limits;
-use super::query::{Refusal, Server, query};
-use super::request::Question;
-use super::tls::Served;
+use super::connection::Timeouts;
+use super::query::{ConnectOptions, RequestError, query};
+use super::request::Request;
+use super::tls::PeerCertificate;
 use super::{Error, Identity};
 use crate::servers::text::acl::Sensitive;
 
 /// The lines of `INFO`, by name.
-pub type Fields = BTreeMap<String, String>;
+pub type InfoFields = BTreeMap<String, String>;
 
 /// What a Redis or Valkey server reports.
 #[derive(Debug, Clone)]
 pub struct ServerState {
     pub identity: Identity,
     /// `INFO`.
-    pub info: Fields,
+    pub info: InfoFields,
     /// May contain passwords, so never print it unredacted.
-    pub settings: Result<Settings, Refusal>,
+    pub settings: Result<LiveSettings, RequestError>,
     /// Users, each as a line of an ACL file.
-    pub users: Result<Sensitive<Vec<Vec<u8>>>, Refusal>,
+    pub users: Result<Sensitive<Vec<Vec<u8>>>, RequestError>,
     /// `CLUSTER NODES`, if it was requested.
-    pub cluster_nodes: Option<Result<String, Refusal>>,
+    pub cluster_nodes: Option<Result<String, RequestError>>,
     /// `CLUSTER INFO`, if it was requested.
-    pub cluster_state: Option<Result<Fields, Refusal>>,
-    pub served: Option<Served>,
+    pub cluster_info: Option<Result<InfoFields, RequestError>>,
+    pub certificate: Option<PeerCertificate>,
 }
 
 /// Settings as `CONFIG GET` prints them. `Debug` shows only their names.
 #[derive(Clone, Default)]
-pub struct Settings(pub(super) BTreeMap<String, Vec<u8>>);
+pub struct LiveSettings(pub(super) BTreeMap<String, Vec<u8>>);
 
-impl Settings {
+impl LiveSettings {
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
@@ -44,14 +44,14 @@ impl Settings {
     }
 }
 
-impl<N: Into<String>> FromIterator<(N, Vec<u8>)> for Settings {
+impl<N: Into<String>> FromIterator<(N, Vec<u8>)> for LiveSettings {
     /// The last value for a name wins.
     fn from_iter<I: IntoIterator<Item = (N, Vec<u8>)>>(pairs: I) -> Self {
-        Settings(pairs.into_iter().map(|(name, value)| (name.into(), value)).collect())
+        LiveSettings(pairs.into_iter().map(|(name, value)| (name.into(), value)).collect())
     }
 }
 
-impl fmt::Debug for Settings {
+impl fmt::Debug for LiveSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.names()).finish()
     }
@@ -59,39 +59,49 @@ impl fmt::Debug for Settings {
 
 /// Reads the state that `drift` compares. `hidden` lists the settings that `CONFIG GET *` omits.
 pub async fn observe_server(
-    server: &Server,
+    server: &ConnectOptions,
     hidden: &[&'static str],
     in_cluster: bool,
-    limits: Limits,
+    limits: Timeouts,
 ) -> Result<ServerState, Error> {
-    let mut requests = vec![Question::Info, Question::Users, Question::Settings];
-    requests.extend(hidden.iter().copied().map(Question::Setting));
+    let mut requests = vec![Request::Info, Request::Users, Request::Settings];
+    requests.extend(hidden.iter().copied().map(Request::Setting));
     if in_cluster {
-        requests.extend([Question::ClusterNodes, Question::ClusterState]);
+        requests.extend([Request::ClusterNodes, Request::ClusterInfo]);
     }
     let mut replies = query(server, &requests, limits).await?;
     let (identity, info) = identify(replies.fields())?;
     let users = replies.next().map(Sensitive);
-    let mut settings = replies.next().map(Settings);
+    let mut settings = replies.next().map(LiveSettings);
     for _ in hidden {
         // A version without the setting replies with an empty list. Any error is already recorded in `settings`.
-        if let (Ok(settings), Ok(Settings(more))) = (&mut settings, replies.next().map(Settings)) {
+        if let (Ok(settings), Ok(LiveSettings(more))) = (&mut settings, replies.next().map(LiveSettings)) {
             settings.0.extend(more);
         }
     }
     let cluster_nodes = in_cluster.then(|| replies.text());
     let cluster_state = in_cluster.then(|| replies.fields());
-    Ok(ServerState { identity, info, settings, users, cluster_nodes, cluster_state, served: replies.served })
+    Ok(ServerState {
+        identity,
+        info,
+        settings,
+        users,
+        cluster_nodes,
+        cluster_info: cluster_state,
+        certificate: replies.certificate,
+    })
 }
 
 /// Identifies the server from its INFO reply. Without that, nothing can be compared.
-pub(super) fn identify(info: Result<Fields, Refusal>) -> Result<(Identity, Fields), Error> {
+pub(super) fn identify(info: Result<InfoFields, RequestError>) -> Result<(Identity, InfoFields), Error> {
     match info {
         Ok(fields) => match Identity::from_info(&fields) {
             Some(identity) => Ok((identity, fields)),
             None => Err(Error::UnknownServer("its INFO names no version of Redis or Valkey".to_owned())),
         },
-        Err(Refusal::Said(message)) if message.starts_with("NOPERM") => Err(Error::Forbidden(message)),
+        Err(RequestError::ErrorReply(message)) if message.starts_with("NOPERM") => {
+            Err(Error::Forbidden(message))
+        }
         Err(refusal) => Err(Error::UnknownServer(format!("INFO: {refusal}"))),
     }
 }
@@ -103,7 +113,7 @@ mod tests {
     #[test]
     fn debug_output_omits_setting_values() {
         let pairs = [("save", "900 1"), ("requirepass", "old"), ("dir", ""), ("requirepass", "hunter2")];
-        let settings: Settings = pairs.into_iter().map(|(name, value)| (name, value.into())).collect();
+        let settings: LiveSettings = pairs.into_iter().map(|(name, value)| (name, value.into())).collect();
         assert_eq!(settings.get("requirepass"), Some(b"hunter2".as_slice()));
         assert_eq!(settings.get("save"), Some(b"900 1".as_slice()));
         assert_eq!((settings.get("dir"), settings.get("port")), (Some(b"".as_slice()), None));

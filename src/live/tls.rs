@@ -23,7 +23,7 @@ pub struct TlsSettings {
     /// The name for SNI and verification; `None` uses the host's address.
     pub name: Option<String>,
     /// Skips host name verification, but still requires a trusted CA.
-    pub any_name: bool,
+    pub skip_name_check: bool,
     /// Skips certificate verification.
     pub insecure: bool,
 }
@@ -47,7 +47,7 @@ pub struct TlsClient {
 impl TlsClient {
     pub fn new(settings: &TlsSettings) -> Result<Self, String> {
         let provider = Arc::new(ring::default_provider());
-        if settings.any_name && settings.authorities.is_none() {
+        if settings.skip_name_check && settings.authorities.is_none() {
             return Err("`--no-verify-name` needs your own certificate authority, `--cacert FILE`: those of the system \
                         sign certificates for anyone"
                 .to_owned());
@@ -59,7 +59,8 @@ impl TlsClient {
             let verifier = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
             Some(verifier.map_err(|error| format!("the certificate authorities cannot be used: {error}"))?)
         };
-        let verifier = Verifier { provider: Arc::clone(&provider), authorities, any_name: settings.any_name };
+        let verifier =
+            Verifier { provider: Arc::clone(&provider), authorities, any_name: settings.skip_name_check };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?
@@ -124,13 +125,13 @@ fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, 
 
 /// The leaf certificate that a server presented.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Served {
+pub struct PeerCertificate {
     pub der: Vec<u8>,
 }
 
-impl Served {
+impl PeerCertificate {
     pub(super) fn from_chain(chain: &[CertificateDer<'_>]) -> Option<Self> {
-        chain.first().map(|leaf| Served { der: leaf.as_ref().to_vec() })
+        chain.first().map(|leaf| PeerCertificate { der: leaf.as_ref().to_vec() })
     }
 }
 
@@ -139,7 +140,7 @@ pub(super) fn error(error: &rustls::Error) -> Error {
     match error {
         InvalidCertificate(CertificateError::NotValidForNameContext { expected, presented }) => {
             let names = presented.iter().map(|name| strip_name_type(name).to_owned()).collect();
-            Error::OtherName { expected: expected.to_str().into_owned(), names }
+            Error::NameMismatch { expected: expected.to_str().into_owned(), names }
         }
         other => Error::Tls(reason(other)),
     }

@@ -1,6 +1,6 @@
 //! A server of any kind, for code that handles all of them.
 
-use crate::diagnostic::{At, Owner, nearest};
+use crate::diagnostic::{Owner, Spanned, closest_match};
 use crate::servers::catalog::Target;
 use crate::spec::TlsSpec;
 
@@ -53,7 +53,7 @@ impl<'m> AnyNode<'m> {
             _ => return Err(NodeLookupError::Ambiguous(full_names(&matches))),
         }
         // If the deployment exists, suggest only its nodes.
-        let in_group = |node: &Self| name.split_once('/').is_some_and(|(group, _)| node.group() == group);
+        let in_group = |node: &Self| name.split_once('/').is_some_and(|(group, _)| node.group_dir() == group);
         if candidates.iter().any(in_group) {
             candidates.retain(in_group);
         }
@@ -61,7 +61,7 @@ impl<'m> AnyNode<'m> {
         // `carts/a` is not a typo for `carts/a-6379`: the host has several nodes to choose from.
         let lacks_port = names.iter().any(|full| full.starts_with(&format!("{name}-")));
         let short_names = candidates.iter().map(|node| node.id().0.as_str());
-        Err(match nearest(name, names.iter().map(String::as_str).chain(short_names)) {
+        Err(match closest_match(name, names.iter().map(String::as_str).chain(short_names)) {
             Some(similar) if !lacks_port => NodeLookupError::Misspelled(similar.to_owned()),
             _ => NodeLookupError::NotFound(names),
         })
@@ -71,7 +71,7 @@ impl<'m> AnyNode<'m> {
     pub fn owner(&self) -> Owner<&str> {
         match self {
             AnyNode::Sentinel(set, _) => Owner::Sentinels(&set.name.value),
-            _ => Owner::Deployment(&self.declared().value),
+            _ => Owner::Deployment(&self.group_name().value),
         }
     }
 
@@ -84,10 +84,10 @@ impl<'m> AnyNode<'m> {
     }
 
     /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.
-    pub fn group(&self) -> String {
+    pub fn group_dir(&self) -> String {
         match self {
             AnyNode::Server(deployment, _) => deployment.name.value.clone(),
-            AnyNode::Sentinel(set, _) => SentinelSet::folder(&set.name.value),
+            AnyNode::Sentinel(set, _) => SentinelSet::dir_name(&set.name.value),
             AnyNode::Memcached(deployment, _) => deployment.name.value.clone(),
         }
     }
@@ -105,7 +105,7 @@ impl<'m> AnyNode<'m> {
 
     /// The full name, `sessions/cache-a1`.
     pub fn name(&self) -> String {
-        format!("{}/{}", self.group(), self.id())
+        format!("{}/{}", self.group_dir(), self.id())
     }
 
     pub fn host(&self) -> HostId {
@@ -113,7 +113,7 @@ impl<'m> AnyNode<'m> {
     }
 
     /// The name of the deployment or sentinel set, with the span of its declaration.
-    pub fn declared(&self) -> &'m At<String> {
+    pub fn group_name(&self) -> &'m Spanned<String> {
         match self {
             AnyNode::Server(deployment, _) => &deployment.name,
             AnyNode::Sentinel(set, _) => &set.name,
@@ -136,7 +136,7 @@ impl<'m> AnyNode<'m> {
     }
 
     /// The TLS table of its deployment or set, if it uses TLS.
-    pub fn tls(&self) -> Option<&'m At<TlsSpec>> {
+    pub fn tls(&self) -> Option<&'m Spanned<TlsSpec>> {
         match self {
             AnyNode::Server(deployment, _) => deployment.tls.and(deployment.spec.tls.as_ref()),
             AnyNode::Sentinel(set, _) => set.tls.and(set.spec.tls.as_ref()),

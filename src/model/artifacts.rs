@@ -1,33 +1,33 @@
 //! Custom templates and the artifacts rendered from them.
 
-use crate::diagnostic::At;
-use crate::spec::{ArtifactEngine, Per, TemplateFolder};
+use crate::diagnostic::Spanned;
+use crate::spec::{ArtifactEngine, ArtifactScope, TemplateDir};
 
 #[derive(Debug, Clone, Default)]
-pub struct OwnTemplates {
-    pub folder: TemplateFolder,
+pub struct CustomTemplates {
+    pub dir: TemplateDir,
     /// Sorted by name.
-    pub artifacts: Vec<OwnArtifact>,
+    pub artifacts: Vec<CustomArtifact>,
     /// Some artifacts could not be read, so a template that looks unused may not be.
     pub incomplete: bool,
 }
 
-impl OwnTemplates {
+impl CustomTemplates {
     /// Whether there are only built-in templates.
     pub fn is_empty(&self) -> bool {
-        self.folder.files.is_empty()
+        self.dir.files.is_empty()
     }
 }
 
 /// An `[artifacts]` entry: a template rendered once, or once per node, deployment or user.
 #[derive(Debug, Clone)]
-pub struct OwnArtifact {
-    pub name: At<String>,
+pub struct CustomArtifact {
+    pub name: Spanned<String>,
     /// A file name that exists in the template directory.
-    pub template: At<String>,
-    pub per: Per,
+    pub template: Spanned<String>,
+    pub per: ArtifactScope,
     /// Relative to the output directory of the node, deployment or spec.
-    pub path: At<String>,
+    pub path: Spanned<String>,
     /// Unix permission bits.
     pub mode: u32,
     /// Empty means all engines.
@@ -36,9 +36,9 @@ pub struct OwnArtifact {
     pub deployments: Option<Vec<String>>,
 }
 
-impl OwnArtifact {
+impl CustomArtifact {
     /// Whether the filters select this deployment or sentinel set.
-    pub fn is_for(&self, engine: ArtifactEngine, deployment: &str) -> bool {
+    pub fn applies_to(&self, engine: ArtifactEngine, deployment: &str) -> bool {
         let named = match &self.deployments {
             None => true,
             Some(names) => engine != ArtifactEngine::Sentinel && names.iter().any(|name| name == deployment),

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use crate::servers::catalog::{
-    Directive, Facts, Owner, Shown, Target, Version, VersionRange, WithoutFeature, directives,
+    Directive, DirectiveFacts, SettingOwner, Target, Version, VersionRange, Visibility, WithoutFeature,
+    directives,
 };
 use crate::servers::value::{Defaults, Value, runtime_value};
 use crate::spec::SecretRef;
 
-use super::settings::{Assigned, Setting};
+use super::settings::{Setting, SettingValue};
 use super::topology::{Deployment, Node};
 
 /// Switches that change the values of other directives. Both are off by default.
@@ -17,30 +18,30 @@ const DAEMONIZE: &str = "daemonize";
 
 /// One row of `CONFIG GET *`.
 #[derive(Debug, Clone)]
-pub struct Row<'d> {
+pub struct ConfigRow<'d> {
     /// The directive. Aliases have their own rows with the same directive.
     pub directive: &'static Directive,
     /// The facts in the requested version.
-    pub facts: &'static Facts,
+    pub facts: &'static DirectiveFacts,
     /// The setting in the spec; `None` if the server's default applies.
     pub setting: Option<&'d Setting>,
-    pub expected: Expected,
+    pub expected: ExpectedValue,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Expected {
+pub enum ExpectedValue {
     Value(Value),
     /// The value of a secret, which is not known here.
     Secret(SecretRef),
     /// A value that can differ at run time. Holds the declared value or the default, if known.
-    Local(Surroundings, Option<Value>),
+    RuntimeDependent(RuntimeFactor, Option<Value>),
 }
 
 /// Why a value depends on more than the spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Surroundings {
+pub enum RuntimeFactor {
     /// `dir` is reported with symbolic links resolved (`getcwd` in config.c).
-    Folder,
+    ResolvedDir,
     /// `maxclients` is lowered if the limit of open files is too low (`adjustOpenFilesLimit`, server.c).
     OpenFiles,
     /// A daemonized server without a `pidfile` uses a default path (`createPidFile`, server.c).
@@ -53,16 +54,16 @@ pub enum Surroundings {
 
 /// Every row of `CONFIG GET *` on a node with this version, by listed name. Aliases have their own rows; settings of
 /// modules are not included. The version should be one of the deployment's.
-pub fn effective<'d>(
+pub fn listed_config<'d>(
     deployment: &'d Deployment,
     node: &'d Node,
     version: Version,
-) -> BTreeMap<&'static str, Row<'d>> {
+) -> BTreeMap<&'static str, ConfigRow<'d>> {
     let mut rows = BTreeMap::new();
-    for row in readable(deployment, node, version) {
+    for row in readable_config(deployment, node, version) {
         let facts = row.facts;
-        let canonical = (facts.shown == Shown::Listed).then_some(facts.name);
-        let listed = facts.shown != Shown::ByExactName;
+        let canonical = (facts.shown == Visibility::Listed).then_some(facts.name);
+        let listed = facts.shown != Visibility::ByExactName;
         let names = canonical.into_iter().chain(facts.aliases.iter().copied()).filter(|_| listed);
         rows.extend(names.map(|name| (name, row.clone())));
     }
@@ -70,28 +71,28 @@ pub fn effective<'d>(
 }
 
 /// One row per directive that `CONFIG GET` can return, including those hidden from `CONFIG GET *`.
-pub fn readable<'d>(
+pub fn readable_config<'d>(
     deployment: &'d Deployment,
     node: &'d Node,
     version: Version,
-) -> impl Iterator<Item = Row<'d>> {
+) -> impl Iterator<Item = ConfigRow<'d>> {
     StartedServer::new(deployment, node, version).rows(deployment.settings(node))
 }
 
 /// The settings that some version of an engine shows only when requested by name.
-pub fn hidden(target: &Target) -> Vec<&'static str> {
+pub fn hidden_directives(target: &Target) -> Vec<&'static str> {
     let hidden = |directive: &'static Directive| {
         let mut facts = directive.within(target.versions);
-        facts.find(|facts| facts.shown == Shown::ByExactName).map(|facts| facts.name)
+        facts.find(|facts| facts.shown == Visibility::ByExactName).map(|facts| facts.name)
     };
     directives(target).iter().filter_map(hidden).collect()
 }
 
 /// Whether the directive has a row at all.
-fn is_shown(facts: &Facts, target: &Target) -> bool {
+fn is_shown(facts: &DirectiveFacts, target: &Target) -> bool {
     let lacks_feature = facts.needs.is_some_and(|feature| !target.build.has(feature));
     let known = !lacks_feature || facts.without_feature != WithoutFeature::Unknown;
-    known && matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName)
+    known && matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName)
 }
 
 /// The state of a server right after startup.
@@ -107,47 +108,47 @@ impl StartedServer {
         let target = Target { versions: VersionRange::exactly(version), ..deployment.target };
         let is_on = |name| {
             let setting = deployment.setting(node, name);
-            setting.is_some_and(|setting| setting.value == Assigned::Value(Value::Bool(true)))
+            setting.is_some_and(|setting| setting.value == SettingValue::Value(Value::Bool(true)))
         };
         StartedServer {
             target,
-            defaults: Defaults::of(target, target.versions),
+            defaults: Defaults::for_versions(target, target.versions),
             in_cluster: is_on(CLUSTER_ENABLED),
             daemonized: is_on(DAEMONIZE),
         }
     }
 
     /// The rows of all directives with these settings.
-    fn rows<'d>(self, settings: impl Iterator<Item = &'d Setting>) -> impl Iterator<Item = Row<'d>> {
+    fn rows<'d>(self, settings: impl Iterator<Item = &'d Setting>) -> impl Iterator<Item = ConfigRow<'d>> {
         let directives = directives(self.target);
         let mut by_index: Vec<Option<&Setting>> = vec![None; directives.len()];
         for setting in settings {
             if let Some(directive) = setting.directive {
-                by_index[usize::from(directive.place)] = Some(setting);
+                by_index[usize::from(directive.index)] = Some(setting);
             }
         }
         directives.iter().zip(by_index).filter_map(move |(directive, setting)| self.row(directive, setting))
     }
 
-    fn row<'d>(&self, directive: &'static Directive, setting: Option<&'d Setting>) -> Option<Row<'d>> {
+    fn row<'d>(&self, directive: &'static Directive, setting: Option<&'d Setting>) -> Option<ConfigRow<'d>> {
         let facts = directive.at(self.target.versions.last).filter(|facts| is_shown(facts, &self.target))?;
-        Some(Row { directive, facts, setting, expected: self.expected(directive, setting) })
+        Some(ConfigRow { directive, facts, setting, expected: self.expected(directive, setting) })
     }
 
-    fn expected(&self, directive: &Directive, setting: Option<&Setting>) -> Expected {
+    fn expected(&self, directive: &Directive, setting: Option<&Setting>) -> ExpectedValue {
         let value = match setting.map(|setting| &setting.value) {
-            Some(Assigned::Secret(secret)) => return Expected::Secret(secret.clone()),
+            Some(SettingValue::Secret(secret)) => return ExpectedValue::Secret(secret.clone()),
             // Roles are not rendered, so a new server has the default.
-            _ if directive.owner == Owner::Server => self.defaults.get(directive).cloned(),
-            Some(Assigned::Value(value)) => Some(self.after_start(directive, value)),
+            _ if directive.owner == SettingOwner::Server => self.defaults.get(directive).cloned(),
+            Some(SettingValue::Value(value)) => Some(self.after_start(directive, value)),
             // Repeatable directives such as `rename-command` have no row.
-            Some(Assigned::Values(_) | Assigned::Lines(_)) => None,
+            Some(SettingValue::Values(_) | SettingValue::Lines(_)) => None,
             None => self.defaults.get(directive).map(|value| self.after_start(directive, value)),
         };
         match (self.runtime_factor(directive, setting), value) {
-            (Some(runtime_factor), value) => Expected::Local(runtime_factor, value),
-            (None, Some(value)) => Expected::Value(value),
-            (None, None) => Expected::Local(Surroundings::Machine, None),
+            (Some(runtime_factor), value) => ExpectedValue::RuntimeDependent(runtime_factor, value),
+            (None, Some(value)) => ExpectedValue::Value(value),
+            (None, None) => ExpectedValue::RuntimeDependent(RuntimeFactor::Machine, None),
         }
     }
 
@@ -156,38 +157,38 @@ impl StartedServer {
         runtime_value(directive.name, value, self.in_cluster, &self.target)
     }
 
-    fn runtime_factor(&self, directive: &Directive, setting: Option<&Setting>) -> Option<Surroundings> {
+    fn runtime_factor(&self, directive: &Directive, setting: Option<&Setting>) -> Option<RuntimeFactor> {
         match directive.name {
-            "dir" => Some(Surroundings::Folder),
-            "maxclients" => Some(Surroundings::OpenFiles),
-            "pidfile" if setting.is_none_or(is_empty) && self.daemonized => Some(Surroundings::PidFile),
-            _ if directive.owner == Owner::Server => Some(Surroundings::Role),
+            "dir" => Some(RuntimeFactor::ResolvedDir),
+            "maxclients" => Some(RuntimeFactor::OpenFiles),
+            "pidfile" if setting.is_none_or(is_empty) && self.daemonized => Some(RuntimeFactor::PidFile),
+            _ if directive.owner == SettingOwner::Server => Some(RuntimeFactor::Role),
             _ => None,
         }
     }
 }
 
 fn is_empty(setting: &Setting) -> bool {
-    matches!(&setting.value, Assigned::Value(Value::Text(text)) if text.is_empty())
+    matches!(&setting.value, SettingValue::Value(Value::Text(text)) if text.is_empty())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::servers::catalog::{Engine, supported};
-    use crate::servers::value::observed;
+    use crate::servers::catalog::{Engine, supported_minors};
+    use crate::servers::value::parse_config_get;
 
     /// In every minor, every default in the catalogue is a valid value of its directive.
     #[test]
     fn every_default_is_a_value() {
         for engine in [Engine::Redis, Engine::Valkey] {
-            for minor in supported(engine) {
+            for minor in supported_minors(engine) {
                 let version = minor.range.last;
                 for directive in directives(engine) {
                     let Some(facts) = directive.at(version) else { continue };
-                    let listed = matches!(facts.shown, Shown::Listed | Shown::ByAlias);
+                    let listed = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias);
                     let Some(printed) = facts.default.filter(|_| listed) else { continue };
-                    let value = observed(directive, engine, version, printed.as_bytes());
+                    let value = parse_config_get(directive, engine, version, printed.as_bytes());
                     let round_trip = value.map(|value| value.printed(directive, version));
                     let name = format!("{engine} {version} {}", facts.name);
                     assert_eq!(round_trip.as_deref(), Some(printed.as_bytes()), "{name}");
@@ -201,10 +202,10 @@ mod tests {
     fn only_dir_has_no_known_default() {
         let mut names: Vec<&str> = Vec::new();
         for engine in [Engine::Redis, Engine::Valkey] {
-            for minor in supported(engine) {
+            for minor in supported_minors(engine) {
                 let facts = |d: &'static Directive| d.at(minor.range.last).map(|facts| (d.name, facts));
-                let unknown = |facts: &Facts| {
-                    facts.default.is_none() && matches!(facts.shown, Shown::Listed | Shown::ByAlias)
+                let unknown = |facts: &DirectiveFacts| {
+                    facts.default.is_none() && matches!(facts.shown, Visibility::Listed | Visibility::ByAlias)
                 };
                 names.extend(
                     directives(engine).iter().filter_map(facts).filter(|(_, f)| unknown(f)).map(|(n, _)| n),

@@ -2,8 +2,8 @@
 
 use super::lower::last_known;
 use super::{AnyNode, Deployment, Model, Node, SentinelSet, Setting, Topology, Watch};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
-use crate::servers::catalog::sentinel::{self, Scope, SentinelFacts};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use crate::servers::catalog::sentinel::{self, SentinelFacts, SentinelScope};
 use crate::servers::catalog::{self, Engine, VersionRange, memcached};
 use crate::spec::SecretRef;
 
@@ -41,13 +41,13 @@ pub enum SettingSource<'m> {
     ReplicaOf(Option<(&'m str, u16)>),
     /// `sentinel monitor`, derived from the initial primary and the quorum.
     Monitor {
-        primary: At<(&'m str, u16)>,
-        quorum: At<i64>,
+        primary: Spanned<(&'m str, u16)>,
+        quorum: Spanned<i64>,
     },
     /// `sentinel auth-user`, derived from the set's `auth`.
-    AuthUser(&'m At<String>),
+    AuthUser(&'m Spanned<String>),
     /// `sentinel auth-pass`, derived from the set's `auth`.
-    AuthPass(&'m At<SecretRef>),
+    AuthPass(&'m Spanned<SecretRef>),
 }
 
 /// Why a name is not a setting of a node.
@@ -74,7 +74,7 @@ impl<'m> Explainer<'m> {
         let explain = |setting| self.set_value(setting);
         match self.node {
             AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
-            AnyNode::Memcached(_, node) => node.own.list().map(explain).collect(),
+            AnyNode::Memcached(_, node) => node.overrides.list().map(explain).collect(),
             AnyNode::Sentinel(set, node) => {
                 let globals = set.globals(node).into_iter().map(|setting| sentinel_value(setting, None));
                 let per_primary = self.model.watches(set).flat_map(|(_, _, watch)| {
@@ -128,7 +128,7 @@ impl<'m> Explainer<'m> {
     }
 
     fn memcached_option(&self, node: &'m Node, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
-        if let Some(setting) = node.own.get(name) {
+        if let Some(setting) = node.overrides.get(name) {
             return Ok(self.set_value(setting));
         }
         let (engine, versions) = (Engine::Memcached, self.node.target().versions);
@@ -151,7 +151,7 @@ impl<'m> Explainer<'m> {
         let target = &set.target;
         let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
         let facts = directive.within(target.versions).last()?;
-        let mut explanations: Vec<_> = if directive.scope == Scope::Primary {
+        let mut explanations: Vec<_> = if directive.scope == SentinelScope::Primary {
             let watches = self.model.watches(set);
             watches
                 .filter_map(|(deployment, _, watch)| self.per_primary(facts, set, deployment, watch))
@@ -182,7 +182,7 @@ impl<'m> Explainer<'m> {
             _ if deployment.invalid.contains(name) => self.invalid(&deployment.name, name),
             ("monitor", _) => {
                 let node = initial_primary(deployment)?;
-                let primary = At::new(self.replication_address(deployment, node), node.span);
+                let primary = Spanned::new(self.replication_address(deployment, node), node.span);
                 SettingSource::Monitor { primary, quorum: watch.quorum }
             }
             ("auth-user", Some(login)) => SettingSource::AuthUser(login.user.as_ref()?),
@@ -215,7 +215,7 @@ impl<'m> Explainer<'m> {
             AnyNode::Memcached(deployment, _) => &deployment.invalid,
         };
         if invalid.contains(name) {
-            self.invalid(self.node.declared(), name)
+            self.invalid(self.node.group_name(), name)
         } else {
             SettingSource::Unset { default }
         }

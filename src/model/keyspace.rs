@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Deployment, Model, User};
-use crate::diagnostic::{At, Span};
+use crate::diagnostic::{Span, Spanned};
 use crate::spec::{DataType, KeyTemplate, KeyspaceSpec, Strategy, UserSpec};
 
 /// Approximate bytes per key with a TTL, excluding name and value. Fits Redis 7.0; Valkey 8.1 needs less.
@@ -15,12 +15,12 @@ const DEFAULT_POOL_SIZE: i64 = 20;
 /// A family of keys with one key template and one purpose.
 #[derive(Debug, Clone)]
 pub struct Keyspace {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     /// The name of its deployment.
-    pub deployment: At<String>,
-    pub key: At<KeyTemplate>,
-    pub kind: At<DataType>,
-    pub strategy: At<Strategy>,
+    pub deployment: Spanned<String>,
+    pub key: Spanned<KeyTemplate>,
+    pub data_type: Spanned<DataType>,
+    pub strategy: Spanned<Strategy>,
     /// Tag parameters inherit their types from `key`.
     pub tags: Vec<Tag>,
     pub spec: KeyspaceSpec,
@@ -31,7 +31,7 @@ pub struct Keyspace {
 pub struct Tag {
     /// An identifier built from the template's literal parts: `user` for `user:{user_id}`.
     pub name: String,
-    pub key: At<KeyTemplate>,
+    pub key: Spanned<KeyTemplate>,
 }
 
 impl Tag {
@@ -48,27 +48,27 @@ impl Keyspace {
     }
 
     /// Whether invalidations wait for a replica.
-    pub fn waits(&self) -> bool {
+    pub fn waits_for_replica(&self) -> bool {
         self.spec.wait_for_replica.is_some_and(|waits| waits.value)
     }
 
     /// The key of the hash that queues write-behind updates.
-    pub fn queue(&self) -> Option<String> {
+    pub fn queue_key(&self) -> Option<String> {
         let key = self.key.fill(|_, _| "{");
         let prefix = key.split('{').next().unwrap_or_default();
         (self.strategy.value == Strategy::WriteBehind).then(|| format!("{prefix}#{}#queue", self.name.value))
     }
 
     /// The estimated memory in bytes, and the formula to show in messages.
-    pub fn memory(&self) -> Option<(u64, String)> {
+    pub fn estimated_memory(&self) -> Option<(u64, String)> {
         let entries = self.spec.entries?.value.unsigned_abs();
-        Some(estimate(&self.key, entries, self.spec.value_size?.value.0, self.is_cached()))
+        Some(estimate_memory(&self.key, entries, self.spec.value_size?.value.0, self.is_cached()))
     }
 }
 
 /// Estimates memory in bytes, and returns the formula to show in messages. A cached entry has a second key for its
 /// version.
-pub fn estimate(key: &KeyTemplate, entries: u64, value: u64, is_cached: bool) -> (u64, String) {
+pub fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_cached: bool) -> (u64, String) {
     let key = key.example().len() as u64;
     // Allocators round up to one of four sizes between two powers of two.
     let overhead = KEY_OVERHEAD + value / 8 + if is_cached { key + KEY_OVERHEAD + VERSION_BYTES } else { 0 };
@@ -113,12 +113,12 @@ pub struct Application<'m> {
 
 impl UserSpec {
     /// The names of all its keyspaces.
-    pub fn keyspace_names(&self) -> impl Iterator<Item = &At<String>> {
+    pub fn keyspace_names(&self) -> impl Iterator<Item = &Spanned<String>> {
         self.keyspaces.iter().chain(&self.reads).flat_map(|names| &names.value)
     }
 
     /// The maximum number of connections from one process to one server.
-    pub fn pool(&self) -> i64 {
+    pub fn effective_pool_size(&self) -> i64 {
         self.pool_size.map_or(DEFAULT_POOL_SIZE, |size| size.value)
     }
 }
@@ -129,7 +129,7 @@ impl Model {
     }
 
     /// Each keyspace on Redis or Valkey, with its deployment.
-    pub fn stored(&self) -> impl Iterator<Item = (&Keyspace, &Deployment)> {
+    pub fn keyspaces_with_deployments(&self) -> impl Iterator<Item = (&Keyspace, &Deployment)> {
         self.deployments.iter().flat_map(|deployment| {
             self.keyspaces_in(&deployment.name).map(move |keyspace| (keyspace, deployment))
         })

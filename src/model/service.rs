@@ -10,7 +10,7 @@ pub struct Service {
     /// `None` means the user's primary group.
     pub group: Option<String>,
     /// The absolute path of the server binary.
-    pub program: String,
+    pub binary: String,
     /// Where rendered files are installed on the host, with one subdirectory per node.
     pub install_dir: String,
 }
@@ -20,10 +20,10 @@ impl Service {
     /// same in Redis 6.0 to 8.0 and Valkey). If they are not available, it lowers `maxclients`.
     pub const RESERVED_FILES: u64 = 32;
     /// No unit gets fewer open files than systemd's own default.
-    pub const LEAST_FILES: u64 = 1024;
+    pub const MIN_OPEN_FILES: u64 = 1024;
 
     /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
-    pub fn usual(engine: Engine, dir: &str) -> Self {
+    pub fn package_defaults(engine: Engine, dir: &str) -> Self {
         let (user, program) = match engine {
             Engine::Redis => ("redis", "/usr/bin/redis-server"),
             Engine::Valkey => ("valkey", "/usr/bin/valkey-server"),
@@ -32,7 +32,7 @@ impl Service {
         Service {
             user: user.to_owned(),
             group: Some(user.to_owned()),
-            program: program.to_owned(),
+            binary: program.to_owned(),
             install_dir: format!("/etc/cachewright/{dir}"),
         }
     }

@@ -12,7 +12,7 @@ use super::origin::Origin;
 
 /// The value of a setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Assigned {
+pub enum SettingValue {
     /// A canonical value.
     Value(Value),
     /// The values of a repeatable directive (`rename-command`, `loadmodule`).
@@ -25,14 +25,14 @@ pub enum Assigned {
 }
 
 /// Shows a secret as its reference, never its value.
-impl fmt::Display for Assigned {
+impl fmt::Display for SettingValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let texts: Vec<String> = match self {
-            Assigned::Value(value) => return value.fmt(f),
-            Assigned::Secret(secret) => return write!(f, "the secret {secret}"),
-            Assigned::Values(values) => values.iter().map(ToString::to_string).collect(),
+            SettingValue::Value(value) => return value.fmt(f),
+            SettingValue::Secret(secret) => return write!(f, "the secret {secret}"),
+            SettingValue::Values(values) => values.iter().map(ToString::to_string).collect(),
             // A memcached flag has no argument.
-            Assigned::Lines(lines) => {
+            SettingValue::Lines(lines) => {
                 let line =
                     |args: &Vec<String>| if args.is_empty() { "on".to_owned() } else { args.join(" ") };
                 lines.iter().map(line).collect()
@@ -49,24 +49,24 @@ pub struct Setting {
     pub name: String,
     /// `None` unless it is a redis.conf directive.
     pub directive: Option<&'static Directive>,
-    pub value: Assigned,
+    pub value: SettingValue,
     pub origin: Origin,
     /// `None` for derived values.
     pub value_span: Option<Span>,
     /// The origins of the values that it overrides, highest precedence first.
-    pub overrode: Vec<Origin>,
+    pub overridden: Vec<Origin>,
 }
 
 impl Setting {
     /// `origin`, followed by the origins that it overrides.
     pub fn origins(&self) -> impl Iterator<Item = Origin> {
-        std::iter::once(self.origin).chain(self.overrode.iter().copied())
+        std::iter::once(self.origin).chain(self.overridden.iter().copied())
     }
 
     /// The value as a TCP port; `None` for 0, which disables the listener.
     pub fn port(&self) -> Option<u16> {
         match self.value {
-            Assigned::Value(Value::Integer(port)) => u16::try_from(port).ok().filter(|port| *port != 0),
+            SettingValue::Value(Value::Integer(port)) => u16::try_from(port).ok().filter(|port| *port != 0),
             _ => None,
         }
     }
@@ -74,7 +74,7 @@ impl Setting {
     /// The arguments of each line. Empty unless the value is stored as untyped lines.
     pub fn lines(&self) -> &[Vec<String>] {
         match &self.value {
-            Assigned::Lines(lines) => lines,
+            SettingValue::Lines(lines) => lines,
             _ => &[],
         }
     }
@@ -87,14 +87,15 @@ impl Setting {
     /// The reference, if the value is a secret.
     pub fn secret(&self) -> Option<&SecretRef> {
         match &self.value {
-            Assigned::Secret(secret) => Some(secret),
+            SettingValue::Secret(secret) => Some(secret),
             _ => None,
         }
     }
 
     /// Whether the value must never be shown.
     pub fn is_secret(&self) -> bool {
-        matches!(self.value, Assigned::Secret(_)) || self.directive.is_some_and(|directive| directive.secret)
+        matches!(self.value, SettingValue::Secret(_))
+            || self.directive.is_some_and(|directive| directive.secret)
     }
 }
 
@@ -136,7 +137,7 @@ impl Settings {
     }
 
     /// The name and first argument of each untyped line, such as the options on a memcached command line.
-    pub fn given(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+    pub fn arguments(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
         self.list().flat_map(|setting| {
             let lines = setting.lines().iter();
             lines.map(|line| (setting.name.as_str(), line.first().map(String::as_str)))
@@ -152,7 +153,7 @@ impl Settings {
     }
 
     /// Merges `overrides` over `self`, in name order.
-    pub fn overlaid<'s>(&'s self, overrides: &'s Settings) -> impl Iterator<Item = &'s Setting> {
+    pub fn with_overrides<'s>(&'s self, overrides: &'s Settings) -> impl Iterator<Item = &'s Setting> {
         let inherited = self.list().filter(|setting| overrides.get(&setting.name).is_none());
         let mut all: Vec<&Setting> = inherited.chain(overrides.list()).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use crate::diagnostic::{At, Span};
+use crate::diagnostic::{Span, Spanned};
 use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
@@ -13,11 +13,11 @@ use crate::spec::{
     UserPassword,
 };
 
-use super::artifacts::OwnTemplates;
+use super::artifacts::CustomTemplates;
 use super::keyspace::Keyspace;
 use super::service::Service;
-use super::settings::{Assigned, Setting, Settings};
-use super::users::{Rights, rights};
+use super::settings::{Setting, SettingValue, Settings};
+use super::users::{Permissions, evaluate_rules};
 
 /// A resolved spec. All lists are sorted by name.
 #[derive(Debug, Clone)]
@@ -32,7 +32,7 @@ pub struct Model {
     pub memcached: Vec<Memcached>,
     /// Only the keyspaces without errors.
     pub keyspaces: Vec<Keyspace>,
-    pub own: OwnTemplates,
+    pub templates: CustomTemplates,
     /// Whether to render files for Prometheus and Grafana.
     pub monitoring: bool,
     /// The settings for `.mcp.json`; `None` if it is not rendered.
@@ -78,9 +78,9 @@ pub struct HostId(pub usize);
 
 #[derive(Debug, Clone)]
 pub struct Host {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     /// The address that others use: an IP address or a host name.
-    pub address: At<String>,
+    pub address: Spanned<String>,
     pub spec: HostSpec,
 }
 
@@ -113,7 +113,7 @@ impl fmt::Display for NodeId {
 /// A deployment of Redis or Valkey.
 #[derive(Debug, Clone)]
 pub struct Deployment {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     pub target: Target,
     pub version_span: Span,
     pub topology: Topology,
@@ -143,25 +143,30 @@ pub struct Deployment {
 impl Deployment {
     /// Every setting of one node, by name.
     pub fn settings<'d>(&'d self, node: &'d Node) -> impl Iterator<Item = &'d Setting> {
-        self.shared.overlaid(&node.own)
+        self.shared.with_overrides(&node.overrides)
     }
 
     pub fn setting<'d>(&'d self, node: &'d Node, name: &str) -> Option<&'d Setting> {
-        node.own.get(name).or_else(|| self.shared.get(name))
+        node.overrides.get(name).or_else(|| self.shared.get(name))
     }
 
     /// A user's permissions on the oldest target version. The result is cached.
-    pub fn rights<'u>(&self, user: &'u User) -> &'u Rights {
+    pub fn permissions<'u>(&self, user: &'u User) -> &'u Permissions {
         user.rights.get_or_init(|| {
             let rules = user.rules.iter().map(|rule| &rule.value);
-            rights(rules, self.target, self.target.versions.first, self.channels_open())
+            evaluate_rules(
+                rules,
+                self.target,
+                self.target.versions.first,
+                self.allows_all_channels_by_default(),
+            )
         })
     }
 
     /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the first version.
-    pub fn channels_open(&self) -> bool {
+    pub fn allows_all_channels_by_default(&self) -> bool {
         let set = self.shared.get("acl-pubsub-default").map(|setting| &setting.value);
-        if let Some(Assigned::Value(Value::Word(word))) = set {
+        if let Some(SettingValue::Value(Value::Word(word))) = set {
             return *word == "allchannels";
         }
         let known = acl::behaviour(self.target, self.target.versions.first);
@@ -202,9 +207,9 @@ impl Deployment {
     }
 
     /// How many bytes clients write to one primary per second, if declared. All primaries share the write rate.
-    pub fn write_rate(&self) -> Option<At<u64>> {
+    pub fn write_rate(&self) -> Option<Spanned<u64>> {
         let rate = self.spec.write_rate?;
-        Some(At::new(rate.value.0 / self.primaries().max(1) as u64, rate.span))
+        Some(Spanned::new(rate.value.0 / self.primaries().max(1) as u64, rate.span))
     }
 
     /// The bus connections of a cluster node: one to and one from each other node (`clusterLink` in cluster.h). They
@@ -265,7 +270,7 @@ pub enum Topology {
 
 impl Topology {
     /// The initial primary of a node, which may be the node itself, and its shard.
-    pub fn place(&self, node: usize) -> (usize, Option<&Shard>) {
+    pub fn primary_and_shard(&self, node: usize) -> (usize, Option<&Shard>) {
         match self {
             Topology::Standalone => (node, None),
             Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => (*primary, None),
@@ -287,9 +292,9 @@ impl Topology {
 #[derive(Debug, Clone)]
 pub struct Watch {
     /// The set's name.
-    pub set: At<String>,
+    pub set: Spanned<String>,
     /// How many sentinels must agree.
-    pub quorum: At<i64>,
+    pub quorum: Spanned<i64>,
     /// The name of the deployment in Sentinel and its clients.
     pub master_name: String,
     /// Per-primary `sentinel` directives, such as `down-after-milliseconds`.
@@ -354,30 +359,30 @@ pub struct Node {
     /// The port for clients: the TLS port if no plain one is open.
     pub port: u16,
     /// The settings that differ from the shared ones; for a memcached, all of them.
-    pub own: Settings,
+    pub overrides: Settings,
 }
 
 /// An ACL user.
 #[derive(Debug, Clone)]
 pub struct User {
     /// Spans the user's declaration, or the login that it is derived from.
-    pub name: At<String>,
-    pub passwords: Vec<At<UserPassword>>,
+    pub name: Spanned<String>,
+    pub passwords: Vec<Spanned<UserPassword>>,
     /// The ACL rules in order, starting with `on` or `off`, without passwords.
-    pub rules: Vec<At<AclRule>>,
+    pub rules: Vec<Spanned<AclRule>>,
     /// Whether all rules are valid. If not, the error is already reported and the permissions are unknown.
     pub complete: bool,
     /// What it is derived from; `None` if the spec declares it.
     pub derived: Option<super::origin::Derivation>,
     /// Computed on first use.
-    rights: OnceLock<Rights>,
+    rights: OnceLock<Permissions>,
 }
 
 impl User {
     pub(crate) fn new(
-        name: At<String>,
-        passwords: Vec<At<UserPassword>>,
-        rules: Vec<At<AclRule>>,
+        name: Spanned<String>,
+        passwords: Vec<Spanned<UserPassword>>,
+        rules: Vec<Spanned<AclRule>>,
         derived: Option<super::origin::Derivation>,
     ) -> Self {
         User { name, passwords, rules, complete: true, derived, rights: OnceLock::new() }
@@ -393,15 +398,15 @@ impl User {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
     /// The user; `None` means the default user.
-    pub user: Option<At<String>>,
-    pub password: At<SecretRef>,
+    pub user: Option<Spanned<String>>,
+    pub password: Spanned<SecretRef>,
 }
 
 /// TLS of a deployment or a set of sentinels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tls {
     /// Whether a plain port stays open too.
-    pub plain_too: bool,
+    pub has_plain_port: bool,
     /// Whether replication uses TLS.
     pub replication: bool,
     /// Whether the cluster bus uses TLS.
@@ -411,7 +416,7 @@ pub struct Tls {
 
 #[derive(Debug, Clone)]
 pub struct SentinelSet {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     pub target: Target,
     pub version_span: Span,
     /// The redis.conf directives that all sentinels share (`port`, `loglevel`).
@@ -419,7 +424,7 @@ pub struct SentinelSet {
     /// The `sentinel` directives that do not refer to a primary, such as `announce-ip`.
     pub global: Settings,
     /// Per-node overrides of `global`.
-    pub own_global: BTreeMap<NodeId, Settings>,
+    pub global_overrides: BTreeMap<NodeId, Settings>,
     pub nodes: Vec<Sentinel>,
     /// The user that they log in as on the servers that they watch.
     pub auth: Option<Login>,
@@ -436,26 +441,26 @@ pub struct SentinelSet {
 
 impl SentinelSet {
     /// The output directory of a sentinel set. No deployment may have this name.
-    pub fn folder(name: &str) -> String {
+    pub fn dir_name(name: &str) -> String {
         format!("sentinels-{name}")
     }
 
     /// The global `sentinel` directives of one node, in name order.
     pub fn globals(&self, sentinel: &Sentinel) -> Vec<&Setting> {
-        match self.own_global.get(&sentinel.id) {
-            Some(own) => self.global.overlaid(own).collect(),
+        match self.global_overrides.get(&sentinel.id) {
+            Some(own) => self.global.with_overrides(own).collect(),
             None => self.global.list().collect(),
         }
     }
 
     /// The redis.conf directives of one node, in name order.
     pub fn settings<'s>(&'s self, sentinel: &'s Sentinel) -> impl Iterator<Item = &'s Setting> {
-        self.shared.overlaid(&sentinel.own)
+        self.shared.with_overrides(&sentinel.overrides)
     }
 
     /// Looks up a redis.conf directive of one node.
     pub fn setting<'s>(&'s self, sentinel: &'s Sentinel, name: &str) -> Option<&'s Setting> {
-        sentinel.own.get(name).or_else(|| self.shared.get(name))
+        sentinel.overrides.get(name).or_else(|| self.shared.get(name))
     }
 }
 
@@ -465,7 +470,7 @@ pub type Sentinel = Node;
 /// A deployment of memcached.
 #[derive(Debug, Clone)]
 pub struct Memcached {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     pub target: Target,
     pub version_span: Span,
     pub nodes: Vec<Node>,
@@ -474,5 +479,5 @@ pub struct Memcached {
     /// Options with invalid values.
     pub invalid: BTreeSet<String>,
     /// Options already reported because memcached would misinterpret their value.
-    pub doubtful: BTreeSet<String>,
+    pub misread: BTreeSet<String>,
 }

@@ -5,15 +5,15 @@ use std::path::PathBuf;
 
 use super::Compiled;
 use super::existing::check_existing;
-use super::fix::{NewText, Outcome};
+use super::fix::{EditedFile, FixOutcome};
 use super::input::Input;
-use super::upgrade::{edits, new_diagnostics, only_in_files};
-use crate::change::{Diff, Rendered, UpgradeDiagnostics, diff};
+use super::upgrade::{new_diagnostics, restrict_to_config_files, upgrade_edits};
+use crate::change::{Diff, DiffSide, UpgradeDiagnostics, diff};
 use crate::check::{Checked, is_model_rule};
 use crate::diagnostic::Sources;
-use crate::import::Files;
+use crate::import::ServerFiles;
 use crate::model::Model;
-use crate::render::{Artifact, RenderError, RenderOptions, emit};
+use crate::render::{Artifact, RenderError, RenderOptions, render_all};
 use crate::servers::catalog::{Engine, Release, VersionRange};
 use crate::spec::Date;
 
@@ -35,7 +35,7 @@ impl RenderedSpec {
         let Some(model) = compiled.checked() else {
             return Err(CompareError::InvalidSpec(Box::new(compiled)));
         };
-        match emit(&model, &RenderOptions::default()) {
+        match render_all(&model, &RenderOptions::default()) {
             Ok(artifacts) => Ok(RenderedSpec { sources: compiled.sources, model, artifacts }),
             Err(errors) => Err(CompareError::Render(Box::new(compiled), errors)),
         }
@@ -43,12 +43,12 @@ impl RenderedSpec {
 
     /// Renders a spec even if the rules of `check` reject it. Servers that already run on it must still be comparable.
     pub(crate) fn ignoring_rules(mut compiled: Compiled) -> Result<Self, CompareError> {
-        compiled.findings.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
+        compiled.diagnostics.retain_mut(|diagnostic| !is_model_rule(diagnostic.rule));
         Self::new(compiled)
     }
 
-    pub(crate) fn as_rendered(&self) -> Rendered<'_> {
-        Rendered { model: &self.model, files: &self.artifacts }
+    pub(crate) fn as_rendered(&self) -> DiffSide<'_> {
+        DiffSide { model: &self.model, files: &self.artifacts }
     }
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct UpgradePreview {
     pub(crate) new: RenderedSpec,
     /// What `check` reports only after the upgrade.
     pub(crate) diagnostics: Vec<UpgradeDiagnostics>,
-    pub(crate) edited_files: BTreeMap<PathBuf, NewText>,
+    pub(crate) edited_files: BTreeMap<PathBuf, EditedFile>,
 }
 
 impl UpgradeRequest<'_> {
@@ -77,7 +77,7 @@ impl UpgradeRequest<'_> {
             input.import_servers(self.from, today).map_err(CompareError::Usage)?;
         }
         let compiled = input.compile(today);
-        let edits = edits(&compiled, self.to, self.deployments).map_err(CompareError::Usage)?;
+        let edits = upgrade_edits(&compiled, self.to, self.deployments).map_err(CompareError::Usage)?;
         if edits.is_empty() {
             let new = RenderedSpec::ignoring_rules(compiled)?;
             return Ok(UpgradePreview {
@@ -94,28 +94,29 @@ impl UpgradeRequest<'_> {
         };
         let mut edited = input.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
         let diagnostics = if input.servers.is_empty() {
-            new_diagnostics(&edited.old.findings, &edited.new)
+            new_diagnostics(&edited.old.diagnostics, &edited.new)
         } else {
             input.servers.iter().flat_map(|server| self.new_server_diagnostics(server, today)).collect()
         };
-        let new = edited.without_refused.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
+        let new = edited.without_unsupported.or(edited.new.compiled.pop()).ok_or_else(cannot_edit)?;
         let old = RenderedSpec::ignoring_rules(edited.old)?;
         let mut new = RenderedSpec::ignoring_rules(new)?;
         if let Some(server) = input.servers.first() {
             // The imported spec is not a file, so annotations go to the top of the configuration file.
-            new.sources.rename(new.model.span.source, server.sources.get(server.start().source).name.clone());
+            new.sources
+                .rename(new.model.span.source, server.sources.get(server.start_span().source).name.clone());
         }
-        Ok(UpgradePreview { old: Some(old), new, diagnostics, edited_files: edited.new.texts })
+        Ok(UpgradePreview { old: Some(old), new, diagnostics, edited_files: edited.new.files })
     }
 
     /// Checks the server's own files rather than the imported spec, so that diagnostics point into them.
-    fn new_server_diagnostics(&self, server: &Files, today: Date) -> Vec<UpgradeDiagnostics> {
+    fn new_server_diagnostics(&self, server: &ServerFiles, today: Date) -> Vec<UpgradeDiagnostics> {
         let Some(current) = self.from.or(server.release) else { return Vec::new() };
         let (engine, versions) = self.to;
         let target = Release { engine: engine.unwrap_or(current.engine), versions };
         let check = |release| check_existing(server, Some(release), today);
-        let upgraded = Outcome { compiled: vec![check(target)], ..Outcome::default() };
-        let mut batches = new_diagnostics(&check(current).findings, &upgraded);
+        let upgraded = FixOutcome { compiled: vec![check(target)], ..FixOutcome::default() };
+        let mut batches = new_diagnostics(&check(current).diagnostics, &upgraded);
         for batch in &mut batches {
             batch.diagnostics.retain_mut(|diagnostic| {
                 diagnostic.owner = None;
@@ -135,8 +136,8 @@ impl UpgradePreview {
             return diff(old, new);
         }
         // Existing servers do not run on rendered files.
-        let mut diff = diff(Rendered { files: &[], ..old }, Rendered { files: &[], ..new });
-        only_in_files(&mut diff, &input.servers);
+        let mut diff = diff(DiffSide { files: &[], ..old }, DiffSide { files: &[], ..new });
+        restrict_to_config_files(&mut diff, &input.servers);
         diff
     }
 }

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use crate::change::{self, Baseline, Context, Copies, NodeReport};
+use crate::change::{self, Baseline, DriftContext, HostFileReader, NodeReport};
 use crate::check::Checked;
 use crate::diagnostic::Diagnostic;
 use crate::files::ConfinedReader;
-use crate::live::{self, Access, Route};
+use crate::live::{self, FleetAccess, Route};
 use crate::model::{AnyNode, Model};
 use crate::spec::Date;
 
@@ -31,7 +31,7 @@ pub(crate) struct Drift<'m> {
 pub(crate) fn detect<'m>(
     model: &'m Checked<Model>,
     selected: &[AnyNode<'m>],
-    access: &Access<'_>,
+    access: &FleetAccess<'_>,
     DriftOptions { copies_dir, baseline, today }: DriftOptions<'_>,
     on_done: impl Fn(),
 ) -> Drift<'m> {
@@ -40,15 +40,15 @@ pub(crate) fn detect<'m>(
     let read_copy = |host: &str, path: &str| {
         reader.as_ref()?.read_bytes(&Path::new(host).join(path.trim_start_matches('/'))).ok()
     };
-    let copies = copies_dir.is_some().then_some(&read_copy as Copies<'_>);
-    let context = Context { secrets: access.secrets, copies, now: time::OffsetDateTime::now_utc() };
+    let copies = copies_dir.is_some().then_some(&read_copy as HostFileReader<'_>);
+    let context = DriftContext { secrets: access.secrets, copies, now: time::OffsetDateTime::now_utc() };
     let mut nodes = change::compare(model, &states, &context);
     Drift {
         baseline_warnings: baseline
             .map(|baseline| baseline.apply(model, &mut nodes, today))
             .unwrap_or_default(),
-        version_warnings: change::warnings(model, today, &states),
-        routes: selected.iter().map(|node| Route::to(model, node, access)).collect(),
+        version_warnings: change::version_warnings(model, today, &states),
+        routes: selected.iter().map(|node| Route::new(model, node, access)).collect(),
         nodes,
     }
 }

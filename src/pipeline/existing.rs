@@ -2,30 +2,30 @@
 //! and the rules that only need settings run on that.
 
 use super::{Compiled, compile_layers};
-use crate::check::conf::{ConfReader, LineProblem, LineVerdict, judge_conf};
-use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Place, SourceId, Span, Syntax, builtin};
-use crate::import::{self, Files, Kind, Secrets};
-use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, supported};
-use crate::servers::value::FileProblem;
+use crate::check::conf::{LineError, LineVerdict, ServerMode, validate_conf};
+use crate::diagnostic::{Diagnostic, Diagnostics, Location, Needs, SourceId, Span, Syntax, builtin};
+use crate::import::{self, ConfigKind, ImportedSecrets, ServerFiles};
+use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, supported_minors};
+use crate::servers::value::StartupError;
 use crate::spec::{Date, Layers};
 
 /// Checks the files of one server, for a version or for the newest one that accepts them. If none does, the one with
 /// the fewest errors counts.
-pub fn check_existing(files: &Files, requested: Option<Release>, today: Date) -> Compiled {
+pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Date) -> Compiled {
     if let Some(release) = requested.or(files.release) {
         return Compiled {
-            existing: Some(format!("checked for {release}")),
+            version_note: Some(format!("checked for {release}")),
             ..compile(files, release, today)
         };
     }
     let engines = match files.kind {
-        Kind::Memcached => &[Engine::Memcached][..],
+        ConfigKind::Memcached => &[Engine::Memcached][..],
         _ if files.name().contains("valkey") => &[Engine::Valkey, Engine::Redis],
         _ => &[Engine::Redis, Engine::Valkey],
     };
     let minors = |engine: &Engine| {
         let engine = *engine;
-        supported(engine).iter().rev().map(move |minor| (engine, minor.range))
+        supported_minors(engine).iter().rev().map(move |minor| (engine, minor.range))
     };
     let releases = engines.iter().flat_map(minors);
     let mut best: Option<(usize, Compiled)> = None;
@@ -34,13 +34,13 @@ pub fn check_existing(files: &Files, requested: Option<Release>, today: Date) ->
     for (engine, versions) in releases {
         let release = Release { engine, versions };
         let mut compiled = compile(files, release, today);
-        let errors = compiled.findings.iter().filter(|finding| !finding.rule.is_lint()).count();
+        let errors = compiled.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint()).count();
         if newest_error.is_none() {
-            let error = compiled.findings.iter().find(|finding| !finding.rule.is_lint());
+            let error = compiled.diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());
             newest_error = error.map(|error| format!("; {release} does not: {}", error.title));
         }
         if best.as_ref().is_none_or(|(fewest, _)| errors < *fewest) {
-            compiled.existing = Some(if errors == 0 {
+            compiled.version_note = Some(if errors == 0 {
                 let reason = newest_error.as_deref().unwrap_or_default();
                 format!("checked for {release}, the newest version that accepts this file{reason}")
             } else {
@@ -55,89 +55,91 @@ pub fn check_existing(files: &Files, requested: Option<Release>, today: Date) ->
     best.map(|(_, compiled)| compiled).unwrap_or_default()
 }
 
-pub(super) fn compile(files: &Files, Release { engine, versions }: Release, today: Date) -> Compiled {
-    if !supported(engine).iter().any(|minor| minor.range.contains(versions.first))
-        && versions.first < supported(engine)[supported(engine).len() - 1].range.first
+pub(super) fn compile(files: &ServerFiles, Release { engine, versions }: Release, today: Date) -> Compiled {
+    if !supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first))
+        && versions.first < supported_minors(engine)[supported_minors(engine).len() - 1].range.first
     {
         let title = format!("{} {versions} is not supported", engine.title());
-        let name = files.sources.get(files.start().source).name.clone();
-        let known: Vec<String> = supported(engine).iter().map(|minor| minor.range.to_string()).collect();
-        let finding = Diagnostic::at(builtin::UNSUPPORTED_VERSION, Place::Named(name), title)
+        let name = files.sources.get(files.start_span().source).name.clone();
+        let known: Vec<String> =
+            supported_minors(engine).iter().map(|minor| minor.range.to_string()).collect();
+        let diagnostic = Diagnostic::at(builtin::UNSUPPORTED_VERSION, Location::Named(name), title)
             .help(format!("the supported versions are {}", known.join(", ")));
         return Compiled {
             sources: files.sources.clone(),
-            findings: std::iter::once(finding).collect(),
+            diagnostics: std::iter::once(diagnostic).collect(),
             ..Compiled::default()
         };
     }
     let modules = files.lines().any(|(_, line)| line.is("loadmodule"));
     let modules = if modules { Modules::ANY } else { Modules::NONE };
     let target = Target::new(engine, versions, Build { tls: true, defrag: true, systemd: true, modules });
-    let mut secrets = Secrets::default();
-    let (root, problems) = import::spec(files, &target, &mut secrets);
-    let syntax = if files.kind == Kind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
+    let mut secrets = ImportedSecrets::default();
+    let (root, problems) = import::single_server_spec(files, &target, &mut secrets);
+    let syntax = if files.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
     let layers = Layers {
         sources: files.sources.clone().with_syntax(syntax),
         root,
-        main: Some(files.start()),
-        existing: true,
+        main: Some(files.start_span()),
+        is_imported: true,
         ..Layers::default()
     };
     let mut compiled = compile_layers(layers, Diagnostics::default(), None, today, |_| ());
-    compiled.passwords = secrets.places;
-    let findings = std::mem::take(&mut compiled.findings);
-    compiled.findings = findings.into_iter().filter_map(|finding| restrict_to_file(finding, files)).collect();
+    compiled.passwords = secrets.spans;
+    let diagnostics = std::mem::take(&mut compiled.diagnostics);
+    compiled.diagnostics =
+        diagnostics.into_iter().filter_map(|diagnostic| restrict_to_file(diagnostic, files)).collect();
     let rejected = problems
         .into_iter()
         .map(|(span, problem)| Diagnostic::new(builtin::SYNTAX, span, problem.to_string()));
-    compiled.findings.extend(rejected);
-    if matches!(files.kind, Kind::Server | Kind::Sentinel) {
-        report_rejected_lines(files, &target, &mut compiled.findings);
+    compiled.diagnostics.extend(rejected);
+    if matches!(files.kind, ConfigKind::Server | ConfigKind::Sentinel) {
+        report_rejected_lines(files, &target, &mut compiled.diagnostics);
     }
     // A user can only be declared once (6.x takes the last line; measured on 7.0.15).
     if versions.first >= Version::new(7, 0, 0) {
         let duplicates = files.users_declared_twice().map(|(span, name)| {
             Diagnostic::new(builtin::INVALID_ACL, span, format!("the user `{name}` is declared twice"))
         });
-        compiled.findings.extend(duplicates);
+        compiled.diagnostics.extend(duplicates);
     }
-    compiled.findings.extend(files.missing.iter().map(|(span, reason)| {
+    compiled.diagnostics.extend(files.unreadable_includes.iter().map(|(span, reason)| {
         let title = format!("cannot check the settings that this line includes: {reason}");
         Diagnostic::new(crate::check::rules::unseen_include::RULE, *span, title)
     }));
-    compiled.findings.sort();
+    compiled.diagnostics.sort();
     compiled
 }
 
 /// Adds the lines that a server rejects and that have no error yet, such as those that a later line overrides.
-fn report_rejected_lines(files: &Files, target: &Target, findings: &mut Diagnostics) {
-    let reader = if files.kind == Kind::Sentinel { ConfReader::Sentinel } else { ConfReader::Server };
+fn report_rejected_lines(files: &ServerFiles, target: &Target, diagnostics: &mut Diagnostics) {
+    let reader = if files.kind == ConfigKind::Sentinel { ServerMode::Sentinel } else { ServerMode::Server };
     for (id, doc) in &files.docs {
-        let errors = findings.iter().filter(|finding| !finding.rule.is_lint());
+        let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
         let spans = errors.filter_map(Diagnostic::span);
         let reported: Vec<Span> = spans.filter(|span| span.source == *id).collect();
-        let verdict = judge_conf(doc, target, reader);
+        let verdict = validate_conf(doc, target, reader);
         let is_new = |line: &&LineVerdict| {
             let content = doc.lines()[line.line - 1].content;
             !reported.iter().any(|other| content.start <= other.start && other.start < content.end)
         };
         let rejected = verdict.lines.iter().filter(is_new);
         let rejected: Vec<Diagnostic> = rejected.filter_map(|line| diagnose_line(*id, line, files)).collect();
-        findings.extend(rejected);
-        if verdict.combinations.contains(&FileProblem::UsersAndAclFile) {
+        diagnostics.extend(rejected);
+        if verdict.combinations.contains(&StartupError::UsersAndAclFile) {
             let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
-            let place = Place::Named(files.sources.get(*id).name.clone());
-            findings.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, place, title));
+            let place = Location::Named(files.sources.get(*id).name.clone());
+            diagnostics.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, place, title));
         }
     }
 }
 
-fn diagnose_line(source: SourceId, line: &LineVerdict, files: &Files) -> Option<Diagnostic> {
+fn diagnose_line(source: SourceId, line: &LineVerdict, files: &ServerFiles) -> Option<Diagnostic> {
     let problem = line.problem.as_ref()?;
     let rule = match problem {
-        LineProblem::Syntax(_) => builtin::SYNTAX,
-        LineProblem::UnknownDirective(_) => builtin::UNKNOWN_DIRECTIVE,
-        LineProblem::User(_) | LineProblem::Rule(_) => builtin::INVALID_ACL,
+        LineError::Syntax(_) => builtin::SYNTAX,
+        LineError::UnknownDirective(_) => builtin::UNKNOWN_DIRECTIVE,
+        LineError::User(_) | LineError::Rule(_) => builtin::INVALID_ACL,
         _ => builtin::INVALID_VALUE,
     };
     let span = Span { source, start: line.span.start, end: line.span.end };
@@ -147,7 +149,7 @@ fn diagnose_line(source: SourceId, line: &LineVerdict, files: &Files) -> Option<
         (name, _) => name.trim_start_matches('-').to_owned(),
     };
     let title = match problem {
-        LineProblem::Refused(reason) => format!("wrong value for `{name}`: {reason}"),
+        LineError::Rejected(reason) => format!("wrong value for `{name}`: {reason}"),
         _ => problem.to_string(),
     };
     Some(Diagnostic::new(rule, span, title))
@@ -157,25 +159,25 @@ fn diagnose_line(source: SourceId, line: &LineVerdict, files: &Files) -> Option<
 const STOCK_LINES: [&str; 2] = ["list-max-ziplist-entries 512", "list-max-ziplist-value 64"];
 
 /// Drops a diagnostic, or the parts of it, that are about the generated spec rather than the file.
-fn restrict_to_file(mut finding: Diagnostic, files: &Files) -> Option<Diagnostic> {
-    if finding.rule.needs != Needs::Settings {
+fn restrict_to_file(mut diagnostic: Diagnostic, files: &ServerFiles) -> Option<Diagnostic> {
+    if diagnostic.rule.needs != Needs::Settings {
         return None;
     }
     // The model cannot tell `user` lines, which leave the default user alone, from an ACL file, which replaces it.
-    if finding.rule == crate::check::rules::ignored_requirepass::RULE && !files.declares_default_user() {
+    if diagnostic.rule == crate::check::rules::ignored_requirepass::RULE && !files.declares_default_user() {
         return None;
     }
-    let line = finding.span().map(|span| files.sources.line(span));
-    if finding.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| STOCK_LINES.contains(&line)) {
+    let line = diagnostic.span().map(|span| files.sources.line(span));
+    if diagnostic.rule == builtin::IGNORED_DIRECTIVE && line.is_some_and(|line| STOCK_LINES.contains(&line)) {
         return None;
     }
     // Generated keys have empty spans.
     let is_real = |span: Span| span.start < span.end;
-    finding.related.retain(|related| is_real(related.span));
-    if !finding.span().is_some_and(is_real) {
-        finding.place = Place::Named(files.sources.get(files.start().source).name.clone());
-        finding.label = None;
+    diagnostic.related.retain(|related| is_real(related.span));
+    if !diagnostic.span().is_some_and(is_real) {
+        diagnostic.location = Location::Named(files.sources.get(files.start_span().source).name.clone());
+        diagnostic.label = None;
     }
-    finding.fix = None;
-    Some(finding)
+    diagnostic.fix = None;
+    Some(diagnostic)
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::diagnostic::{
-    Certainty, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, Span, builtin,
+    Applicability, Diagnostic, Diagnostics, Edit, Level, Rule, SourceId, Sources, Span, builtin,
 };
 use crate::pipeline::{Compiled, compile};
 use crate::spec::parse::is_json;
@@ -17,31 +17,31 @@ const MAX_ROUNDS: usize = 100;
 
 /// Specs with their fixes applied.
 #[derive(Debug, Default)]
-pub struct Outcome {
+pub struct FixOutcome {
     /// The specs with the remaining findings.
     pub compiled: Vec<Compiled>,
     /// What was fixed, in that order.
-    pub fixed: Vec<Fixed>,
+    pub fixed: Vec<FixedDiagnostics>,
     /// The changed files, by canonical path.
-    pub texts: BTreeMap<PathBuf, NewText>,
+    pub files: BTreeMap<PathBuf, EditedFile>,
 }
 
-impl Outcome {
+impl FixOutcome {
     fn diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
-        self.compiled.iter().flat_map(|compiled| compiled.findings.iter())
+        self.compiled.iter().flat_map(|compiled| compiled.diagnostics.iter())
     }
 }
 
 /// Fixed diagnostics, with the sources and secret spans from before the fix.
 #[derive(Debug)]
-pub struct Fixed {
-    pub findings: Diagnostics,
+pub struct FixedDiagnostics {
+    pub diagnostics: Diagnostics,
     pub sources: Sources,
     pub secrets: Vec<Span>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewText {
+pub struct EditedFile {
     /// Its name in messages.
     pub name: String,
     pub old: String,
@@ -49,7 +49,7 @@ pub struct NewText {
 }
 
 /// A reader that can tell when two paths refer to the same file.
-pub trait Files: ReadText {
+pub trait CanonicalReader: ReadText {
     /// The canonical form of `path`.
     fn canonical_path(&self, path: &Path) -> PathBuf {
         path.to_owned()
@@ -57,17 +57,22 @@ pub trait Files: ReadText {
 }
 
 /// Applies the fixes of all specs. They must have been compiled from the current files.
-pub fn apply_fixes(specs: &[PathBuf], compiled: Vec<Compiled>, files: &dyn Files, today: Date) -> Outcome {
-    Fixer { specs, files, today }.fix_all(Outcome { compiled, ..Outcome::default() }, BTreeSet::new())
+pub fn apply_fixes(
+    specs: &[PathBuf],
+    compiled: Vec<Compiled>,
+    files: &dyn CanonicalReader,
+    today: Date,
+) -> FixOutcome {
+    Fixer { specs, files, today }.fix_all(FixOutcome { compiled, ..FixOutcome::default() }, BTreeSet::new())
 }
 
 #[derive(Debug)]
-pub struct Edited {
+pub struct EditedSpec {
     pub old: Compiled,
     /// The edited spec, with safe fixes applied to the diagnostics that the edits caused.
-    pub new: Outcome,
+    pub new: FixOutcome,
     /// If the new versions lack some settings: the spec without them, which compiles and can be diffed.
-    pub without_refused: Option<Compiled>,
+    pub without_unsupported: Option<Compiled>,
 }
 
 /// Returns `None` if an edit cannot be applied.
@@ -75,13 +80,13 @@ pub fn edit_and_fix(
     spec: &Path,
     compiled: Compiled,
     edits: &[Edit],
-    files: &dyn Files,
+    files: &dyn CanonicalReader,
     today: Date,
-) -> Option<Edited> {
+) -> Option<EditedSpec> {
     let fixer = Fixer { specs: &[spec.to_owned()], files, today };
     let patches: Vec<Patch> =
         edits.iter().map(|edit| fixer.resolve(edit, &compiled)).collect::<Option<_>>()?;
-    let mut old = Outcome { compiled: vec![compiled], ..Outcome::default() };
+    let mut old = FixOutcome { compiled: vec![compiled], ..FixOutcome::default() };
     let new = fixer.fix_all(fixer.apply(&old, &patches), old.diagnostics().map(diagnostic_key).collect());
 
     let unsupported = [builtin::UNAVAILABLE_DIRECTIVE, builtin::UNKNOWN_DIRECTIVE];
@@ -92,13 +97,13 @@ pub fn edit_and_fix(
         .collect();
     let without_refused =
         if removals.is_empty() { None } else { fixer.apply(&new, &removals).compiled.pop() };
-    Some(Edited { old: old.compiled.pop()?, new, without_refused })
+    Some(EditedSpec { old: old.compiled.pop()?, new, without_unsupported: without_refused })
 }
 
 /// Reads edited files from memory, and all others from `files`.
 struct Overlay<'a> {
-    files: &'a dyn Files,
-    texts: &'a BTreeMap<PathBuf, NewText>,
+    files: &'a dyn CanonicalReader,
+    texts: &'a BTreeMap<PathBuf, EditedFile>,
 }
 
 impl ReadText for Overlay<'_> {
@@ -149,38 +154,38 @@ struct PendingFix {
 
 struct Fixer<'a> {
     specs: &'a [PathBuf],
-    files: &'a dyn Files,
+    files: &'a dyn CanonicalReader,
     today: Date,
 }
 
 impl Fixer<'_> {
-    fn fix_all(&self, mut current: Outcome, mut skipped: BTreeSet<DiagnosticKey>) -> Outcome {
+    fn fix_all(&self, mut current: FixOutcome, mut skipped: BTreeSet<DiagnosticKey>) -> FixOutcome {
         let mut fixed = Vec::new();
         for _ in 0..MAX_ROUNDS {
             let pending = self.pending_fixes(&current, &skipped);
             let Some((applied, next)) = self.try_fixes(&current, &pending, &mut skipped) else { break };
             for fixes in applied.chunk_by(|a, b| a.spec == b.spec) {
                 let compiled = &current.compiled[fixes[0].spec];
-                let findings = fixes.iter().map(|fix| fix.diagnostics[0].clone()).collect();
-                fixed.push(Fixed {
-                    findings,
+                let diagnostics = fixes.iter().map(|fix| fix.diagnostics[0].clone()).collect();
+                fixed.push(FixedDiagnostics {
+                    diagnostics,
                     sources: compiled.sources.clone(),
                     secrets: compiled.secrets(),
                 });
             }
             current = next;
         }
-        Outcome { fixed, ..current }
+        FixOutcome { fixed, ..current }
     }
 
     /// Halves the batch until it causes no new diagnostics. Failing that, takes the first single fix that is an
     /// improvement, and adds the ones before it to `skipped`.
     fn try_fixes<'f>(
         &self,
-        current: &Outcome,
+        current: &FixOutcome,
         pending: &'f [PendingFix],
         skipped: &mut BTreeSet<DiagnosticKey>,
-    ) -> Option<(&'f [PendingFix], Outcome)> {
+    ) -> Option<(&'f [PendingFix], FixOutcome)> {
         let mut batch = pending;
         while !batch.is_empty() {
             let next = self.apply(current, batch.iter().flat_map(|fix| &fix.patches));
@@ -200,14 +205,18 @@ impl Fixer<'_> {
     }
 
     /// The safe fixes, in diagnostic order. A fix that overlaps an earlier one waits for the next round.
-    fn pending_fixes(&self, current: &Outcome, skipped: &BTreeSet<DiagnosticKey>) -> Vec<PendingFix> {
+    fn pending_fixes(&self, current: &FixOutcome, skipped: &BTreeSet<DiagnosticKey>) -> Vec<PendingFix> {
         let mut pending: Vec<PendingFix> = Vec::new();
         for (spec, compiled) in current.compiled.iter().enumerate() {
             let secrets = compiled.secrets();
-            for diagnostic in
-                compiled.findings.iter().filter(|diagnostic| !skipped.contains(&diagnostic_key(diagnostic)))
+            for diagnostic in compiled
+                .diagnostics
+                .iter()
+                .filter(|diagnostic| !skipped.contains(&diagnostic_key(diagnostic)))
             {
-                let Some(fix) = diagnostic.fix.as_ref().filter(|fix| fix.certainty == Certainty::Sure) else {
+                let Some(fix) =
+                    diagnostic.fix.as_ref().filter(|fix| fix.applicability == Applicability::Safe)
+                else {
                     continue;
                 };
                 let patches = fix.edits.iter().map(|edit| self.resolve_if_safe(edit, compiled, &secrets));
@@ -242,10 +251,10 @@ impl Fixer<'_> {
     }
 
     /// Patches a copy of the files and recompiles every spec.
-    fn apply<'p>(&self, current: &Outcome, patches: impl IntoIterator<Item = &'p Patch>) -> Outcome {
+    fn apply<'p>(&self, current: &FixOutcome, patches: impl IntoIterator<Item = &'p Patch>) -> FixOutcome {
         let mut patches: Vec<&Patch> = patches.into_iter().collect();
         patches.sort_by_key(|patch| (&patch.file, patch.range.start, patch.range.end));
-        let mut texts = current.texts.clone();
+        let mut texts = current.files.clone();
         for patches in patches.chunk_by(|a, b| a.file == b.file) {
             let file = &patches[0].file;
             let mut sources = current.compiled.iter().flat_map(|compiled| compiled.sources.iter());
@@ -262,18 +271,18 @@ impl Fixer<'_> {
             }
             new.push_str(&source.text[copied..]);
             let old = texts.remove(file).map_or_else(|| source.text.clone(), |text| text.old);
-            texts.insert(file.clone(), NewText { name: source.name.clone(), old, new });
+            texts.insert(file.clone(), EditedFile { name: source.name.clone(), old, new });
         }
         let overlay = Overlay { files: self.files, texts: &texts };
         let mut compiled: Vec<_> =
             self.specs.iter().map(|path| compile(path, &overlay, self.today)).collect();
         compiled.iter_mut().for_each(Compiled::try_templates);
-        Outcome { compiled, fixed: Vec::new(), texts }
+        FixOutcome { compiled, fixed: Vec::new(), files: texts }
     }
 }
 
 pub(super) fn is_template(compiled: &Compiled, id: SourceId) -> bool {
-    compiled.model.iter().flat_map(|model| &model.own.folder.files).any(|file| file.source == id)
+    compiled.model.iter().flat_map(|model| &model.templates.dir.files).any(|file| file.source == id)
 }
 
 fn count_by_key<'d>(diagnostics: impl Iterator<Item = &'d Diagnostic>) -> BTreeMap<DiagnosticKey, usize> {
@@ -285,14 +294,14 @@ fn count_by_key<'d>(diagnostics: impl Iterator<Item = &'d Diagnostic>) -> BTreeM
 }
 
 /// Whether the diagnostics of `fixes` are gone, and no others have appeared.
-fn has_no_side_effects(before: &Outcome, after: &Outcome, fixes: &[PendingFix]) -> bool {
+fn has_no_side_effects(before: &FixOutcome, after: &FixOutcome, fixes: &[PendingFix]) -> bool {
     let before = count_by_key(before.diagnostics());
     let remaining_or_fixed = after.diagnostics().chain(fixes.iter().flat_map(|fix| &fix.diagnostics));
     count_by_key(remaining_or_fixed).iter().all(|(key, count)| Some(count) <= before.get(key))
 }
 
 /// The number of syntax errors, errors and diagnostics. Every round lowers it, so two fixes cannot undo each other forever.
-fn problem_counts(outcome: &Outcome) -> (usize, usize, usize) {
+fn problem_counts(outcome: &FixOutcome) -> (usize, usize, usize) {
     (
         outcome.diagnostics().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX).count(),
         outcome.diagnostics().filter(|diagnostic| diagnostic.level == Level::Error).count(),
@@ -307,10 +316,10 @@ mod tests {
     use crate::pipeline::example::EXAMPLE_DAY;
     use crate::spec::MemoryFiles;
 
-    impl Files for MemoryFiles {}
+    impl CanonicalReader for MemoryFiles {}
 
     /// Applies fixes to specs and writes them. Checks that a second run changes nothing.
-    fn run(specs: &[&str], files: &mut MemoryFiles) -> Outcome {
+    fn run(specs: &[&str], files: &mut MemoryFiles) -> FixOutcome {
         let specs: Vec<PathBuf> = specs.iter().map(PathBuf::from).collect();
         let apply = |files: &MemoryFiles| {
             let compiled = specs.iter().map(|path| {
@@ -321,17 +330,17 @@ mod tests {
             apply_fixes(&specs, compiled.collect(), files, EXAMPLE_DAY)
         };
         let outcome = apply(files);
-        for (path, text) in &outcome.texts {
+        for (path, text) in &outcome.files {
             assert_eq!(files.0.get(path), Some(&text.old));
             files.0.insert(path.clone(), text.new.clone());
         }
         let again = apply(files);
-        assert!(again.texts.is_empty() && again.fixed.is_empty(), "{again:#?}");
+        assert!(again.files.is_empty() && again.fixed.is_empty(), "{again:#?}");
         assert_eq!(count_by_key(again.diagnostics()), count_by_key(outcome.diagnostics()));
         outcome
     }
 
-    fn remaining_rules(outcome: &Outcome) -> Vec<&'static str> {
+    fn remaining_rules(outcome: &FixOutcome) -> Vec<&'static str> {
         outcome.diagnostics().map(|diagnostic| diagnostic.rule.name).collect()
     }
 
@@ -348,17 +357,15 @@ mod tests {
         for rule in Rule::offline() {
             let example = rule.failing();
             let mut files = example_files(&example);
-            let has_safe_fix = example
-                .compile()
-                .findings
-                .iter()
-                .any(|finding| finding.fix.as_ref().is_some_and(|fix| fix.certainty == Certainty::Sure));
+            let has_safe_fix = example.compile().diagnostics.iter().any(|diagnostic| {
+                diagnostic.fix.as_ref().is_some_and(|fix| fix.applicability == Applicability::Safe)
+            });
             let outcome = run(&["shop.toml"], &mut files);
             if has_safe_fix {
                 seen += 1;
-                assert!(remaining_rules(&outcome).is_empty(), "{}: {:#?}", rule.name, outcome.texts);
+                assert!(remaining_rules(&outcome).is_empty(), "{}: {:#?}", rule.name, outcome.files);
             } else {
-                assert!(outcome.texts.is_empty(), "{}: {:#?}", rule.name, outcome.texts);
+                assert!(outcome.files.is_empty(), "{}: {:#?}", rule.name, outcome.files);
             }
         }
         assert!(seen >= 5, "only {seen} examples have a fix");
@@ -367,7 +374,7 @@ mod tests {
     #[test]
     fn passing_examples_do_not_change() {
         for rule in Rule::offline() {
-            assert!(run(&["shop.toml"], &mut example_files(&rule.passing())).texts.is_empty());
+            assert!(run(&["shop.toml"], &mut example_files(&rule.passing())).files.is_empty());
         }
     }
 
@@ -404,7 +411,7 @@ mod tests {
         let mut files = MemoryFiles::new(&[("x.toml", &spec), ("y.toml", &spec)]);
         let outcome = run(&["x.toml", "y.toml"], &mut files);
         assert_eq!(remaining_rules(&outcome), [""; 0]);
-        let fixed: usize = outcome.fixed.iter().map(|fixed| fixed.findings.iter().count()).sum();
+        let fixed: usize = outcome.fixed.iter().map(|fixed| fixed.diagnostics.iter().count()).sum();
         assert_eq!(fixed, 2 * (30 * 3 + 1));
     }
 
@@ -421,7 +428,7 @@ mod tests {
             spec.replace("\"name\"= 'x' # so\r\n", "a.b = 1\r\n"),
         ] {
             let mut files = MemoryFiles::new(&[("x.toml", &unfixable)]);
-            assert!(run(&["x.toml"], &mut files).texts.is_empty());
+            assert!(run(&["x.toml"], &mut files).files.is_empty());
         }
     }
 
@@ -436,7 +443,7 @@ mod tests {
         assert_eq!(files.0, with("hz = 20\n").0);
         let mut files = with("cluster-replica-no-failover = true\n");
         assert!(
-            run(&["x.toml"], &mut files).texts.is_empty(),
+            run(&["x.toml"], &mut files).files.is_empty(),
             "it was meant to keep a node from becoming the primary"
         );
     }
@@ -510,7 +517,7 @@ mod tests {
         );
         let mut files = MemoryFiles::new(&[("x.toml", &spec)]);
         let outcome = run(&["x.toml"], &mut files);
-        assert!(outcome.texts.is_empty(), "{:#?}", outcome.texts);
+        assert!(outcome.files.is_empty(), "{:#?}", outcome.files);
         assert!(remaining_rules(&outcome).contains(&"unknown-directive"));
     }
 }

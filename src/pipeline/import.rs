@@ -5,24 +5,27 @@ mod format;
 mod lines;
 mod repair;
 
-pub use lines::{LineReport, Outcome};
+pub use lines::{LineOutcome, LineReport};
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::existing::{check_existing, compile};
 use super::{Compiled, compile_layers};
 use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span};
-use crate::import::{Files, Fleet, Instance, Kind, PLACES, Secrets, as_text, fleet, set_path_with_span};
-use crate::model::{Deployment, Expected, Model, Node, readable};
+use crate::import::{
+    ConfigKind, ImportedInstance, ImportedSecrets, LAYOUT_DIRECTIVES, ServerFiles, SpecDraft, as_text,
+    build_skeleton, set_path_with_span,
+};
+use crate::model::{Deployment, ExpectedValue, Model, Node, readable_config};
 use crate::servers::catalog::{self, Release, Target, Version};
-use crate::spec::raw::{Entry, Raw, Table};
+use crate::spec::raw::{RawEntry, RawTable, RawValue};
 use crate::spec::{self, Date, Layers};
 
 /// A spec for existing servers.
 #[derive(Debug)]
-pub struct Imported {
+pub struct ImportedSpec {
     pub text: String,
-    pub secrets: Secrets,
+    pub secrets: ImportedSecrets,
     /// How each input line was handled.
     pub lines: Vec<LineReport>,
     /// What was guessed or lost. The spec begins with the same notes.
@@ -35,10 +38,10 @@ pub struct Imported {
 /// A version that is not supported.
 pub fn import(
     name: &str,
-    servers: &[Files],
+    servers: &[ServerFiles],
     release: Option<Release>,
     today: Date,
-) -> Result<Imported, String> {
+) -> Result<ImportedSpec, String> {
     let mut sources = Sources::default();
     for files in servers {
         let copied = sources.iter().len();
@@ -46,27 +49,28 @@ pub fn import(
             sources.add(source.name.clone(), source.text.clone());
         }
     }
-    let mut secrets = Secrets::default();
+    let mut secrets = ImportedSecrets::default();
     let mut errors = Vec::new();
-    let target = |files: &Files| {
+    let target = |files: &ServerFiles| {
         let checked = match &files.running {
             Some(running) => return Ok(running.target),
             None => check_existing(files, release, today),
         };
-        let hard_errors = checked.findings.iter().filter(|finding| !finding.rule.is_lint());
-        errors.extend(hard_errors.filter_map(|finding| Some((finding.rule, finding.span()?))));
-        let first_error =
-            || checked.findings.iter().next().map(|finding| finding.title.clone()).unwrap_or_default();
+        let hard_errors = checked.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
+        errors.extend(hard_errors.filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?))));
+        let first_error = || {
+            checked.diagnostics.iter().next().map(|diagnostic| diagnostic.title.clone()).unwrap_or_default()
+        };
         first_target(&checked)
             .ok_or_else(|| format!("cannot import {}: {}", files.path().display(), first_error()))
     };
     let targets: Vec<Target> = servers.iter().map(target).collect::<Result<_, _>>()?;
-    let instances: Vec<Instance<'_>> = servers
+    let instances: Vec<ImportedInstance<'_>> = servers
         .iter()
         .zip(&targets)
-        .map(|(files, target)| Instance::read(files, *target, &mut secrets))
+        .map(|(files, target)| ImportedInstance::read(files, *target, &mut secrets))
         .collect();
-    let mut fleet = fleet(name, &instances);
+    let mut fleet = build_skeleton(name, &instances);
     let mut used = BTreeSet::new();
     collect_spans(&fleet.root, &mut used);
     if let Some(model) = compile_table(&fleet.root, &sources, today).model {
@@ -80,31 +84,38 @@ pub fn import(
         errors.iter().map(|(_, span)| span).any(is_lost_password),
         today,
     );
-    let classifier = lines::LineClassifier { servers, used, secrets: &secrets.places, errors, removed };
+    let classifier = lines::LineClassifier { servers, used, secrets: &secrets.spans, errors, removed };
     let lines: Vec<LineReport> = servers.iter().flat_map(|files| classifier.report(files)).collect();
     let notes = review_notes(&instances, release, &lines);
     fleet.comments.insert("format".to_owned(), notes.join("\n"));
-    Ok(Imported { text: format::to_toml(&fleet.root, &fleet.comments), secrets, lines, notes })
+    Ok(ImportedSpec { text: format::to_toml(&fleet.root, &fleet.comments), secrets, lines, notes })
 }
 
 /// Warnings to review before the spec is rolled out.
-fn review_notes(instances: &[Instance<'_>], release: Option<Release>, lines: &[LineReport]) -> Vec<String> {
+fn review_notes(
+    instances: &[ImportedInstance<'_>],
+    release: Option<Release>,
+    lines: &[LineReport],
+) -> Vec<String> {
     let mut notes = Vec::new();
     let all_files = || instances.iter().map(|instance| instance.files);
     if release.is_none() && all_files().any(|files| files.running.is_none() && files.release.is_none()) {
         notes.push("`version` is a guess: correct it, or import again with `--version`".to_owned());
     }
-    let has_absolute_dir = |instance: &Instance<'_>| {
+    let has_absolute_dir = |instance: &ImportedInstance<'_>| {
         instance.config.get("dir").and_then(|dir| as_text(&dir.value)).is_some_and(|dir| dir.starts_with('/'))
     };
-    if instances.iter().any(|instance| instance.files.kind == Kind::Server && !has_absolute_dir(instance)) {
+    if instances
+        .iter()
+        .any(|instance| instance.files.kind == ConfigKind::Server && !has_absolute_dir(instance))
+    {
         notes.push(
             "a server has no absolute `dir`: \
              set `data-dir` to what `CONFIG GET dir` shows, or it starts without its data"
                 .to_owned(),
         );
     }
-    let mut renames = all_files().flat_map(Files::lines).filter(|(_, line)| line.is("rename-command"));
+    let mut renames = all_files().flat_map(ServerFiles::lines).filter(|(_, line)| line.is("rename-command"));
     if renames.any(|(_, line)| line.args.get(1).is_some_and(|name| !name.value.is_empty())) {
         notes.push(
             "the new names in `rename-command` are in the spec: everyone who can read it knows them"
@@ -112,16 +123,16 @@ fn review_notes(instances: &[Instance<'_>], release: Option<Release>, lines: &[L
         );
     }
     let lost = lines.iter().filter(|line| line.outcome.is_lost());
-    notes.extend(lost.map(|line| format!("{}: `{}` is {}", line.place, line.name, line.outcome)));
+    notes.extend(lost.map(|line| format!("{}: `{}` is {}", line.location, line.name, line.outcome)));
     notes
 }
 
-fn collect_spans(table: &Table, found: &mut BTreeSet<Span>) {
+fn collect_spans(table: &RawTable, found: &mut BTreeSet<Span>) {
     for entry in table.entries.values() {
         found.insert(entry.value.span);
         match &entry.value.value {
-            Raw::Table(inner) => collect_spans(inner, found),
-            Raw::List(items) => found.extend(items.iter().map(|item| item.span)),
+            RawValue::Table(inner) => collect_spans(inner, found),
+            RawValue::List(items) => found.extend(items.iter().map(|item| item.span)),
             _ => {}
         }
     }
@@ -135,7 +146,7 @@ fn first_target(compiled: &Compiled) -> Option<Target> {
 }
 
 /// Compiles a spec that has no text yet.
-fn compile_table(root: &Table, sources: &Sources, today: Date) -> Compiled {
+fn compile_table(root: &RawTable, sources: &Sources, today: Date) -> Compiled {
     let main = Some(Span::default());
     let layers = Layers { sources: sources.clone(), root: root.clone(), main, ..Layers::default() };
     compile_layers(layers, Diagnostics::default(), None, today, |_| ())
@@ -143,14 +154,14 @@ fn compile_table(root: &Table, sources: &Sources, today: Date) -> Compiled {
 
 /// Adds the settings that the skeleton does not derive: shared ones to the deployment, the others to their nodes.
 fn add_settings(
-    fleet: &mut Fleet,
-    instances: &[Instance<'_>],
+    fleet: &mut SpecDraft,
+    instances: &[ImportedInstance<'_>],
     model: &Model,
     used: &mut BTreeSet<Span>,
     today: Date,
 ) {
     // By deployment: the settings of each node.
-    let mut by_deployment: BTreeMap<(&str, String), Vec<(String, Table)>> = BTreeMap::new();
+    let mut by_deployment: BTreeMap<(&str, String), Vec<(String, RawTable)>> = BTreeMap::new();
     for ((engine, name, id), index) in &fleet.nodes {
         let instance = &instances[*index];
         let deployment = model
@@ -176,9 +187,9 @@ fn add_settings(
         }
         let mut shared = shared_settings(&nodes);
         // With a shared `data-dir`, nodes on the same host would move into subdirectories of it.
-        let data_dir = |settings: &Table| settings.get("data-dir").map(|node| node.value.clone());
+        let data_dir = |settings: &RawTable| settings.get("data-dir").map(|node| node.value.clone());
         let hosts = fleet.root.get("hosts").map(|node| &node.value);
-        let is_host = |id: &String| matches!(hosts, Some(Raw::Table(hosts)) if hosts.get(id).is_some());
+        let is_host = |id: &String| matches!(hosts, Some(RawValue::Table(hosts)) if hosts.get(id).is_some());
         if nodes.iter().any(|(id, settings)| !is_host(id) || data_dir(settings) != data_dir(&shared)) {
             shared.entries.remove("data-dir");
         }
@@ -194,7 +205,7 @@ fn add_settings(
                 if shared.get(key).is_some_and(|common| same_value(&common.value, &entry.value.value)) {
                     continue;
                 }
-                if let ("users", Raw::Table(users)) = (key.as_str(), &entry.value.value) {
+                if let ("users", RawValue::Table(users)) = (key.as_str(), &entry.value.value) {
                     // A deployment has the same users on all nodes.
                     for (user, entry) in &users.entries {
                         let path = [engine, &name, "users", user.as_str()];
@@ -220,36 +231,37 @@ fn add_settings(
 }
 
 /// Replaces `requirepass` and `masterauth` with `replication.password` if they are equal on all nodes.
-fn merge_replication_password(nodes: &mut [(String, Table)]) {
+fn merge_replication_password(nodes: &mut [(String, RawTable)]) {
     const REPLICA_AUTH: [&str; 2] = ["masterauth", "primaryauth"];
-    let password = |settings: &Table| settings.get("requirepass").map(|node| node.value.clone());
-    let replica_password = |settings: &Table| {
+    let password = |settings: &RawTable| settings.get("requirepass").map(|node| node.value.clone());
+    let replica_password = |settings: &RawTable| {
         REPLICA_AUTH.iter().find_map(|name| settings.get(name)).map(|node| node.value.clone())
     };
-    let Some(Raw::Table(reference)) = nodes.first().and_then(|(_, settings)| password(settings)) else {
+    let Some(RawValue::Table(reference)) = nodes.first().and_then(|(_, settings)| password(settings)) else {
         return;
     };
-    let is_same =
-        |value: Option<Raw>| value.is_some_and(|value| same_value(&value, &Raw::Table(reference.clone())));
+    let is_same = |value: Option<RawValue>| {
+        value.is_some_and(|value| same_value(&value, &RawValue::Table(reference.clone())))
+    };
     if nodes.iter().all(|(_, settings)| is_same(password(settings)) && is_same(replica_password(settings))) {
         for (_, settings) in nodes {
             settings.entries.retain(|key, _| key != "requirepass" && !REPLICA_AUTH.contains(&key.as_str()));
-            let mut replication = Table::default();
-            replication.set("password", Raw::Table(reference.clone()), Span::default());
-            settings.set("replication", Raw::Table(replication), Span::default());
+            let mut replication = RawTable::default();
+            replication.set("password", RawValue::Table(reference.clone()), Span::default());
+            settings.set("replication", RawValue::Table(replication), Span::default());
         }
     }
 }
 
 /// The settings that every node has, with the value that most of them have.
-fn shared_settings(nodes: &[(String, Table)]) -> Table {
-    let mut shared = Table::default();
+fn shared_settings(nodes: &[(String, RawTable)]) -> RawTable {
+    let mut shared = RawTable::default();
     let Some((_, first)) = nodes.first() else { return shared };
     for key in first.entries.keys() {
-        let values: Option<Vec<&Entry>> =
+        let values: Option<Vec<&RawEntry>> =
             nodes.iter().map(|(_, settings)| settings.entries.get(key).map(AsRef::as_ref)).collect();
-        let count = |entry: &Entry| {
-            let same = |other: &&&Entry| same_value(&entry.value.value, &other.value.value);
+        let count = |entry: &RawEntry| {
+            let same = |other: &&&RawEntry| same_value(&entry.value.value, &other.value.value);
             values.iter().flatten().filter(same).count()
         };
         let most_common = values.iter().flatten().rev().max_by_key(|entry| count(entry));
@@ -260,12 +272,12 @@ fn shared_settings(nodes: &[(String, Table)]) -> Table {
     shared
 }
 
-fn same_value(a: &Raw, b: &Raw) -> bool {
+fn same_value(a: &RawValue, b: &RawValue) -> bool {
     match (a, b) {
-        (Raw::List(a), Raw::List(b)) => {
+        (RawValue::List(a), RawValue::List(b)) => {
             a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same_value(&a.value, &b.value))
         }
-        (Raw::Table(a), Raw::Table(b)) => {
+        (RawValue::Table(a), RawValue::Table(b)) => {
             a.entries.len() == b.entries.len()
                 && a.entries
                     .iter()
@@ -277,16 +289,16 @@ fn same_value(a: &Raw, b: &Raw) -> bool {
 }
 
 /// Wraps a value in `{ override = … }`, which replaces a derived setting.
-fn as_override(value: spec::raw::Node) -> Raw {
-    let mut table = Table::default();
+fn as_override(value: spec::raw::RawNode) -> RawValue {
+    let mut table = RawTable::default();
     table.set("override", value.value, value.span);
-    Raw::Table(table)
+    RawValue::Table(table)
 }
 
 /// The settings of a sentinel or memcached node. Unlike those of a server, they are not compared with the skeleton.
-fn non_server_settings(instance: &Instance<'_>) -> Table {
+fn non_server_settings(instance: &ImportedInstance<'_>) -> RawTable {
     let mut settings = instance.config.clone();
-    settings.entries.retain(|key, _| !PLACES.contains(&key.as_str()));
+    settings.entries.retain(|key, _| !LAYOUT_DIRECTIVES.contains(&key.as_str()));
     // The spec derives it; a running sentinel may announce nothing.
     if instance.files.running.is_some()
         && let Some(entry) = settings.entries.get_mut("announce-ip")
@@ -294,14 +306,14 @@ fn non_server_settings(instance: &Instance<'_>) -> Table {
         entry.value.value = as_override(entry.value.clone());
     }
     keep_wildcard_bind(instance, &mut settings);
-    if instance.files.kind == Kind::Memcached
+    if instance.files.kind == ConfigKind::Memcached
         && let Some(entry) = settings.entries.get_mut("listen")
     {
         // For a local server, the spec derives the same address.
         let is_local = instance.files.address.as_deref().is_none_or(|address| address == "127.0.0.1");
         if is_local && as_text(&entry.value.value).as_deref() == Some("127.0.0.1") {
             settings.entries.remove("listen");
-        } else if !matches!(entry.value.value, Raw::Table(_)) {
+        } else if !matches!(entry.value.value, RawValue::Table(_)) {
             entry.value.value = as_override(entry.value.clone());
         }
     }
@@ -309,49 +321,56 @@ fn non_server_settings(instance: &Instance<'_>) -> Table {
 }
 
 /// A server without `bind` listens on all addresses. Keep that: the address that a spec derives could lock clients out.
-fn keep_wildcard_bind(instance: &Instance<'_>, settings: &mut Table) {
+fn keep_wildcard_bind(instance: &ImportedInstance<'_>, settings: &mut RawTable) {
     const BIND_KEEPS_PROTECTED_MODE: Version = Version::new(7, 0, 0);
     let version = instance.target.versions.first;
     let (name, wildcard) = match instance.files.kind {
-        Kind::Memcached => ("listen", "*"),
+        ConfigKind::Memcached => ("listen", "*"),
         _ if version < Version::new(6, 2, 0) => ("bind", "0.0.0.0"),
         _ => ("bind", "* -::*"),
     };
     // Before 7.0, `bind` turns off the protected mode that refuses other hosts if there is no password.
-    let has =
-        |name: &str| instance.config.get(name).is_some_and(|node| node.value != Raw::Text(String::new()));
-    let is_off = instance.config.get("protected-mode").is_some_and(|node| node.value == Raw::Bool(false));
+    let has = |name: &str| {
+        instance.config.get(name).is_some_and(|node| node.value != RawValue::Text(String::new()))
+    };
+    let is_off =
+        instance.config.get("protected-mode").is_some_and(|node| node.value == RawValue::Bool(false));
     let has_password = has("requirepass") || !instance.users.entries.is_empty();
-    let is_protected = instance.files.kind == Kind::Server
+    let is_protected = instance.files.kind == ConfigKind::Server
         && version < BIND_KEEPS_PROTECTED_MODE
         && !is_off
         && !has_password;
     if !has(name) && !is_protected {
-        let value = spec::raw::Node { value: Raw::Text(wildcard.to_owned()), span: Span::default() };
+        let value = spec::raw::RawNode { value: RawValue::Text(wildcard.to_owned()), span: Span::default() };
         settings.set(name, as_override(value), Span::default());
     }
 }
 
 /// The settings of a server that differ from those that the spec already gives it.
-fn differing_settings(instance: &Instance<'_>, deployment: &Deployment, node: &Node, today: Date) -> Table {
+fn differing_settings(
+    instance: &ImportedInstance<'_>,
+    deployment: &Deployment,
+    node: &Node,
+    today: Date,
+) -> RawTable {
     let version = deployment.target.versions.last;
     let release = Release { engine: deployment.target.engine, versions: deployment.target.versions };
     let existing = compile(instance.files, release, today);
-    let original: BTreeMap<&str, Expected> = existing
+    let original: BTreeMap<&str, ExpectedValue> = existing
         .model
         .iter()
         .flat_map(|model| &model.deployments)
         .flat_map(|deployment| {
-            deployment.nodes.iter().flat_map(move |node| readable(deployment, node, version))
+            deployment.nodes.iter().flat_map(move |node| readable_config(deployment, node, version))
         })
         .map(|row| (row.directive.name, row.expected))
         .collect();
-    let rendered: BTreeMap<&str, (Expected, bool)> = readable(deployment, node, version)
+    let rendered: BTreeMap<&str, (ExpectedValue, bool)> = readable_config(deployment, node, version)
         .map(|row| (row.directive.name, (row.expected, row.setting.is_some())))
         .collect();
-    let errors = existing.findings.iter().filter(|finding| !finding.rule.is_lint());
+    let errors = existing.diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
     let rejected: Vec<Span> = errors.filter_map(Diagnostic::span).collect();
-    let mut settings = Table::default();
+    let mut settings = RawTable::default();
     for (key, entry) in &instance.config.entries {
         let Some(directive) = catalog::directive(deployment.target, key) else {
             settings.entries.insert(key.clone(), entry.clone());
@@ -359,20 +378,21 @@ fn differing_settings(instance: &Instance<'_>, deployment: &Deployment, node: &N
         };
         let name = directive.at(version).map_or(key.as_str(), |facts| facts.name);
         if name == "dir" {
-            if matches!(&entry.value.value, Raw::Text(path) if path.starts_with('/')) {
+            if matches!(&entry.value.value, RawValue::Text(path) if path.starts_with('/')) {
                 settings.set("data-dir", entry.value.value.clone(), entry.value.span);
             }
             continue;
         }
         // A server that only listens on a socket.
         let has_no_port =
-            name == "port" && matches!(entry.value.value, Raw::Integer(0)) && deployment.tls.is_none();
+            name == "port" && matches!(entry.value.value, RawValue::Integer(0)) && deployment.tls.is_none();
         // A running server may announce nothing, though the spec knows its address.
         let announces = instance.files.running.is_some() && name.ends_with("-announce-ip");
         // Keep references to files that we could not read.
-        let is_unread = (name == "aclfile" && instance.files.users.is_none())
-            || (name == "include" && !instance.files.missing.is_empty());
-        let is_layout = PLACES.contains(&name) && name != "bind" && !has_no_port && !announces && !is_unread;
+        let is_unread = (name == "aclfile" && instance.files.acl_file.is_none())
+            || (name == "include" && !instance.files.unreadable_includes.is_empty());
+        let is_layout =
+            LAYOUT_DIRECTIVES.contains(&name) && name != "bind" && !has_no_port && !announces && !is_unread;
         let (is_needed, derived) = match rendered.get(directive.name) {
             Some((expected, derived)) => (original.get(directive.name) != Some(expected), *derived),
             None => (true, false),
@@ -380,7 +400,7 @@ fn differing_settings(instance: &Instance<'_>, deployment: &Deployment, node: &N
         // Keep rejected values for now: `make_valid` replaces them with an explanatory comment.
         let is_needed = is_needed || rejected.contains(&entry.value.span);
         let is_default = || match rendered.get(directive.name) {
-            Some((Expected::Value(value), false)) => as_text(&entry.value.value)
+            Some((ExpectedValue::Value(value), false)) => as_text(&entry.value.value)
                 .is_some_and(|text| text.as_bytes() == value.printed(directive, version)),
             _ => false,
         };
@@ -395,23 +415,23 @@ fn differing_settings(instance: &Instance<'_>, deployment: &Deployment, node: &N
     }
     keep_wildcard_bind(instance, &mut settings);
     if !instance.users.entries.is_empty() {
-        settings.set("users", Raw::Table(join_user_rules(&instance.users)), Span::default());
+        settings.set("users", RawValue::Table(join_user_rules(&instance.users)), Span::default());
     }
     settings
 }
 
 /// Joins each user's list of rules into one string.
-fn join_user_rules(found: &Table) -> Table {
+fn join_user_rules(found: &RawTable) -> RawTable {
     let mut users = found.clone();
     for user in users.entries.values_mut() {
-        let Raw::Table(user) = &mut user.value.value else { continue };
+        let RawValue::Table(user) = &mut user.value.value else { continue };
         let Some(rules) = user.entries.get_mut("rules") else { continue };
-        if let Raw::List(items) = &rules.value.value {
-            let text = |item: &spec::raw::Node| match &item.value {
-                Raw::Text(text) => text.clone(),
+        if let RawValue::List(items) = &rules.value.value {
+            let text = |item: &spec::raw::RawNode| match &item.value {
+                RawValue::Text(text) => text.clone(),
                 _ => String::new(),
             };
-            rules.value.value = Raw::Text(items.iter().map(text).collect::<Vec<_>>().join(" "));
+            rules.value.value = RawValue::Text(items.iter().map(text).collect::<Vec<_>>().join(" "));
         }
     }
     users

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::existing::check_existing;
-use super::fix::{self, NewText};
+use super::fix::{self, EditedFile};
 use super::import::import;
-use super::{Compiled, compile, compile_changed};
+use super::{Compiled, compile, compile_modified};
 use crate::diagnostic::Edit;
 use crate::files::{self, AccessPolicy, ConfinedReader, FileError};
-use crate::import::{Files, Kind, contained, is_manifest};
+use crate::import::{ConfigKind, ServerFiles, is_manifest, servers_in_manifest};
 use crate::model::placement::repin;
 use crate::servers::catalog::Release;
 use crate::spec::Date;
@@ -18,7 +18,7 @@ pub(crate) struct Input {
     name: PathBuf,
     pub(crate) reader: ConfinedReader,
     /// The servers that the input configures. Empty for a spec.
-    pub(crate) servers: Vec<Files>,
+    pub(crate) servers: Vec<ServerFiles>,
     /// A message for each file that a manifest or unit refers to and that could not be read.
     pub(crate) unread_files: Vec<String>,
 }
@@ -54,19 +54,22 @@ impl Input {
     fn parse_servers(&mut self, text: String, first_source_id: usize) -> Result<(), String> {
         let (name, reader) = (&self.name, self.reader.server_configs());
         if !is_manifest(name, &text) {
-            let kind = Kind::of(name, &text);
-            self.servers
-                .extend(kind.map(|kind| Files::read_after(first_source_id, kind, name, text, &reader)));
+            let kind = ConfigKind::detect(name, &text);
+            self.servers.extend(
+                kind.map(|kind| {
+                    ServerFiles::read_with_first_source(first_source_id, kind, name, text, &reader)
+                }),
+            );
             return Ok(());
         }
-        let containers = contained(name, &text, &reader).map_err(|error| self.read_error(error))?;
+        let containers = servers_in_manifest(name, &text, &reader).map_err(|error| self.read_error(error))?;
         if containers.is_empty() {
             return Err(format!("{} starts no Redis, Valkey or memcached", name.display()));
         }
         self.unread_files = reader.take_failures();
         for container in containers {
             let source_id = next_source_id(&self.servers).max(first_source_id);
-            let mut server = Files::read_after(
+            let mut server = ServerFiles::read_with_first_source(
                 source_id,
                 container.kind,
                 Path::new(&container.name),
@@ -89,7 +92,7 @@ impl Input {
 
     /// Compiles the spec with its pins adapted to added and removed hosts and shards.
     pub(crate) fn compile_repinned(&self, today: Date) -> Compiled {
-        compile_changed(&self.name, &self.reader, today, |spec| {
+        compile_modified(&self.name, &self.reader, today, |spec| {
             for cluster in spec.redis.iter_mut().chain(spec.valkey.iter_mut()) {
                 repin(&mut cluster.value);
             }
@@ -103,7 +106,7 @@ impl Input {
             compiled.try_templates();
             return vec![(self.name.clone(), compiled)];
         }
-        let check_server = |server: &Files| {
+        let check_server = |server: &ServerFiles| {
             let name = match server.path() {
                 path if path == self.name => path.to_owned(),
                 container => format!("{}, as {}", self.name.display(), container.display()).into(),
@@ -122,7 +125,7 @@ impl Input {
     }
 
     /// Edits the compiled spec in memory.
-    pub(crate) fn edit(&self, compiled: Compiled, edits: &[Edit], today: Date) -> Option<fix::Edited> {
+    pub(crate) fn edit(&self, compiled: Compiled, edits: &[Edit], today: Date) -> Option<fix::EditedSpec> {
         fix::edit_and_fix(&self.name, compiled, edits, &self.reader, today)
     }
 }
@@ -131,7 +134,7 @@ impl Input {
 pub(crate) fn read_servers(
     paths: &[PathBuf],
     policy: AccessPolicy<'_>,
-) -> Result<(Vec<Files>, Vec<String>), String> {
+) -> Result<(Vec<ServerFiles>, Vec<String>), String> {
     let (mut servers, mut unread_files) = (Vec::new(), Vec::new());
     for path in paths {
         let mut input = Input::spec(path, policy);
@@ -144,18 +147,19 @@ pub(crate) fn read_servers(
         unread_files.extend(input.unread_files);
     }
     // An ACL file that one of the servers refers to is not a server of its own.
-    let acl_file = |server: &Files| Some(PathBuf::from(&server.sources.get(server.users.as_ref()?.0).name));
+    let acl_file =
+        |server: &ServerFiles| Some(PathBuf::from(&server.sources.get(server.acl_file.as_ref()?.0).name));
     let acl_files: Vec<_> =
-        servers.iter().filter(|server| server.kind != Kind::Users).filter_map(acl_file).collect();
+        servers.iter().filter(|server| server.kind != ConfigKind::Acl).filter_map(acl_file).collect();
     servers.retain(|server| {
-        server.kind != Kind::Users
+        server.kind != ConfigKind::Acl
             || acl_files.iter().all(|path| path.file_name() != server.path().file_name())
     });
     Ok((servers, unread_files))
 }
 
 /// The first source ID that none of the servers uses.
-pub(super) fn next_source_id(servers: &[Files]) -> usize {
+pub(super) fn next_source_id(servers: &[ServerFiles]) -> usize {
     servers.last().map_or(0, |server| server.sources.iter().len())
 }
 
@@ -167,15 +171,18 @@ pub(crate) fn check_command(
     today: Date,
 ) -> Compiled {
     let reader = ConfinedReader::for_inputs(&["."], policy);
-    check_existing(&Files::command(command, &reader.server_configs()), release, today)
+    check_existing(&ServerFiles::from_command_line(command, &reader.server_configs()), release, today)
 }
 
 /// Writes edited specs back to the files that they were read from.
-pub(crate) fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, NewText>) -> Result<(), String> {
+pub(crate) fn save_edits(
+    reader: &ConfinedReader,
+    texts: &BTreeMap<PathBuf, EditedFile>,
+) -> Result<(), String> {
     files::rewrite(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
 }
 
-impl fix::Files for ConfinedReader {
+impl fix::CanonicalReader for ConfinedReader {
     fn canonical_path(&self, path: &Path) -> PathBuf {
         self.resolve(path).unwrap_or_else(|_| path.to_owned())
     }

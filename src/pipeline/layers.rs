@@ -14,7 +14,10 @@ pub(crate) struct SplitInputs {
     pub(crate) layers: Vec<(PathBuf, Vec<PathBuf>)>,
 }
 
-pub(crate) fn split_layers(inputs: Vec<(PathBuf, Compiled)>, files: &dyn fix::Files) -> SplitInputs {
+pub(crate) fn split_layers(
+    inputs: Vec<(PathBuf, Compiled)>,
+    files: &dyn fix::CanonicalReader,
+) -> SplitInputs {
     let (paths, compiled): (Vec<_>, Vec<_>) = inputs.into_iter().unzip();
     let dependents = extended_by(&paths, &compiled, files);
     let mut split = SplitInputs::default();
@@ -30,7 +33,11 @@ pub(crate) fn split_layers(inputs: Vec<(PathBuf, Compiled)>, files: &dyn fix::Fi
 }
 
 /// For each input that is only a layer, the indexes of the specs that extend it. Empty for all other inputs.
-fn extended_by(inputs: &[PathBuf], compiled: &[Compiled], files: &dyn fix::Files) -> Vec<Vec<usize>> {
+fn extended_by(
+    inputs: &[PathBuf],
+    compiled: &[Compiled],
+    files: &dyn fix::CanonicalReader,
+) -> Vec<Vec<usize>> {
     let real_paths: Vec<PathBuf> = inputs.iter().map(|path| files.canonical_path(path)).collect();
     let source_paths: Vec<Vec<PathBuf>> = compiled
         .iter()

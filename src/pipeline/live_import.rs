@@ -3,10 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::input::next_source_id;
-use crate::import::{Files, from_state};
+use crate::import::{ServerFiles, from_state};
 use crate::live::{
-    Address, Error, Limits, Login, Protocol, Server, State, TlsClient, observe_unknown, reported,
-    sentinels_of,
+    Address, ConnectOptions, Credentials, Error, NodeState, Protocol, Timeouts, TlsClient,
+    discover_sentinels, observe_unknown, reported_peers,
 };
 
 /// Enough for the largest supported cluster, which has a thousand nodes.
@@ -15,7 +15,7 @@ const MAX_SERVERS: usize = 1024;
 pub(crate) struct LiveImport<'a> {
     pub(crate) addresses: &'a [Address],
     pub(crate) follow_peers: bool,
-    pub(crate) login: Option<Login>,
+    pub(crate) login: Option<Credentials>,
     pub(crate) tls: Option<TlsClient>,
     pub(crate) without_napi_ids: bool,
 }
@@ -31,19 +31,19 @@ pub(crate) struct LiveImportSummary {
 
 impl LiveImport<'_> {
     /// Appends the configuration of each running server to `servers`.
-    pub(crate) fn read_into(&self, servers: &mut Vec<Files>) -> LiveImportSummary {
+    pub(crate) fn read_into(&self, servers: &mut Vec<ServerFiles>) -> LiveImportSummary {
         let mut summary = LiveImportSummary::default();
         let (mut known, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
         let unique = self.addresses.iter().filter(|address| known.insert(address.to_string()));
         let mut queue: VecDeque<_> = unique.map(|address| (address.clone(), true)).collect();
         while let Some((address, use_login)) = queue.pop_front() {
-            let server = Server {
+            let server = ConnectOptions {
                 login: self.login.clone().filter(|_| use_login),
                 tls: self.tls.clone().filter(|_| address.protocol == Protocol::Redis),
-                ..Server::at(&address)
+                ..ConnectOptions::new(&address)
             };
-            let state = observe_unknown(&server, self.without_napi_ids, Limits::default())
-                .unwrap_or_else(State::Unknown);
+            let state = observe_unknown(&server, self.without_napi_ids, Timeouts::default())
+                .unwrap_or_else(NodeState::Unknown);
             // One server can have several addresses.
             let run_id = state.fields().and_then(|fields| fields.get("run_id"));
             if run_id.is_some_and(|id| !run_ids.insert(id.clone())) {
@@ -57,10 +57,10 @@ impl LiveImport<'_> {
                 Err(reason) => summary.failures.push((address.clone(), reason + &help(&state, use_login))),
             }
             // Waiting for sentinels to announce themselves takes seconds, so peers are not queried for them.
-            let find_sentinels = matches!(state, State::Server(_)) && self.addresses.contains(&address);
-            let sentinels = if find_sentinels { sentinels_of(&server) } else { Vec::new() };
+            let find_sentinels = matches!(state, NodeState::Server(_)) && self.addresses.contains(&address);
+            let sentinels = if find_sentinels { discover_sentinels(&server) } else { Vec::new() };
             let sentinels = sentinels.into_iter().map(|sentinel| (sentinel, false));
-            for (peer, same_kind) in reported(&state).into_iter().chain(sentinels) {
+            for (peer, same_kind) in reported_peers(&state).into_iter().chain(sentinels) {
                 if !known.insert(peer.to_string()) {
                     continue;
                 }
@@ -77,12 +77,12 @@ impl LiveImport<'_> {
 }
 
 /// What to append to the reason why a server could not be read.
-fn help(state: &State, used_login: bool) -> String {
-    let State::Unknown(error) = state else { return String::new() };
+fn help(state: &NodeState, used_login: bool) -> String {
+    let NodeState::Unknown(error) = state else { return String::new() };
     let advice = match error {
         Error::NeedsLogin if used_login => ": set REDISCLI_AUTH",
         Error::NeedsLogin => ": give its address with --live, and its password in REDISCLI_AUTH",
         _ => "",
     };
-    format!("{advice}{}", error.see_page())
+    format!("{advice}{}", error.explain_hint())
 }

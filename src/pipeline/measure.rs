@@ -3,8 +3,10 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::analyze::{Node, Role, sampling};
-use crate::live::{self, Access, Error, Limits, Reading, Route, Server, State, side_by_side};
+use crate::analyze::{LiveRole, MeasuredNode, sampling};
+use crate::live::{
+    self, ConnectOptions, Error, FleetAccess, NodeState, Reading, Route, Timeouts, run_concurrently,
+};
 use crate::model::{AnyNode, Model};
 
 const TICK: Duration = Duration::from_secs(1);
@@ -15,21 +17,22 @@ pub(crate) struct Endpoint<'m> {
     pub(crate) name: String,
     pub(crate) declared: Option<AnyNode<'m>>,
     pub(crate) route: Route,
-    pub(crate) server: Result<Server, Error>,
+    pub(crate) server: Result<ConnectOptions, Error>,
 }
 
 pub(crate) fn endpoints<'m>(
     model: &'m Model,
     nodes: &[AnyNode<'m>],
-    access: &Access<'_>,
+    access: &FleetAccess<'_>,
 ) -> Vec<Endpoint<'m>> {
-    let endpoints = nodes.iter().zip(live::servers(model, nodes, access)).map(|(node, server)| Endpoint {
-        group: node.group(),
-        name: node.id().to_string(),
-        declared: Some(*node),
-        route: Route::to(model, node, access),
-        server,
-    });
+    let endpoints =
+        nodes.iter().zip(live::connect_options(model, nodes, access)).map(|(node, server)| Endpoint {
+            group: node.group_dir(),
+            name: node.id().to_string(),
+            declared: Some(*node),
+            route: Route::new(model, node, access),
+            server,
+        });
     endpoints.collect()
 }
 
@@ -38,7 +41,7 @@ pub(crate) struct MeasureOptions {
     pub(crate) duration: Duration,
     pub(crate) sample_keys: bool,
     pub(crate) hot_keys: bool,
-    pub(crate) limits: Limits,
+    pub(crate) limits: Timeouts,
     pub(crate) concurrency: usize,
 }
 
@@ -47,29 +50,31 @@ pub(crate) fn measure<'m>(
     endpoints: &[Endpoint<'m>],
     options: MeasureOptions,
     on_tick: impl Fn(),
-) -> Vec<Node<'m>> {
+) -> Vec<MeasuredNode<'m>> {
     let limits = options.limits;
-    let first = side_by_side(endpoints.iter(), options.concurrency, async |endpoint| {
+    let first = run_concurrently(endpoints.iter(), options.concurrency, async |endpoint| {
         live::read(&endpoint.server.clone()?, limits).await
     });
-    let nodes = endpoints.iter().zip(first.into_iter().map(or_unknown)).map(|(endpoint, first)| Node {
-        group: endpoint.group.clone(),
-        name: endpoint.name.clone(),
-        declared: endpoint.declared,
-        route: endpoint.route.clone(),
-        last: first.clone(),
-        first,
-        now: time::OffsetDateTime::now_utc(),
-        samples: Ok(Vec::new()),
-        tracked: Ok(Vec::new()),
-    });
+    let nodes =
+        endpoints.iter().zip(first.into_iter().map(or_unknown)).map(|(endpoint, first)| MeasuredNode {
+            group: endpoint.group.clone(),
+            name: endpoint.name.clone(),
+            declared: endpoint.declared,
+            route: endpoint.route.clone(),
+            last: first.clone(),
+            first,
+            now: time::OffsetDateTime::now_utc(),
+            samples: Ok(Vec::new()),
+            hot_keys: Ok(Vec::new()),
+        });
     let mut measurement = Measurement { endpoints, options, nodes: nodes.collect() };
-    let tracks_hot_keys =
-        |node: &Node<'_>| options.hot_keys && node.role() == Role::Primary && node.tracked.is_ok();
+    let tracks_hot_keys = |node: &MeasuredNode<'_>| {
+        options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
+    };
     for (index, started) in measurement.query(tracks_hot_keys, async |server, _| {
-        live::start_tracking(server, options.duration, limits).await
+        live::start_hot_key_tracking(server, options.duration, limits).await
     }) {
-        measurement.nodes[index].tracked = started.map(|()| Vec::new());
+        measurement.nodes[index].hot_keys = started.map(|()| Vec::new());
     }
     let start = Instant::now();
     while let Some(remaining) = options.duration.checked_sub(start.elapsed()) {
@@ -86,9 +91,9 @@ pub(crate) fn measure<'m>(
         measurement.nodes[index].last = or_unknown(reading);
     }
     for (index, tracked) in
-        measurement.query(tracks_hot_keys, async |server, _| live::tracked(server, limits).await)
+        measurement.query(tracks_hot_keys, async |server, _| live::hot_keys(server, limits).await)
     {
-        measurement.nodes[index].tracked = tracked;
+        measurement.nodes[index].hot_keys = tracked;
     }
     if options.sample_keys {
         measurement.sample();
@@ -97,25 +102,25 @@ pub(crate) fn measure<'m>(
 }
 
 fn or_unknown(reading: Result<Reading, Error>) -> Reading {
-    reading.unwrap_or_else(|error| State::Unknown(error).into())
+    reading.unwrap_or_else(|error| NodeState::Unknown(error).into())
 }
 
 struct Measurement<'r, 'm> {
     endpoints: &'r [Endpoint<'m>],
     options: MeasureOptions,
-    nodes: Vec<Node<'m>>,
+    nodes: Vec<MeasuredNode<'m>>,
 }
 
 impl<'m> Measurement<'_, 'm> {
     /// Queries the nodes that pass `filter` concurrently. Returns each one's index and result.
     fn query<T>(
         &self,
-        filter: impl Fn(&Node<'m>) -> bool,
-        request: impl AsyncFn(&Server, &Node<'m>) -> Result<T, Error>,
+        filter: impl Fn(&MeasuredNode<'m>) -> bool,
+        request: impl AsyncFn(&ConnectOptions, &MeasuredNode<'m>) -> Result<T, Error>,
     ) -> Vec<(usize, Result<T, Error>)> {
         let selected: Vec<usize> =
             (0..self.nodes.len()).filter(|index| filter(&self.nodes[*index])).collect();
-        let replies = side_by_side(selected.iter(), self.options.concurrency, async move |index| {
+        let replies = run_concurrently(selected.iter(), self.options.concurrency, async move |index| {
             request(&self.endpoints[*index].server.clone()?, &self.nodes[*index]).await
         });
         selected.into_iter().zip(replies).collect()
@@ -128,7 +133,7 @@ impl<'m> Measurement<'_, 'm> {
             let (server, node) = sampling::replica_to_sample(node, &self.nodes)
                 .and_then(|index| Some((self.endpoints[index].server.as_ref().ok()?, &self.nodes[index])))
                 .unwrap_or((server, node));
-            live::sample(server, node.server().ok_or(Error::NoAnswer)?, previous, self.options.limits).await
+            live::sample(server, node.server().ok_or(Error::Timeout)?, previous, self.options.limits).await
         });
         for (index, sample) in taken {
             match (&mut self.nodes[index].samples, sample) {

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::check::{self, Checked};
-use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Place, Rule, Sources, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Location, Owner, Rule, Sources, Span, builtin};
 use crate::model::{self, Model};
 use crate::render::{self, RenderError};
 use crate::spec::{self, Date, Layers, ReadText, Spec, secrets};
@@ -28,13 +28,13 @@ pub struct Compiled {
     /// The files that the diagnostics point into.
     pub sources: Sources,
     /// What is wrong with it, in source order. Each cause appears once.
-    pub findings: Diagnostics,
+    pub diagnostics: Diagnostics,
     /// The model, as far as it could be resolved.
     pub model: Option<Model>,
     /// Whether the main file could not be read.
     pub unreadable: bool,
     /// If this is the configuration of an existing server: the version that it was checked for.
-    pub existing: Option<String>,
+    pub version_note: Option<String>,
     /// The spans of passwords in the configuration of an existing server.
     pub passwords: Vec<Span>,
 }
@@ -42,12 +42,12 @@ pub struct Compiled {
 impl Compiled {
     /// The model, if there are no errors other than lints.
     pub fn checked(&self) -> Option<Checked<Model>> {
-        Checked::new(self.model.clone()?, &self.findings)
+        Checked::new(self.model.clone()?, &self.diagnostics)
     }
 
     /// Takes the model out, without a copy, if there are no errors other than lints.
     pub fn take_checked(&mut self) -> Option<Checked<Model>> {
-        Checked::new(self.model.take()?, &self.findings)
+        Checked::new(self.model.take()?, &self.diagnostics)
     }
 
     /// Whether it is incomplete in a way that suggests that it is only a layer.
@@ -63,41 +63,42 @@ impl Compiled {
         let Some(model) = &self.model else { return !self.unreadable };
         let is_empty =
             model.deployments.is_empty() && model.sentinels.is_empty() && model.memcached.is_empty();
-        is_empty || self.findings.iter().any(|finding| missing.contains(&finding.rule))
+        is_empty || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
     }
 
     /// Renders custom templates in memory, without secrets, and adds their errors to the findings.
     pub fn try_templates(&mut self) {
-        if self.model.as_ref().is_none_or(|model| model.own.is_empty()) {
+        if self.model.as_ref().is_none_or(|model| model.templates.is_empty()) {
             return;
         }
         let Some(checked) = self.checked() else { return };
-        let Err(errors) = render::emit(&checked, &render::RenderOptions::default()) else { return };
-        let mut findings = std::mem::take(&mut self.findings);
-        findings.append(template_findings(&errors));
-        self.findings = merge_duplicates(findings);
+        let Err(errors) = render::render_all(&checked, &render::RenderOptions::default()) else { return };
+        let mut diagnostics = std::mem::take(&mut self.diagnostics);
+        diagnostics.append(template_diagnostics(&errors));
+        self.diagnostics = merge_duplicates(diagnostics);
     }
 
     /// The spans that reports must redact. Empty if there are no diagnostics, because then no source is shown.
     pub fn secrets(&self) -> Vec<Span> {
-        self.secrets_beside(&Diagnostics::default())
+        self.secrets_with(&Diagnostics::default())
     }
 
     /// The same as [`Compiled::secrets`], with those from additional findings.
-    pub fn secrets_beside(&self, extra: &Diagnostics) -> Vec<Span> {
-        if self.findings.is_empty() && extra.is_empty() {
+    pub fn secrets_with(&self, extra: &Diagnostics) -> Vec<Span> {
+        if self.diagnostics.is_empty() && extra.is_empty() {
             return Vec::new();
         }
-        let secret =
-            |finding: &Diagnostic| finding.span().filter(|_| finding.rule == builtin::LITERAL_SECRET);
-        let mut spans: Vec<Span> = self.findings.iter().chain(extra.iter()).filter_map(secret).collect();
+        let secret = |diagnostic: &Diagnostic| {
+            diagnostic.span().filter(|_| diagnostic.rule == builtin::LITERAL_SECRET)
+        };
+        let mut spans: Vec<Span> = self.diagnostics.iter().chain(extra.iter()).filter_map(secret).collect();
         spans.extend(&self.passwords);
-        let templates = self.model.as_ref().map_or(&[][..], |model| &model.own.folder.files);
-        let syntax_errors = self.findings.iter().filter(|finding| finding.rule == builtin::SYNTAX);
+        let templates = self.model.as_ref().map_or(&[][..], |model| &model.templates.dir.files);
+        let syntax_errors = self.diagnostics.iter().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX);
         let unparsed: Vec<_> = syntax_errors.filter_map(|error| Some(error.span()?.source)).collect();
         for (id, source) in self.sources.with_ids() {
             let is_template = templates.iter().any(|file| file.source == id);
-            if self.existing.is_some() {
+            if self.version_note.is_some() {
                 spans.extend(secrets::in_conf(id, source));
             } else if unparsed.contains(&id) || (is_template && secrets::mentions_secret(&source.text)) {
                 spans.push(Sources::span(id, 0..source.text.len()));
@@ -110,82 +111,85 @@ impl Compiled {
 }
 
 /// The findings for errors in custom templates and artifacts. Each cause appears once.
-pub fn template_findings(errors: &[RenderError]) -> Diagnostics {
-    let findings = errors.iter().filter_map(|error| Some(error.finding()?.clone().of(&error.deployment)));
-    merge_duplicates(findings.collect())
+pub fn template_diagnostics(errors: &[RenderError]) -> Diagnostics {
+    let diagnostics =
+        errors.iter().filter_map(|error| Some(error.diagnostic()?.clone().owned_by(&error.deployment)));
+    merge_duplicates(diagnostics.collect())
 }
 
 /// Compiles the spec at `path`; `today` decides which lint levels have expired.
 pub fn compile(path: &Path, reader: &dyn ReadText, today: Date) -> Compiled {
-    compile_changed(path, reader, today, |_| ())
+    compile_modified(path, reader, today, |_| ())
 }
 
 /// Compiles the spec at `path` with a change that is made after it was decoded.
-pub fn compile_changed(
+pub fn compile_modified(
     path: &Path,
     reader: &dyn ReadText,
     today: Date,
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
-    let mut findings = Diagnostics::default();
-    let layers = spec::load(path, reader, &mut findings);
-    compile_layers(layers, findings, Some(reader), today, change)
+    let mut diagnostics = Diagnostics::default();
+    let layers = spec::load(path, reader, &mut diagnostics);
+    compile_layers(layers, diagnostics, Some(reader), today, change)
 }
 
 /// Compiles merged layers. Without a reader, the spec names no other files.
 fn compile_layers(
     mut layers: Layers,
-    mut findings: Diagnostics,
+    mut diagnostics: Diagnostics,
     reader: Option<&dyn ReadText>,
     today: Date,
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
-    let mut decoded = if layers.unreadable { None } else { spec::decode(&layers, &mut findings) };
+    let mut decoded = if layers.unreadable { None } else { spec::decode(&layers, &mut diagnostics) };
     decoded.as_mut().map(change);
     if let Some((spec, reader)) = decoded.as_ref().zip(reader) {
-        spec::read_templates(spec, &mut layers, reader, &mut findings);
-        spec::read_facts(spec, &mut layers, reader, &mut findings);
+        spec::read_templates(spec, &mut layers, reader, &mut diagnostics);
+        spec::read_facts(spec, &mut layers, reader, &mut diagnostics);
     }
-    let model = decoded.map(|spec| model::lower(&spec, &layers, &mut findings));
+    let model = decoded.map(|spec| model::lower(&spec, &layers, &mut diagnostics));
     // The model has everything by now, and the layers of a large fleet take a lot of memory.
     drop(layers.root);
     if let Some(model) = &model {
-        findings.append(check::check(model));
-        findings.append(render::check_templates(model));
-        check::apply_lints(model, today, &mut findings);
+        diagnostics.append(check::check(model));
+        diagnostics.append(render::check_templates(model));
+        check::apply_lints(model, today, &mut diagnostics);
     }
     Compiled {
         sources: layers.sources,
-        findings: merge_duplicates(findings),
+        diagnostics: merge_duplicates(diagnostics),
         model,
         unreadable: layers.unreadable,
-        existing: None,
+        version_note: None,
         passwords: Vec::new(),
     }
 }
 
 /// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one finding
 /// that names them.
-fn merge_duplicates(mut findings: Diagnostics) -> Diagnostics {
-    findings.sort();
+fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
+    diagnostics.sort();
     let mut kept: Vec<Diagnostic> = Vec::new();
-    let mut seen: BTreeMap<(&'static Rule, Place), usize> = BTreeMap::new();
+    let mut seen: BTreeMap<(&'static Rule, Location), usize> = BTreeMap::new();
     let mut other_owners: BTreeMap<usize, Vec<Owner<String>>> = BTreeMap::new();
-    for finding in findings {
-        let key = (finding.rule, finding.place.clone());
-        let has_position = !matches!(finding.place, Place::Named(_));
+    for diagnostic in diagnostics {
+        let key = (diagnostic.rule, diagnostic.location.clone());
+        let has_position = !matches!(diagnostic.location, Location::Named(_));
         match seen.get(&key).filter(|_| has_position) {
-            Some(first) if finding.owner.is_some() && kept[*first].owner != finding.owner => {
-                other_owners.entry(*first).or_default().extend(finding.owner);
+            Some(first) if diagnostic.owner.is_some() && kept[*first].owner != diagnostic.owner => {
+                other_owners.entry(*first).or_default().extend(diagnostic.owner);
             }
             // Several keys can be missing at one span. Any other repetition has the same cause.
-            Some(first) if finding.rule == builtin::MISSING_KEY && kept[*first].title != finding.title => {
-                kept.push(finding);
+            Some(first)
+                if diagnostic.rule == builtin::MISSING_KEY && kept[*first].title != diagnostic.title =>
+            {
+                kept.push(diagnostic);
             }
             Some(_) => {}
             None => {
                 seen.entry(key).or_insert(kept.len());
-                kept.push(finding);
+                kept.push(diagnostic);
             }
         }
     }
@@ -193,7 +197,7 @@ fn merge_duplicates(mut findings: Diagnostics) -> Diagnostics {
         deployments.sort();
         deployments.dedup();
         let names: Vec<&str> = deployments.iter().map(|owner| owner.name().as_str()).collect();
-        let note = format!("the same holds for {}", crate::diagnostic::listed(&names));
+        let note = format!("the same holds for {}", crate::diagnostic::quoted_list(&names));
         kept[index].notes.push(note);
     }
     kept.into_iter().collect()
@@ -203,13 +207,14 @@ fn merge_duplicates(mut findings: Diagnostics) -> Diagnostics {
 mod tests {
     use super::*;
     use crate::pipeline::example::compile_example;
-    use crate::report::{self, Options};
+    use crate::report::{self, PrintOptions};
 
     #[test]
     fn every_missing_key_is_reported() {
         let text = "format = 1\nname = \"x\"\n[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\n";
         let compiled = compile_example(text, &[]);
-        let titles: Vec<&str> = compiled.findings.iter().map(|finding| finding.title.as_str()).collect();
+        let titles: Vec<&str> =
+            compiled.diagnostics.iter().map(|diagnostic| diagnostic.title.as_str()).collect();
         assert_eq!(
             titles,
             [
@@ -227,7 +232,7 @@ mod tests {
             "[redis.s.config]\nmaxmemory-clients = \"10%\"\nsave = [\n  \"900 1\",\n  \"sixty 1\",\n]\n";
         let codes = |hosts: &str| -> Vec<&str> {
             let compiled = compile_example(&format!("{head}{hosts}{config}"), &[]);
-            compiled.findings.iter().map(|finding| finding.rule.name).collect()
+            compiled.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect()
         };
         assert_eq!(codes("hosts = [\"a\"]\n"), ["unavailable-directive", "invalid-value"]);
         assert_eq!(codes(""), ["missing-key", "unavailable-directive", "invalid-value"]);
@@ -254,18 +259,19 @@ mod tests {
             deployment("three", 3)
         );
         let compiled = compile_example(&text, &[]);
-        let findings: Vec<_> = compiled.findings.iter().collect();
-        assert_eq!(findings.len(), 1, "{findings:?}");
-        assert!(findings[0].notes.iter().any(|note| note == "the same holds for `three` and `two`"));
+        let diagnostics: Vec<_> = compiled.diagnostics.iter().collect();
+        assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+        assert!(diagnostics[0].notes.iter().any(|note| note == "the same holds for `three` and `two`"));
     }
 
     #[test]
     fn findings_of_several_deployments_at_one_place_are_merged() {
-        let span = compile_example("format = 1\n", &[]).findings.iter().find_map(Diagnostic::span).unwrap();
+        let span =
+            compile_example("format = 1\n", &[]).diagnostics.iter().find_map(Diagnostic::span).unwrap();
         let of = |title: &str| Diagnostic::new(builtin::INVALID_FIELD, span, title);
         assert_eq!(merge_duplicates([of("a"), of("b")].into_iter().collect()).len(), 1);
-        let both = merge_duplicates([of("a"), of("b").of("s")].into_iter().collect());
-        assert_eq!(both.iter().map(|finding| finding.notes.len()).collect::<Vec<_>>(), [1]);
+        let both = merge_duplicates([of("a"), of("b").owned_by("s")].into_iter().collect());
+        assert_eq!(both.iter().map(|diagnostic| diagnostic.notes.len()).collect::<Vec<_>>(), [1]);
     }
 
     #[test]
@@ -279,9 +285,9 @@ mod tests {
         ] {
             let compiled = compile_example(&format!("{head}{extra}"), &[]);
             let secrets = compiled.secrets();
-            let options = Options { color: false, redact: &secrets };
-            let text = report::human::render(&compiled.findings, &compiled.sources, &options);
-            assert!(compiled.findings.has_errors() && !text.contains("hunter2"), "{text}");
+            let options = PrintOptions { color: false, redact: &secrets };
+            let text = report::human::render(&compiled.diagnostics, &compiled.sources, &options);
+            assert!(compiled.diagnostics.has_errors() && !text.contains("hunter2"), "{text}");
         }
     }
 }

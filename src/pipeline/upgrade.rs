@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use crate::change::{Action, Change, Diff, Subject, UpgradeDiagnostics};
-use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, Syntax, listed};
-use crate::import::{Files, Kind, PLACES};
+use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Level, Span, Syntax, quoted_list};
+use crate::import::{ConfigKind, LAYOUT_DIRECTIVES, ServerFiles};
 use crate::model::{AnyNode, Model, SentinelSet, Topology};
 use crate::pipeline::Compiled;
-use crate::pipeline::fix::{Outcome, diagnostic_key, is_template};
-use crate::servers::catalog::{Engine, Target, VersionRange, supported};
+use crate::pipeline::fix::{FixOutcome, diagnostic_key, is_template};
+use crate::servers::catalog::{Engine, Target, VersionRange, supported_minors};
 use crate::spec::parse::{is_json, root_key_occurrences};
 
 /// A deployment or a set of sentinels.
@@ -26,7 +26,7 @@ struct VersionedGroup<'m> {
 
 fn groups(model: &Model) -> Vec<VersionedGroup<'_>> {
     let group = |key, is_sentinels, target: Target, span| VersionedGroup {
-        name: if is_sentinels { SentinelSet::folder(key) } else { String::from(key) },
+        name: if is_sentinels { SentinelSet::dir_name(key) } else { String::from(key) },
         key,
         is_sentinels,
         engine: target.engine,
@@ -47,7 +47,7 @@ fn groups(model: &Model) -> Vec<VersionedGroup<'_>> {
 }
 
 /// The edits that upgrade the deployments in `names`, or all compatible ones if `names` is empty.
-pub fn edits(
+pub fn upgrade_edits(
     compiled: &Compiled,
     (to, versions): (Option<Engine>, VersionRange),
     names: &[String],
@@ -56,7 +56,7 @@ pub fn edits(
     let all = groups(model);
     if let Some(unknown) = names.iter().find(|name| !all.iter().any(|group| group.name == **name)) {
         let known: Vec<&str> = all.iter().map(|group| group.name.as_str()).collect();
-        return Err(format!("the spec has no deployment `{unknown}`; it has {}", listed(&known)));
+        return Err(format!("the spec has no deployment `{unknown}`; it has {}", quoted_list(&known)));
     }
     let mut selected: Vec<_> =
         all.iter().filter(|group| names.is_empty() || names.contains(&group.name)).collect();
@@ -84,7 +84,7 @@ pub fn edits(
         return Err(format!(
             "sentinels and what they watch change to {} together: name {}",
             engine.title(),
-            listed(&names)
+            quoted_list(&names)
         ));
     }
     selected.retain(|group| group.engine != engine);
@@ -136,10 +136,10 @@ fn has_sentinels(model: &Model, name: &str) -> bool {
 }
 
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
-pub fn new_diagnostics(old: &Diagnostics, new: &Outcome) -> Vec<UpgradeDiagnostics> {
+pub fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
     let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
-    let remaining = new.compiled.iter().map(|spec| (&spec.findings, &spec.sources, spec.secrets(), false));
-    let fixed = new.fixed.iter().map(|spec| (&spec.findings, &spec.sources, spec.secrets.clone(), true));
+    let remaining = new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secrets(), false));
+    let fixed = new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secrets.clone(), true));
     let batches = remaining.chain(fixed).map(|(diagnostics, sources, secrets, is_fixed)| {
         let new = diagnostics.iter().filter(|diagnostic| !known.contains(&diagnostic_key(diagnostic)));
         let diagnostics = new.map(|diagnostic| Diagnostic {
@@ -155,14 +155,14 @@ pub fn new_diagnostics(old: &Diagnostics, new: &Outcome) -> Vec<UpgradeDiagnosti
 
 /// Drops the changes to what `import` added around the files (directories, placeholder servers), and converts advice to
 /// redis.conf syntax.
-pub fn only_in_files(diff: &mut Diff<'_>, files: &[Files]) {
-    let has_kind = |kind: Kind| files.iter().any(|files| files.kind == kind);
+pub fn restrict_to_config_files(diff: &mut Diff<'_>, files: &[ServerFiles]) {
+    let has_kind = |kind: ConfigKind| files.iter().any(|files| files.kind == kind);
     let (has_servers, only_users) =
-        (!has_kind(Kind::Sentinel) || has_kind(Kind::Server), !has_kind(Kind::Server));
+        (!has_kind(ConfigKind::Sentinel) || has_kind(ConfigKind::Server), !has_kind(ConfigKind::Server));
     diff.nodes.retain(|node| has_servers || !matches!(node.node, AnyNode::Server(..)));
     for node in &mut diff.nodes {
         let is_kept = |change: &Change| match &change.subject {
-            Subject::Setting(name) => !PLACES.contains(&name.as_str()),
+            Subject::Setting(name) => !LAYOUT_DIRECTIVES.contains(&name.as_str()),
             Subject::User(_) => true,
             _ => !(only_users && matches!(node.node, AnyNode::Server(..))),
         };
@@ -179,7 +179,7 @@ pub fn only_in_files(diff: &mut Diff<'_>, files: &[Files]) {
 }
 
 fn is_known_version(engine: Engine, versions: VersionRange) -> bool {
-    supported(engine).iter().any(|minor| minor.range.contains(versions.first))
+    supported_minors(engine).iter().any(|minor| minor.range.contains(versions.first))
 }
 
 /// The engine to change to; `None` if all keep theirs.

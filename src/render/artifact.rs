@@ -13,7 +13,7 @@ pub struct Artifact {
     /// Relative to the output directory, with `/` as the separator.
     pub path: String,
     pub bytes: Bytes,
-    pub install: Install,
+    pub install: InstallPolicy,
     /// Permissions on the server: 0o644, 0o640, 0o600 or 0o755.
     pub mode: u32,
     /// The directory of its deployment or Sentinel set. Empty for files of the whole spec, such as the manifest.
@@ -39,7 +39,7 @@ pub(super) const SCRIPT_MODE: u32 = 0o755;
 /// What to do if the file already exists on the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Install {
+pub enum InstallPolicy {
     /// Overwrite it.
     Replace,
     /// Keep it.
@@ -52,14 +52,14 @@ pub enum Install {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretSlot {
     pub secret: SecretRef,
-    pub place: SecretPlace,
+    pub place: SecretLocation,
     /// Whether the rendered file contains the value. If not, `start.sh` adds it.
     pub filled: bool,
 }
 
 /// Where a secret goes. It is displayed as the words that precede the secret in the file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-pub enum SecretPlace {
+pub enum SecretLocation {
     /// The argument of a directive.
     #[strum(to_string = "{0}")]
     Directive(String),
@@ -74,12 +74,12 @@ pub enum SecretPlace {
     Sentinel(String),
 }
 
-impl SecretPlace {
+impl SecretLocation {
     pub(super) fn for_password(user: &str, password: &UserPassword) -> Self {
         if password.hashed {
-            SecretPlace::UserHash(user.to_owned())
+            SecretLocation::UserHash(user.to_owned())
         } else {
-            SecretPlace::User(user.to_owned())
+            SecretLocation::User(user.to_owned())
         }
     }
 }

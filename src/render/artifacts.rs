@@ -3,34 +3,35 @@
 use minijinja::Value;
 use minijinja::value::Serde;
 
-use crate::model::{Model, OwnArtifact};
-use crate::spec::{ArtifactEngine, Per};
+use crate::model::{CustomArtifact, Model};
+use crate::spec::{ArtifactEngine, ArtifactScope};
 
-use super::artifact::Install;
+use super::artifact::InstallPolicy;
 use super::data::{Architecture, FORMAT, GroupData, HostData, PerArchitecture, PerDeployment, PerNode};
 use super::renderer::{FileLocation, Renderer};
 
 /// `wanted` selects deployments by directory, and global artifacts by the first component of their path.
 pub(super) fn emit(renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
     let model = renderer.model;
-    if model.own.artifacts.is_empty() {
+    if model.templates.artifacts.is_empty() {
         return;
     }
-    let is_wanted_global = |artifact: &OwnArtifact| {
-        artifact.per == Per::Architecture && wanted(artifact.path.split('/').next().unwrap_or_default())
+    let is_wanted_global = |artifact: &CustomArtifact| {
+        artifact.per == ArtifactScope::Architecture
+            && wanted(artifact.path.split('/').next().unwrap_or_default())
     };
-    let needs_all = model.own.artifacts.iter().any(is_wanted_global);
+    let needs_all = model.templates.artifacts.iter().any(is_wanted_global);
     let architecture = Architecture::new(model, |dir| needs_all || wanted(dir));
-    for artifact in &model.own.artifacts {
+    for artifact in &model.templates.artifacts {
         match artifact.per {
-            Per::Architecture if is_wanted_global(artifact) => {
+            ArtifactScope::Architecture if is_wanted_global(artifact) => {
                 for_architecture(renderer, artifact, &architecture)
             }
-            Per::Architecture | Per::User => {}
-            Per::Node | Per::Deployment => {
+            ArtifactScope::Architecture | ArtifactScope::User => {}
+            ArtifactScope::Node | ArtifactScope::Deployment => {
                 let chosen = architecture.all().filter(|group| wanted(&group.folder));
-                for group in chosen.filter(|group| artifact.is_for(group.kind, &group.name)) {
-                    if artifact.per == Per::Node {
+                for group in chosen.filter(|group| artifact.applies_to(group.kind, &group.name)) {
+                    if artifact.per == ArtifactScope::Node {
                         for_nodes(renderer, artifact, group);
                     } else {
                         for_deployment(renderer, artifact, group);
@@ -49,7 +50,7 @@ pub(super) fn servers(model: &Model) -> Vec<(ArtifactEngine, &str)> {
     redis.chain(memcached).chain(sentinels).collect()
 }
 
-fn for_architecture(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, architecture: &Architecture) {
+fn for_architecture(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, architecture: &Architecture) {
     let records = |list: &[GroupData]| list.iter().map(|group| group.record.clone()).collect();
     let data = PerArchitecture {
         format: FORMAT,
@@ -66,13 +67,13 @@ fn for_architecture(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, archite
     );
 }
 
-fn for_deployment(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, group: &GroupData) {
+fn for_deployment(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, group: &GroupData) {
     let data = PerDeployment { format: FORMAT, spec: &renderer.model.name, deployment: group.record.clone() };
     let location = FileLocation { dir: &group.folder, node: None, file: &artifact.path };
     add(renderer, artifact, location, &Value::from(Serde(data)));
 }
 
-fn for_nodes(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, group: &GroupData) {
+fn for_nodes(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, group: &GroupData) {
     for (id, node) in &group.nodes {
         let spec = &renderer.model.name;
         let (node, deployment) = (node.clone(), group.record.clone());
@@ -82,10 +83,12 @@ fn for_nodes(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, group: &GroupD
     }
 }
 
-fn add(renderer: &mut Renderer<'_>, artifact: &OwnArtifact, location: FileLocation<'_>, data: &Value) {
+fn add(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, location: FileLocation<'_>, data: &Value) {
     renderer.declare(renderer.path(location), artifact.path.span);
     match renderer.custom.render(&artifact.template, data) {
-        Ok(text) => renderer.add(location, Install::Replace, artifact.mode, text.into_bytes(), Vec::new()),
+        Ok(text) => {
+            renderer.add(location, InstallPolicy::Replace, artifact.mode, text.into_bytes(), Vec::new())
+        }
         Err(problem) => renderer.fail(location, problem),
     }
 }

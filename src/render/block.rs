@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::escape::one_line;
-use crate::servers::catalog::Group;
+use crate::servers::catalog::DirectiveGroup;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::conf::push_directive;
 
@@ -29,7 +29,7 @@ pub(super) fn push_comment(text: &mut String, comment: &str) {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ConfSection {
     /// A section of the stock redis.conf.
-    Known(Group),
+    Known(DirectiveGroup),
     ModuleSettings,
 }
 
@@ -40,33 +40,33 @@ impl ConfSection {
             ConfSection::Known(group) => group,
         };
         match group {
-            Group::Includes => "Includes",
-            Group::Modules => "Modules",
-            Group::Network => "Network",
-            Group::Tls => "TLS",
-            Group::General => "General",
-            Group::Snapshotting => "Snapshotting",
-            Group::Replication => "Replication",
-            Group::KeysTracking => "Keys tracking",
-            Group::Security => "Security",
-            Group::Clients => "Clients",
-            Group::MemoryManagement => "Memory management",
-            Group::LazyFreeing => "Lazy freeing",
-            Group::ThreadedIo => "Threaded I/O",
-            Group::KernelOom => "Kernel OOM control",
-            Group::AppendOnlyMode => "Append only mode",
-            Group::Shutdown => "Shutdown",
-            Group::Scripting => "Scripting",
-            Group::Cluster => "Cluster",
-            Group::ClusterAnnounce => "Cluster announcements",
-            Group::SlowLog => "Slow log",
-            Group::LatencyMonitor => "Latency monitor",
-            Group::LatencyTracking => "Latency tracking",
-            Group::EventNotification => "Event notification",
-            Group::AdvancedConfig => "Advanced",
-            Group::ActiveDefragmentation => "Active defragmentation",
-            Group::CpuAffinity => "CPU affinity",
-            Group::Debugging => "Debugging",
+            DirectiveGroup::Includes => "Includes",
+            DirectiveGroup::Modules => "Modules",
+            DirectiveGroup::Network => "Network",
+            DirectiveGroup::Tls => "TLS",
+            DirectiveGroup::General => "General",
+            DirectiveGroup::Snapshotting => "Snapshotting",
+            DirectiveGroup::Replication => "Replication",
+            DirectiveGroup::KeysTracking => "Keys tracking",
+            DirectiveGroup::Security => "Security",
+            DirectiveGroup::Clients => "Clients",
+            DirectiveGroup::MemoryManagement => "Memory management",
+            DirectiveGroup::LazyFreeing => "Lazy freeing",
+            DirectiveGroup::ThreadedIo => "Threaded I/O",
+            DirectiveGroup::KernelOom => "Kernel OOM control",
+            DirectiveGroup::AppendOnlyMode => "Append only mode",
+            DirectiveGroup::Shutdown => "Shutdown",
+            DirectiveGroup::Scripting => "Scripting",
+            DirectiveGroup::Cluster => "Cluster",
+            DirectiveGroup::ClusterAnnounce => "Cluster announcements",
+            DirectiveGroup::SlowLog => "Slow log",
+            DirectiveGroup::LatencyMonitor => "Latency monitor",
+            DirectiveGroup::LatencyTracking => "Latency tracking",
+            DirectiveGroup::EventNotification => "Event notification",
+            DirectiveGroup::AdvancedConfig => "Advanced",
+            DirectiveGroup::ActiveDefragmentation => "Active defragmentation",
+            DirectiveGroup::CpuAffinity => "CPU affinity",
+            DirectiveGroup::Debugging => "Debugging",
         }
     }
 }
@@ -114,7 +114,7 @@ impl<'m> ConfBlock<'m> {
 mod tests {
     use super::*;
 
-    fn block<'l>(lines: &[(Group, &'l str, &str)]) -> ConfBlock<'l> {
+    fn block<'l>(lines: &[(DirectiveGroup, &'l str, &str)]) -> ConfBlock<'l> {
         let mut block = ConfBlock::default();
         for (group, name, value) in lines {
             let mut text = String::new();
@@ -127,14 +127,14 @@ mod tests {
     #[test]
     fn settings_are_sorted_by_section_and_name() {
         let shared = block(&[
-            (Group::Snapshotting, "dir", "/data"),
-            (Group::Network, "port", "6379"),
-            (Group::Network, "bind", "10.0.0.1"),
+            (DirectiveGroup::Snapshotting, "dir", "/data"),
+            (DirectiveGroup::Network, "port", "6379"),
+            (DirectiveGroup::Network, "bind", "10.0.0.1"),
         ]);
         let overrides = block(&[
-            (Group::Network, "port", "6380"),
-            (Group::Tls, "tls-port", "1"),
-            (Group::Snapshotting, "dbfilename", "a b"),
+            (DirectiveGroup::Network, "port", "6380"),
+            (DirectiveGroup::Tls, "tls-port", "1"),
+            (DirectiveGroup::Snapshotting, "dbfilename", "a b"),
         ]);
         assert_eq!(
             shared.render_with(&overrides).0,

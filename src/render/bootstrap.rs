@@ -5,8 +5,8 @@ use crate::servers::catalog::Engine;
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::shell::quote;
 
-use super::artifact::{Install, SCRIPT_MODE};
-use super::error::Problem;
+use super::artifact::{InstallPolicy, SCRIPT_MODE};
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::{cluster_script, replicas_script};
 
@@ -35,17 +35,19 @@ fn add(
     renderer: &mut Renderer<'_>,
     deployment: &Deployment,
     file: &'static str,
-    text: Result<String, Problem>,
+    text: Result<String, RenderErrorKind>,
 ) {
     let location = FileLocation { dir: &deployment.name, node: None, file };
     match text {
-        Ok(text) => renderer.add(location, Install::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new()),
+        Ok(text) => {
+            renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new())
+        }
         Err(problem) => renderer.fail(location, problem),
     }
 }
 
 /// The client binary of an engine.
-pub const fn client(engine: Engine) -> &'static str {
+pub const fn client_binary(engine: Engine) -> &'static str {
     match engine {
         Engine::Valkey => "valkey-cli",
         Engine::Redis | Engine::Memcached => "redis-cli",
@@ -54,11 +56,11 @@ pub const fn client(engine: Engine) -> &'static str {
 
 /// Whether the plaintext port is closed.
 pub(super) fn tls_only(deployment: &Deployment) -> bool {
-    deployment.tls.is_some_and(|tls| !tls.plain_too)
+    deployment.tls.is_some_and(|tls| !tls.has_plain_port)
 }
 
 /// One arm of a script's `case` over its nodes: variables and their values, quoted for sh.
-pub(super) fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<String, Problem> {
+pub(super) fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<String, RenderErrorKind> {
     let mut text = format!("        {number})");
     for (name, value) in variables {
         text.push(' ');
@@ -72,8 +74,8 @@ pub(super) fn case_arm(number: usize, variables: &[(&str, &str)]) -> Result<Stri
 
 /// Quotes a value for a shell assignment. Even plain words get quotes, because shellcheck reads `deployment=jobs` as
 /// a forgotten `$( )`.
-pub(super) fn shell_word(value: &str) -> Result<String, Problem> {
-    let unrepresentable = |cause: Unrepresentable| Problem::unrepresentable(value, cause);
+pub(super) fn shell_word(value: &str) -> Result<String, RenderErrorKind> {
+    let unrepresentable = |cause: Unrepresentable| RenderErrorKind::unrepresentable(value, cause);
     let quoted = quote(value).map_err(unrepresentable)?;
     let is_safe = quoted.starts_with('\'') || quoted.starts_with(|c: char| c.is_ascii_digit());
     Ok(if is_safe { quoted.into_owned() } else { format!("'{quoted}'") })

@@ -6,14 +6,16 @@ use minijinja::value::Serde;
 use super::data::PerUser;
 use super::renderer::Renderer;
 use crate::model::identifier;
-use crate::spec::Per;
+use crate::spec::ArtifactScope;
 
 pub(super) fn emit(renderer: &mut Renderer<'_>) {
     let model = renderer.model;
     for data in PerUser::all(model) {
         let path = format!("clients/python/{}.py", identifier(&data.user));
         renderer.try_add_global(&path, 0o644, renderer.templates.render("clients/python.py.j2", &data));
-        for artifact in model.own.artifacts.iter().filter(|artifact| artifact.per == Per::User) {
+        for artifact in
+            model.templates.artifacts.iter().filter(|artifact| artifact.per == ArtifactScope::User)
+        {
             let path = format!("clients/{}/{}", data.user, artifact.path.value);
             renderer.declare(path.clone(), artifact.path.span);
             renderer.try_add_global(

@@ -6,9 +6,9 @@ use crate::escape::one_line;
 use crate::model::{Deployment, Derivation, Shard, Slots};
 use crate::servers::catalog::acl;
 
-use super::bootstrap::{case_arm, client, shell_word, tls_only};
-use super::endpoint::meeting;
-use super::error::Problem;
+use super::bootstrap::{case_arm, client_binary, shell_word, tls_only};
+use super::endpoint::meet_address;
+use super::error::RenderErrorKind;
 use super::renderer::Renderer;
 
 /// The context of `bootstrap-cluster.sh.j2` and `move-slots.sh.j2`.
@@ -39,7 +39,7 @@ pub(super) fn script(
     deployment: &Deployment,
     shards: &[Shard],
     template: &str,
-) -> Result<String, Problem> {
+) -> Result<String, RenderErrorKind> {
     let mut shards: Vec<&Shard> = shards.iter().collect();
     shards.sort_by_key(|shard| shard.id);
     let primaries = shards.iter().map(|shard| (*shard, shard.primary));
@@ -50,7 +50,7 @@ pub(super) fn script(
         let Some(node) = deployment.nodes.get(index) else { continue };
         nodes += 1;
         let host = renderer.model.host(node.host);
-        let meeting = meeting(deployment, node);
+        let meeting = meet_address(deployment, node);
         let meet_host = meeting.address.as_deref().unwrap_or(&host.address.value);
         names |= meet_host.parse::<std::net::IpAddr>().is_err();
         let number = |number: u16| number.to_string();
@@ -73,7 +73,7 @@ pub(super) fn script(
         spec: &one_line(&renderer.model.name),
         deployment: &one_line(&deployment.name),
         deployment_word: shell_word(&deployment.name)?,
-        client: client(deployment.target.engine),
+        client: client_binary(deployment.target.engine),
         tls: tls_only(deployment),
         nodes,
         arms,

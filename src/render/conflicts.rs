@@ -7,7 +7,7 @@ use crate::diagnostic::{Diagnostic, Span, builtin};
 
 use super::MANIFEST;
 use super::artifact::Artifact;
-use super::error::{Problem, RenderError};
+use super::error::{RenderError, RenderErrorKind};
 
 /// How many files have each path.
 type PathCounts<'f> = BTreeMap<&'f str, usize>;
@@ -29,11 +29,11 @@ pub(super) fn find(
     }
     for file in files {
         let problem = if counts[file.path.as_str()] > 1 {
-            Problem::SamePath
+            RenderErrorKind::DuplicatePath
         } else if let Some(parent) = parents(&file.path).find(|parent| counts.contains_key(parent)) {
-            Problem::FileInTheWay { file: parent.to_owned() }
+            RenderErrorKind::ParentIsFile { file: parent.to_owned() }
         } else if file.node.is_none() && host_dirs.contains(file.deployment.as_str()) {
-            Problem::FolderOfHost { name: file.deployment.clone() }
+            RenderErrorKind::HostDirConflict { name: file.deployment.clone() }
         } else {
             continue;
         };
@@ -62,17 +62,19 @@ fn custom_conflicts(declared: &[(String, Span)], files: &PathCounts<'_>) -> Vec<
         } else {
             return None;
         };
-        let mut finding = Diagnostic::new(builtin::ARTIFACT_CLASH, *span, title);
-        finding = match duplicate {
-            Some(other) => finding.related(*other, "the other one").help("give one of them another `path`"),
-            None => finding.help("give it another `path`"),
+        let mut diagnostic = Diagnostic::new(builtin::ARTIFACT_CLASH, *span, title);
+        diagnostic = match duplicate {
+            Some(other) => {
+                diagnostic.related(*other, "the other one").help("give one of them another `path`")
+            }
+            None => diagnostic.help("give it another `path`"),
         };
         let deployment = path.split_once('/').map_or("", |(dir, _)| dir).to_owned();
         Some(RenderError {
             artifact: path.clone(),
             deployment,
             node: None,
-            problem: Problem::Own(Box::new(finding)),
+            problem: RenderErrorKind::Custom(Box::new(diagnostic)),
         })
     };
     declared.iter().filter_map(clash).collect()

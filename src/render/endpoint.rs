@@ -1,6 +1,6 @@
 //! Addresses and ports at which nodes are reached: by clients, by each other, on the cluster bus.
 
-use crate::model::{Assigned, Deployment, Node};
+use crate::model::{Deployment, Node, SettingValue};
 
 /// The default distance between a node's port and its cluster bus port (`CLUSTER_PORT_INCR` in cluster.h).
 pub(super) const BUS_OFFSET: u16 = 10_000;
@@ -16,8 +16,8 @@ pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> 
 }
 
 /// The first argument of a value, unless it is empty or not UTF-8.
-pub(super) fn text(value: &Assigned) -> Option<String> {
-    let Assigned::Value(value) = value else { return None };
+pub(super) fn text(value: &SettingValue) -> Option<String> {
+    let SettingValue::Value(value) = value else { return None };
     let args = value.to_args();
     let text = String::from_utf8(args.first()?.clone()).ok()?;
     (!text.is_empty()).then_some(text)
@@ -32,7 +32,7 @@ pub(super) fn other_port(deployment: &Deployment, node: &Node) -> Option<u16> {
 
 /// The arguments of `CLUSTER MEET` for a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Meeting {
+pub(crate) struct MeetAddress {
     /// The announced address; `None` if it is the host's address.
     pub(crate) address: Option<String>,
     pub(crate) port: u16,
@@ -42,7 +42,7 @@ pub(crate) struct Meeting {
 
 /// Announced addresses and ports take precedence. If the bus uses TLS, its default port is based on the TLS port
 /// (`clusterInit` in cluster.c).
-pub(crate) fn meeting(deployment: &Deployment, node: &Node) -> Meeting {
+pub(crate) fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
     let setting = |name| port_setting(deployment, node, name);
     let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);
     let listening = tls.then(|| setting("tls-port")).flatten().unwrap_or(node.port);
@@ -51,7 +51,7 @@ pub(crate) fn meeting(deployment: &Deployment, node: &Node) -> Meeting {
     let bus = setting("cluster-announce-bus-port")
         .or_else(|| setting("cluster-port"))
         .or_else(|| listening.checked_add(BUS_OFFSET));
-    Meeting {
+    MeetAddress {
         address: text_setting(deployment, node, "cluster-announce-ip"),
         port,
         bus: bus.filter(|bus| port.checked_add(BUS_OFFSET) != Some(*bus)),

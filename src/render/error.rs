@@ -3,7 +3,7 @@ use crate::model::NodeId;
 use crate::servers::text::Unrepresentable;
 use crate::spec::SecretRef;
 
-use super::artifact::SecretPlace;
+use super::artifact::SecretLocation;
 
 /// Why a file could not be rendered. It never holds a secret's value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -15,53 +15,53 @@ pub struct RenderError {
     pub deployment: String,
     /// The node, if the error concerns only one.
     pub node: Option<NodeId>,
-    pub problem: Problem,
+    pub problem: RenderErrorKind,
 }
 
 impl RenderError {
     /// The diagnostic, if the error is in a custom template or artifact.
-    pub fn finding(&self) -> Option<&Diagnostic> {
+    pub fn diagnostic(&self) -> Option<&Diagnostic> {
         match &self.problem {
-            Problem::Own(finding) => Some(finding),
+            RenderErrorKind::Custom(diagnostic) => Some(diagnostic),
             _ => None,
         }
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Problem {
+pub enum RenderErrorKind {
     /// The file format cannot represent the value of `what`: a directive, user or option.
     #[error("`{what}`{}: {cause}", .secret.as_ref().map_or(String::new(), |name| format!(" (the secret {name})")))]
     Unrepresentable { what: String, secret: Option<SecretRef>, cause: Unrepresentable },
     #[error("the secret {secret} ends with a carriage return; save its file with Unix line ends")]
     CarriageReturn { secret: SecretRef },
     #[error("the secret {secret} is not a SHA-256, which has 64 digits, 0 to 9 and a to f")]
-    NoHash { secret: SecretRef },
+    InvalidHash { secret: SecretRef },
     #[error("the secret {secret} for `{place}` is not there, or is empty")]
-    MissingSecret { secret: SecretRef, place: SecretPlace },
+    MissingSecret { secret: SecretRef, place: SecretLocation },
     #[error("`{directive}` is a secret, but the spec contains its value")]
     LiteralSecret { directive: String },
     #[error("`{}` cannot be the name of a file or folder", .name.escape_debug())]
     UnsafeName { name: String },
     #[error("two files have this path")]
-    SamePath,
+    DuplicatePath,
     #[error("`{file}` would be a file and a folder; rename the host or deployment")]
-    FileInTheWay { file: String },
+    ParentIsFile { file: String },
     #[error(
         "`{name}` is a host and a deployment, which cannot share a folder; rename one, or use `--layout deployment`"
     )]
-    FolderOfHost { name: String },
+    HostDirConflict { name: String },
     /// An error in a custom template or artifact.
     #[error("{}", .0.title)]
-    Own(Box<Diagnostic>),
+    Custom(Box<Diagnostic>),
     /// An error in a built-in template, which is a bug.
     #[error("the template fails: {message}")]
     Template { message: String },
 }
 
-impl Problem {
+impl RenderErrorKind {
     /// For values that are not secrets.
     pub(super) fn unrepresentable(what: impl Into<String>, cause: Unrepresentable) -> Self {
-        Problem::Unrepresentable { what: what.into(), secret: None, cause }
+        RenderErrorKind::Unrepresentable { what: what.into(), secret: None, cause }
     }
 }

@@ -1,6 +1,6 @@
 //! Tests for units, kernel settings and the host layout.
 
-use super::{Artifact, Layout, Problem, RenderOptions, emit, emit_one};
+use super::{Artifact, Layout, RenderErrorKind, RenderOptions, render_all, render_file};
 use crate::check::Checked;
 use crate::model::Model;
 use crate::pipeline::example::compile_example;
@@ -14,18 +14,19 @@ const REPLICATED: &str = "[redis.s]\nversion = \"7.2\"\ntopology = \"replicated\
 
 fn model(spec: &str) -> Checked<Model> {
     let compiled = compile_example(spec, &[]);
-    let titles: Vec<&str> = compiled.findings.iter().map(|finding| finding.title.as_str()).collect();
+    let titles: Vec<&str> = compiled.diagnostics.iter().map(|diagnostic| diagnostic.title.as_str()).collect();
     compiled.checked().unwrap_or_else(|| panic!("{titles:?}"))
 }
 
-fn render_by_host(spec: &str) -> Result<Vec<Artifact>, Vec<Problem>> {
+fn render_by_host(spec: &str) -> Result<Vec<Artifact>, Vec<RenderErrorKind>> {
     let options = RenderOptions { layout: Layout::Host, ..RenderOptions::default() };
-    emit(&model(spec), &options).map_err(|errors| errors.into_iter().map(|error| error.problem).collect())
+    render_all(&model(spec), &options)
+        .map_err(|errors| errors.into_iter().map(|error| error.problem).collect())
 }
 
 fn text(spec: &str, path: &str) -> String {
     let model = model(&format!("{HOSTS}{spec}"));
-    let artifact = emit_one(&model, &RenderOptions::default(), path).unwrap();
+    let artifact = render_file(&model, &RenderOptions::default(), path).unwrap();
     String::from_utf8(artifact.unwrap_or_else(|| panic!("no {path}")).bytes.to_vec()).unwrap()
 }
 
@@ -203,7 +204,7 @@ fn kernel_settings_are_the_same_for_all_servers_of_a_machine() {
                 [memcached.m]\nversion = \"1.6\"\nhosts = [\"same\"]\n";
     let model = model(spec);
     let file = |path: &str| {
-        let artifact = emit_one(&model, &RenderOptions::default(), path).unwrap().unwrap();
+        let artifact = render_file(&model, &RenderOptions::default(), path).unwrap().unwrap();
         String::from_utf8(artifact.bytes.to_vec()).unwrap()
     };
     let settings = |path: &str| {
@@ -233,7 +234,7 @@ fn a_server_that_disables_huge_pages_needs_no_comment_on_them() {
 fn sysctl_values_cannot_inject_lines() {
     let spec = "format = 1\nname = \"x\"\n[hosts.a]\naddress = \"10.0.0.1\"\nsysctl = { \"vm.x\" = \"1\\nvm.y = 2\" }\n\
                 [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n";
-    let errors = emit(&model(spec), &RenderOptions::default()).unwrap_err();
+    let errors = render_all(&model(spec), &RenderOptions::default()).unwrap_err();
     assert_eq!(errors.len(), 1);
     assert!(errors[0].to_string().starts_with("s/a/sysctl.conf: `sysctl vm.x`"), "{}", errors[0]);
 }
@@ -252,16 +253,16 @@ fn host_layout_has_a_dir_per_host() {
     let options = RenderOptions { layout: Layout::Host, ..RenderOptions::default() };
     let model = model(&format!("{HOSTS}{REPLICATED}"));
     for file in &files {
-        assert_eq!(emit_one(&model, &options, &file.path).unwrap().as_ref(), Some(file));
+        assert_eq!(render_file(&model, &options, &file.path).unwrap().as_ref(), Some(file));
     }
-    assert_eq!(emit_one(&model, &options, "s/a/redis.conf").unwrap(), None);
+    assert_eq!(render_file(&model, &options, "s/a/redis.conf").unwrap(), None);
 }
 
 #[test]
 fn host_and_deployment_cannot_share_a_dir() {
     let spec = format!("{HOSTS}{REPLICATED}").replace("[redis.s]", "[redis.a]");
     let name = "a".to_owned();
-    assert_eq!(render_by_host(&spec).unwrap_err(), [Problem::FolderOfHost { name }]);
+    assert_eq!(render_by_host(&spec).unwrap_err(), [RenderErrorKind::HostDirConflict { name }]);
     // Without a file of the whole deployment there is nothing to share.
     let alone = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.a]");
     assert!(render_by_host(&alone).is_ok());
@@ -272,13 +273,13 @@ fn a_path_cannot_be_both_file_and_dir() {
     let spec = format!("{HOSTS}{REPLICATED}")
         .replace("a = {", "\"bootstrap.sh\" = {")
         .replace("\"a\"", "\"bootstrap.sh\"");
-    let problems: Vec<Problem> = emit(&model(&spec), &RenderOptions::default())
+    let problems: Vec<RenderErrorKind> = render_all(&model(&spec), &RenderOptions::default())
         .unwrap_err()
         .into_iter()
         .map(|error| error.problem)
         .collect();
-    assert_eq!(problems, [Problem::FileInTheWay { file: "s/bootstrap.sh".to_owned() }]);
+    assert_eq!(problems, [RenderErrorKind::ParentIsFile { file: "s/bootstrap.sh".to_owned() }]);
     assert!(render_by_host(&spec).is_ok());
     let manifest = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.\"manifest.json\"]");
-    assert!(emit(&model(&manifest), &RenderOptions::default()).is_err());
+    assert!(render_all(&model(&manifest), &RenderOptions::default()).is_err());
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::renderer::Renderer;
-use crate::model::{AnyNode, Deployment, Model, Running, Servers, Topology};
+use crate::model::{AnyNode, Deployment, EffectiveConfig, Model, NodeGroup, Topology};
 use crate::spec::{McpSpec, SecretRef};
 
 const MODE: u32 = 0o644;
@@ -55,20 +55,22 @@ fn target(model: &Model, node: &AnyNode<'_>) -> Value {
     let host = if host.contains(':') { &format!("[{host}]") } else { host };
     json!({
         "targets": [format!("{scheme}{host}:{}", node.client_port())],
-        "labels": { "spec": model.name, "deployment": node.group(), "node": node.id().0 },
+        "labels": { "spec": model.name, "deployment": node.group_dir(), "node": node.id().0 },
     })
 }
 
 /// What the alerts of a deployment depend on.
 fn thresholds(model: &Model, deployment: &Deployment) -> Value {
-    let nodes = || Running::each(Servers::of_deployment(deployment));
-    let has_policy =
-        |start| nodes().any(|node| node.word("maxmemory-policy").is_some_and(|word| word.starts_with(start)));
+    let nodes = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
+    let has_policy = |start| {
+        nodes().any(|node| node.enum_value("maxmemory-policy").is_some_and(|word| word.starts_with(start)))
+    };
     let lowest = |name| {
         nodes().filter_map(|node| i64::try_from(node.number(name)?).ok()).filter(|number| *number > 0).min()
     };
-    let replicas =
-        (0..deployment.nodes.len()).filter(|index| deployment.topology.place(*index).0 != *index).count();
+    let replicas = (0..deployment.nodes.len())
+        .filter(|index| deployment.topology.primary_and_shard(*index).0 != *index)
+        .count();
     let sentinels = model.sentinels.iter().find_map(|set| {
         let (.., watch) = model.watches(set).find(|(watched, ..)| watched.name == deployment.name)?;
         let needed = usize::try_from(watch.quorum.value).unwrap_or(0).max(set.nodes.len() / 2 + 1);

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::model::{Model, SentinelSet};
 
 use super::MANIFEST;
-use super::artifact::{Artifact, Install, PUBLIC_MODE, SecretSlot};
+use super::artifact::{Artifact, InstallPolicy, PUBLIC_MODE, SecretSlot};
 use super::bytes::sha256_hex;
 
 /// The version of the manifest's own format. Fields may be added within it.
@@ -19,7 +19,7 @@ pub(super) type Versions = BTreeMap<String, String>;
 pub(super) fn versions(model: &Model) -> Versions {
     let deployments =
         model.deployments.iter().map(|deployment| (deployment.name.value.clone(), &deployment.target));
-    let sentinels = model.sentinels.iter().map(|set| (SentinelSet::folder(&set.name), &set.target));
+    let sentinels = model.sentinels.iter().map(|set| (SentinelSet::dir_name(&set.name), &set.target));
     let memcached =
         model.memcached.iter().map(|deployment| (deployment.name.value.clone(), &deployment.target));
     let all = deployments.chain(sentinels).chain(memcached);
@@ -39,7 +39,7 @@ struct ManifestEntry<'a> {
     path: &'a str,
     sha256: String,
     mode: String,
-    install: Install,
+    install: InstallPolicy,
     deployment: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     node: Option<&'a str>,
@@ -63,7 +63,7 @@ pub(super) fn render(model: &Model, files: &[Artifact]) -> Artifact {
     Artifact {
         path: MANIFEST.to_owned(),
         bytes: (json + "\n").into(),
-        install: Install::Replace,
+        install: InstallPolicy::Replace,
         mode: PUBLIC_MODE,
         deployment: String::new(),
         node: None,

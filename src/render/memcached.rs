@@ -4,12 +4,12 @@ use serde::Serialize;
 
 use crate::escape::one_line;
 use crate::model::{Memcached, Node};
-use crate::servers::catalog::memcached::{self as catalog, OptionValue, Spelling};
+use crate::servers::catalog::memcached::{self as catalog, OptionSyntax, OptionValue};
 use crate::servers::text::argv::{write_lines, write_option, write_sub_options};
 use crate::servers::text::memcached_conf::write_line;
 
-use super::artifact::{Install, PUBLIC_MODE};
-use super::error::Problem;
+use super::artifact::{InstallPolicy, PUBLIC_MODE};
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::{memcached_unit, sysconfig};
 
@@ -40,8 +40,10 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
             }
         };
         match write_lines(&args) {
-            Ok(text) => renderer.add(argv, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new()),
-            Err(cause) => renderer.fail(argv, Problem::unrepresentable("the arguments", cause)),
+            Ok(text) => {
+                renderer.add(argv, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+            }
+            Err(cause) => renderer.fail(argv, RenderErrorKind::unrepresentable("the arguments", cause)),
         }
         let text = debian_lines(&args).and_then(|options| {
             let data = MemcachedConfContext {
@@ -49,12 +51,14 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
                 deployment: &name,
                 node: &one_line(&node.id.0),
                 options: &options,
-                has_user: node.own.get("user").is_some(),
+                has_user: node.overrides.get("user").is_some(),
             };
             renderer.templates.render("memcached.conf.j2", data)
         });
         match text {
-            Ok(text) => renderer.add(conf, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new()),
+            Ok(text) => {
+                renderer.add(conf, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+            }
             Err(problem) => renderer.fail(conf, problem),
         }
         let unit = memcached_unit::file_name(deployment, node);
@@ -66,7 +70,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
             let location = FileLocation { file, ..conf };
             match text {
                 Ok(text) => {
-                    renderer.add(location, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+                    renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
                 }
                 Err(problem) => renderer.fail(location, problem),
             }
@@ -75,35 +79,35 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
 }
 
 pub(super) fn value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
-    node.own.get(name)?.text()
+    node.overrides.get(name)?.text()
 }
 
 /// The command line: one argument per option, sorted by name. Those after `-o` are joined into one argument, which
 /// comes last.
-fn arguments(node: &Node) -> Result<Vec<String>, Problem> {
+fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     let mut options: Vec<_> =
-        node.own.given().map(|(name, value)| (name, value, catalog::option(name))).collect();
+        node.overrides.arguments().map(|(name, value)| (name, value, catalog::option(name))).collect();
     options.sort_by_key(|(_, _, known)| !known.is_some_and(must_come_first));
     let (mut args, mut extended) = (Vec::new(), Vec::new());
     for (name, value, known) in options {
         match known.map(|known| known.spelling) {
-            Some(Spelling::Extended) => extended.push((name, value)),
+            Some(OptionSyntax::Extended) => extended.push((name, value)),
             // An unknown option. Those after `-o` have no dash in their names.
             None if !name.contains('-') => extended.push((name, value)),
-            Some(Spelling::Flag { short, long: None }) => {
+            Some(OptionSyntax::Flag { short, long: None }) => {
                 args.push(format!("-{short}{}", value.unwrap_or_default()));
             }
-            Some(Spelling::Flag { long: Some(long), .. }) if known.is_some_and(is_counter) => {
+            Some(OptionSyntax::Flag { long: Some(long), .. }) if known.is_some_and(is_counter) => {
                 let times = value.and_then(|value| value.parse().ok()).unwrap_or(1);
                 args.extend(std::iter::repeat_n(format!("--{long}"), times));
             }
-            Some(Spelling::Flag { long: Some(long), .. }) => args.push(flag(long, value)?),
+            Some(OptionSyntax::Flag { long: Some(long), .. }) => args.push(flag(long, value)?),
             None => args.push(flag(name, value)?),
         }
     }
     if !extended.is_empty() {
-        let joined =
-            write_sub_options(&extended).map_err(|cause| Problem::unrepresentable("extended", cause))?;
+        let joined = write_sub_options(&extended)
+            .map_err(|cause| RenderErrorKind::unrepresentable("extended", cause))?;
         args.push(flag("extended", Some(&joined))?);
     }
     Ok(args)
@@ -119,16 +123,16 @@ fn is_counter(option: &catalog::MemcachedOption) -> bool {
     option.revisions.iter().any(|facts| facts.value == OptionValue::Counter)
 }
 
-fn flag(long: &str, value: Option<&str>) -> Result<String, Problem> {
-    write_option(long, value).map_err(|cause| Problem::unrepresentable(long, cause))
+fn flag(long: &str, value: Option<&str>) -> Result<String, RenderErrorKind> {
+    write_option(long, value).map_err(|cause| RenderErrorKind::unrepresentable(long, cause))
 }
 
 /// Debian's file, one option per line.
-fn debian_lines(args: &[String]) -> Result<String, Problem> {
+fn debian_lines(args: &[String]) -> Result<String, RenderErrorKind> {
     let mut text = String::new();
     for arg in args {
         let line = write_line(std::slice::from_ref(arg))
-            .map_err(|cause| Problem::unrepresentable(option_name(arg), cause))?;
+            .map_err(|cause| RenderErrorKind::unrepresentable(option_name(arg), cause))?;
         text.push_str(&line);
         text.push('\n');
     }

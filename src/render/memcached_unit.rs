@@ -6,7 +6,7 @@ use crate::escape::one_line;
 use crate::model::{Memcached, Node, Service};
 use crate::servers::text::systemd::{escape_value, quote_exec};
 
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::memcached::value;
 use super::renderer::Renderer;
 use super::unit::{FIRST_UNPRIVILEGED_PORT, Privileges, unit_name};
@@ -47,12 +47,12 @@ pub(super) fn render_unit(
     deployment: &Memcached,
     node: &Node,
     args: &[String],
-) -> Result<String, Problem> {
+) -> Result<String, RenderErrorKind> {
     let unrepresentable = |what: &str| {
         let what = what.to_owned();
-        move |cause| Problem::unrepresentable(what, cause)
+        move |cause| RenderErrorKind::unrepresentable(what, cause)
     };
-    let mut start = deployment.service.program.clone();
+    let mut start = deployment.service.binary.clone();
     for arg in args {
         start.push(' ');
         start.push_str(&quote_exec(arg).map_err(unrepresentable(arg))?);
@@ -64,10 +64,11 @@ pub(super) fn render_unit(
     let pid_file = value(node, "pidfile").map(|path| escape_value(&normalize("/", path)));
     let connections =
         value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
-    let has = |name: &str| node.own.get(name).is_some();
-    let read = node.own.given().filter_map(|(_, value)| value).filter(|value| value.starts_with('/'));
+    let has = |name: &str| node.overrides.get(name).is_some();
+    let read =
+        node.overrides.arguments().filter_map(|(_, value)| value).filter(|value| value.starts_with('/'));
     let read = read.map(str::to_owned);
-    let read = read.chain([deployment.service.program.clone()]);
+    let read = read.chain([deployment.service.binary.clone()]);
     let description = format!("memcached {} on port {}", one_line(&deployment.name), node.port);
     let unit = file_name(deployment, node);
     let (spec, name) = (one_line(&renderer.model.name), one_line(&deployment.name));
@@ -85,7 +86,7 @@ pub(super) fn render_unit(
         user: &deployment.service.user,
         group: deployment.service.group.as_deref(),
         start: &start,
-        files: connections.max(Service::LEAST_FILES),
+        files: connections.max(Service::MIN_OPEN_FILES),
         lock_memory: has("lock-memory"),
         dirs,
         privileges: Privileges {
@@ -98,7 +99,7 @@ pub(super) fn render_unit(
 
 /// Directories that it writes to. In `ext_path`, the size and more follow the path, each after a `:`.
 fn written_dirs(node: &Node) -> Vec<String> {
-    let files = node.own.given().filter_map(|(name, value)| match name {
+    let files = node.overrides.arguments().filter_map(|(name, value)| match name {
         "pidfile" | "unix-socket" | "memory-file" => value,
         "ext_path" => value?.split(':').next(),
         _ => None,

@@ -38,18 +38,18 @@ mod unit;
 mod unit_dirs;
 mod users_acl;
 
-pub use artifact::{Artifact, Install, SecretPlace, SecretSlot};
-pub use bootstrap::client;
+pub use artifact::{Artifact, InstallPolicy, SecretLocation, SecretSlot};
+pub use bootstrap::client_binary;
 pub use bytes::{Bytes, sha256_hex};
 pub use data::{FieldDoc, RECORDS, RecordDoc};
-pub(crate) use endpoint::{meeting, port_setting, text_setting};
-pub use error::{Problem, RenderError};
+pub(crate) use endpoint::{meet_address, port_setting, text_setting};
+pub use error::{RenderError, RenderErrorKind};
 pub(crate) use secret::password_hash;
 pub use secret::{Secret, SecretSource};
 pub(crate) use server_conf::conf_file;
 pub use templates::FILTERS;
 pub(crate) use templates::environment;
-pub(crate) use users_acl::password_place;
+pub(crate) use users_acl::password_index;
 
 use crate::check::Checked;
 use crate::diagnostic::Diagnostics;
@@ -86,31 +86,34 @@ impl std::fmt::Debug for RenderOptions<'_> {
 }
 
 /// Renders all files, including the manifest, sorted by path. On failure, returns all errors.
-pub fn emit(model: &Checked<Model>, options: &RenderOptions<'_>) -> Result<Vec<Artifact>, Vec<RenderError>> {
-    let mut files = emit_selected(model, options, |_| true)?;
+pub fn render_all(
+    model: &Checked<Model>,
+    options: &RenderOptions<'_>,
+) -> Result<Vec<Artifact>, Vec<RenderError>> {
+    let mut files = render_selected(model, options, |_| true)?;
     let index = files.partition_point(|file| file.path.as_str() < MANIFEST);
     files.insert(index, manifest::render(model, &files));
     Ok(files)
 }
 
 /// Renders the file with this path, if there is one. Other deployments are skipped, so their secrets are not needed.
-pub fn emit_one(
+pub fn render_file(
     model: &Checked<Model>,
     options: &RenderOptions<'_>,
     path: &str,
 ) -> Result<Option<Artifact>, Vec<RenderError>> {
     let files = match path.split_once('/') {
-        None => emit(model, options)?,
+        None => render_all(model, options)?,
         Some((first, rest)) => {
             let second = rest.split('/').next().filter(|_| options.layout == Layout::Host);
-            emit_selected(model, options, |name| name == first || Some(name) == second)?
+            render_selected(model, options, |name| name == first || Some(name) == second)?
         }
     };
     Ok(files.into_iter().find(|file| file.path == path))
 }
 
 /// `wanted` selects deployments and Sentinel sets by their directory.
-fn emit_selected<'a>(
+fn render_selected<'a>(
     model: &'a Model,
     options: &RenderOptions<'a>,
     wanted: impl Fn(&str) -> bool,

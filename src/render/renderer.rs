@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use crate::diagnostic::Span;
 use crate::model::{HostId, Model, NodeId, SentinelSet};
 
-use super::artifact::{Artifact, Install, PRIVATE_MODE, SecretSlot};
+use super::artifact::{Artifact, InstallPolicy, PRIVATE_MODE, SecretSlot};
 use super::bytes::Bytes;
-use super::error::{Problem, RenderError};
+use super::error::{RenderError, RenderErrorKind};
 use super::secret::SecretResolver;
 use super::templates::{BuiltInTemplates, CustomRenderer};
 use super::{Layout, RenderOptions, conflicts};
@@ -47,7 +47,7 @@ impl<'a> Renderer<'a> {
         Ok(Renderer {
             model,
             templates: BuiltInTemplates::new().map_err(failed)?,
-            custom: CustomRenderer::new(&model.own.folder).map_err(failed)?,
+            custom: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
             resolver: SecretResolver(options.secrets),
             files: Vec::new(),
             hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
@@ -75,7 +75,7 @@ impl<'a> Renderer<'a> {
     pub(super) fn add(
         &mut self,
         location: FileLocation<'_>,
-        install: Install,
+        install: InstallPolicy,
         mode: u32,
         bytes: impl Into<Bytes>,
         secrets: Vec<SecretSlot>,
@@ -83,7 +83,7 @@ impl<'a> Renderer<'a> {
         let names = [Some(location.dir), location.node.map(|node| node.0.as_str()), self.host(location)];
         for name in names.into_iter().flatten() {
             if !is_safe_name(name) {
-                return self.fail(location, Problem::UnsafeName { name: name.to_owned() });
+                return self.fail(location, RenderErrorKind::UnsafeName { name: name.to_owned() });
             }
         }
         let mode = if secrets.iter().any(|slot| slot.filled) { PRIVATE_MODE } else { mode };
@@ -103,7 +103,7 @@ impl<'a> Renderer<'a> {
         self.files.push(Artifact {
             path: path.to_owned(),
             bytes: bytes.into(),
-            install: Install::Replace,
+            install: InstallPolicy::Replace,
             mode,
             deployment: String::new(),
             node: None,
@@ -112,14 +112,19 @@ impl<'a> Renderer<'a> {
     }
 
     /// Like [`Self::add_global`], but for the result of a template.
-    pub(super) fn try_add_global(&mut self, path: &str, mode: u32, rendered: Result<String, Problem>) {
+    pub(super) fn try_add_global(
+        &mut self,
+        path: &str,
+        mode: u32,
+        rendered: Result<String, RenderErrorKind>,
+    ) {
         match rendered {
             Ok(text) => self.add_global(path, mode, text),
             Err(problem) => self.fail_global(path, problem),
         }
     }
 
-    pub(super) fn fail_global(&mut self, path: &str, problem: Problem) {
+    pub(super) fn fail_global(&mut self, path: &str, problem: RenderErrorKind) {
         let (artifact, deployment) = (path.to_owned(), String::new());
         self.errors.push(RenderError { artifact, deployment, node: None, problem });
     }
@@ -129,7 +134,7 @@ impl<'a> Renderer<'a> {
         self.declared.push((path, span));
     }
 
-    pub(super) fn fail(&mut self, location: FileLocation<'_>, problem: Problem) {
+    pub(super) fn fail(&mut self, location: FileLocation<'_>, problem: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: self.path(location),
             deployment: location.dir.to_owned(),
@@ -139,7 +144,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// Adds an error in a file that every node of a deployment has, once.
-    pub(super) fn fail_all(&mut self, location: FileLocation<'_>, problem: Problem) {
+    pub(super) fn fail_all(&mut self, location: FileLocation<'_>, problem: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: match self.hosts {
                 Some(_) => format!("*/{}/*/{}", location.dir, location.file),
@@ -170,7 +175,7 @@ impl<'a> NodeHosts<'a> {
             deployment.nodes.iter().for_each(|node| insert(&deployment.name, &node.id, node.host));
         }
         for set in &model.sentinels {
-            let dir = SentinelSet::folder(&set.name);
+            let dir = SentinelSet::dir_name(&set.name);
             set.nodes.iter().for_each(|node| insert(&dir, &node.id, node.host));
         }
         for deployment in &model.memcached {

@@ -5,8 +5,8 @@ use serde::Serialize;
 use crate::escape::one_line;
 use crate::model::Deployment;
 
-use super::bootstrap::{case_arm, client, shell_word, tls_only};
-use super::error::Problem;
+use super::bootstrap::{case_arm, client_binary, shell_word, tls_only};
+use super::error::RenderErrorKind;
 use super::renderer::Renderer;
 
 /// The context of `bootstrap-replicas.sh.j2`.
@@ -30,7 +30,7 @@ pub(super) fn script(
     renderer: &Renderer<'_>,
     deployment: &Deployment,
     primary: usize,
-) -> Result<String, Problem> {
+) -> Result<String, RenderErrorKind> {
     let replicas = (0..deployment.nodes.len()).filter(|index| *index != primary);
     let (mut arms, mut nodes) = (String::new(), 0);
     for index in std::iter::once(primary).chain(replicas) {
@@ -51,7 +51,7 @@ pub(super) fn script(
         spec: &one_line(&renderer.model.name),
         deployment: &one_line(&deployment.name),
         deployment_word: shell_word(&deployment.name)?,
-        client: client(deployment.target.engine),
+        client: client_binary(deployment.target.engine),
         tls: tls_only(deployment),
         nodes,
         arms,

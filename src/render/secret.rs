@@ -4,9 +4,9 @@ use std::fmt;
 
 use crate::spec::{SecretRef, UserPassword};
 
-use super::artifact::{SecretPlace, SecretSlot};
+use super::artifact::{SecretLocation, SecretSlot};
 use super::bytes::sha256_hex;
-use super::error::Problem;
+use super::error::RenderErrorKind;
 
 /// The value of a secret. `Debug` does not show it, and there is no `Display`.
 #[derive(Clone, PartialEq, Eq)]
@@ -37,8 +37,8 @@ impl SecretResolver<'_> {
     pub(super) fn fill(
         self,
         reference: &SecretRef,
-        place: SecretPlace,
-    ) -> Result<(Option<Secret>, SecretSlot), Problem> {
+        place: SecretLocation,
+    ) -> Result<(Option<Secret>, SecretSlot), RenderErrorKind> {
         let slot = |filled| SecretSlot { secret: reference.clone(), place: place.clone(), filled };
         match self.0 {
             None => Ok((None, slot(false))),
@@ -46,10 +46,10 @@ impl SecretResolver<'_> {
             Some(source) => match source.get(reference).filter(|secret| !secret.0.is_empty()) {
                 // The rest of a CRLF line ending would silently become part of the password.
                 Some(secret) if secret.0.ends_with(b"\r") => {
-                    Err(Problem::CarriageReturn { secret: reference.clone() })
+                    Err(RenderErrorKind::CarriageReturn { secret: reference.clone() })
                 }
                 Some(secret) => Ok((Some(secret), slot(true))),
-                None => Err(Problem::MissingSecret { secret: reference.clone(), place }),
+                None => Err(RenderErrorKind::MissingSecret { secret: reference.clone(), place }),
             },
         }
     }
@@ -81,10 +81,10 @@ mod tests {
     fn rejects_empty_secrets_and_trailing_carriage_returns() {
         let fill = |source: &FixedSecret| {
             let reference = SecretRef::Env("P".to_owned());
-            SecretResolver(Some(source)).fill(&reference, SecretPlace::Directive("requirepass".to_owned()))
+            SecretResolver(Some(source)).fill(&reference, SecretLocation::Directive("requirepass".to_owned()))
         };
-        assert!(matches!(fill(&FixedSecret("")), Err(Problem::MissingSecret { .. })));
-        assert!(matches!(fill(&FixedSecret("x\r")), Err(Problem::CarriageReturn { .. })));
+        assert!(matches!(fill(&FixedSecret("")), Err(RenderErrorKind::MissingSecret { .. })));
+        assert!(matches!(fill(&FixedSecret("x\r")), Err(RenderErrorKind::CarriageReturn { .. })));
         assert!(matches!(fill(&FixedSecret("x")), Ok((Some(_), SecretSlot { filled: true, .. }))));
     }
 }

@@ -5,8 +5,8 @@ use serde::Serialize;
 use crate::escape::one_line;
 use crate::model::{Deployment, Sentinel, SentinelSet, Topology, Watch};
 
-use super::artifact::{GROUP_MODE, Install, SecretSlot};
-use super::error::Problem;
+use super::artifact::{GROUP_MODE, InstallPolicy, SecretSlot};
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_lines::SentinelLines;
 use super::server_conf::{RewriteQuoting, WriteOptions, block};
@@ -38,7 +38,7 @@ struct MonitorSection {
 
 /// The directory of a set of sentinels.
 pub(super) fn dir_name(set: &SentinelSet) -> String {
-    SentinelSet::folder(&set.name)
+    SentinelSet::dir_name(&set.name)
 }
 
 /// Adds the configuration file of every sentinel of a set.
@@ -66,7 +66,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
     let (spec, name) = (one_line(&renderer.model.name), one_line(&set.name));
     for sentinel in &set.nodes {
         let location = FileLocation { node: Some(&sentinel.id), ..all_nodes };
-        let (overrides, problems) = block(&sentinel.own, options);
+        let (overrides, problems) = block(&sentinel.overrides, options);
         for problem in problems {
             renderer.fail(location, problem);
         }
@@ -91,7 +91,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
             watches: &watches,
         };
         match renderer.templates.render("sentinel.conf.j2", &data) {
-            Ok(text) => renderer.add(location, Install::Merge, GROUP_MODE, text.into_bytes(), secrets),
+            Ok(text) => renderer.add(location, InstallPolicy::Merge, GROUP_MODE, text.into_bytes(), secrets),
             Err(problem) => renderer.fail(location, problem),
         }
     }
@@ -111,7 +111,11 @@ fn watched_by<'m>(
 }
 
 /// The `sentinel` lines that are not about a single deployment.
-fn global(renderer: &Renderer<'_>, set: &SentinelSet, sentinel: &Sentinel) -> Result<SentinelLines, Problem> {
+fn global(
+    renderer: &Renderer<'_>,
+    set: &SentinelSet,
+    sentinel: &Sentinel,
+) -> Result<SentinelLines, RenderErrorKind> {
     let mut lines = SentinelLines::default();
     for setting in set.globals(sentinel) {
         lines.setting(renderer.resolver, setting, None)?;
@@ -125,7 +129,7 @@ fn monitor_section(
     deployment: &Deployment,
     primary: usize,
     watch: &Watch,
-) -> Result<(MonitorSection, Vec<SecretSlot>), Problem> {
+) -> Result<(MonitorSection, Vec<SecretSlot>), RenderErrorKind> {
     let name = watch.master_name.as_str();
     let mut lines = SentinelLines::default();
     // `monitor` comes first, because Redis 6.0 rejects options for a name that it does not monitor yet.

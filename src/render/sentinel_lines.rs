@@ -6,9 +6,9 @@ use crate::model::Setting;
 use crate::servers::text::sentinel::survives_rewrite;
 use crate::spec::SecretRef;
 
-use super::artifact::{SecretPlace, SecretSlot};
+use super::artifact::{SecretLocation, SecretSlot};
 use super::block::{push_comment, push_line};
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::secret::SecretResolver;
 
 /// Lines as they were added, and the secrets that belong in them.
@@ -27,7 +27,7 @@ impl SentinelLines {
         resolver: SecretResolver<'_>,
         setting: &Setting,
         name: Option<&str>,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), RenderErrorKind> {
         let prefix: Vec<&str> = std::iter::once(setting.name.as_str()).chain(name).collect();
         if let Some(secret) = setting.secret() {
             return self.secret(resolver, &prefix, secret);
@@ -40,7 +40,7 @@ impl SentinelLines {
     }
 
     /// Adds one line.
-    pub(super) fn words(&mut self, words: &[&str]) -> Result<(), Problem> {
+    pub(super) fn words(&mut self, words: &[&str]) -> Result<(), RenderErrorKind> {
         let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
         let option = words.first().copied().unwrap_or_default();
         self.line(&args, &format!("sentinel {option}"), None)
@@ -52,8 +52,8 @@ impl SentinelLines {
         resolver: SecretResolver<'_>,
         prefix: &[&str],
         reference: &SecretRef,
-    ) -> Result<(), Problem> {
-        let place = SecretPlace::Sentinel(prefix.join(" "));
+    ) -> Result<(), RenderErrorKind> {
+        let place = SecretLocation::Sentinel(prefix.join(" "));
         let what = place.to_string();
         let (secret, slot) = resolver.fill(reference, place)?;
         self.secrets.push(slot);
@@ -66,7 +66,12 @@ impl SentinelLines {
         self.line(&args, &what, Some(reference))
     }
 
-    fn line(&mut self, args: &[Vec<u8>], what: &str, secret: Option<&SecretRef>) -> Result<(), Problem> {
+    fn line(
+        &mut self,
+        args: &[Vec<u8>],
+        what: &str,
+        secret: Option<&SecretRef>,
+    ) -> Result<(), RenderErrorKind> {
         for arg in args {
             survives_rewrite(arg).map_err(|cause| unrepresentable(what, secret, cause))?;
         }
@@ -78,6 +83,6 @@ fn unrepresentable(
     what: &str,
     secret: Option<&SecretRef>,
     cause: crate::servers::text::Unrepresentable,
-) -> Problem {
-    Problem::Unrepresentable { what: what.to_owned(), secret: secret.cloned(), cause }
+) -> RenderErrorKind {
+    RenderErrorKind::Unrepresentable { what: what.to_owned(), secret: secret.cloned(), cause }
 }

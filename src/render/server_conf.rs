@@ -3,17 +3,17 @@
 use serde::Serialize;
 
 use crate::escape::one_line;
-use crate::model::{Assigned, Deployment, Origin, Setting, Settings};
-use crate::servers::catalog::{Engine, Owner, Target, Version};
+use crate::model::{Deployment, Origin, Setting, SettingValue, Settings};
+use crate::servers::catalog::{Engine, SettingOwner, Target, Version};
 use crate::servers::text::Unrepresentable;
 use crate::servers::text::conf::survives_unescaped;
 use crate::servers::text::sentinel::survives_rewrite;
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
-use super::artifact::{GROUP_MODE, Install, SecretPlace, SecretSlot};
+use super::artifact::{GROUP_MODE, InstallPolicy, SecretLocation, SecretSlot};
 use super::block::{ConfBlock, ConfSection, push_comment, push_line};
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::secret::{Secret, SecretResolver};
 use super::start_script;
@@ -43,7 +43,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let (spec, name) = (one_line(&renderer.model.name), one_line(dir));
     for node in &deployment.nodes {
         let location = FileLocation { dir, node: Some(&node.id), file };
-        let (overrides, problems) = block(&node.own, options);
+        let (overrides, problems) = block(&node.overrides, options);
         for problem in problems {
             renderer.fail(location, problem);
         }
@@ -57,7 +57,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
             directives: &directives,
         };
         match renderer.templates.render("redis.conf.j2", data) {
-            Ok(text) => renderer.add(location, Install::Merge, GROUP_MODE, text.into_bytes(), secrets),
+            Ok(text) => renderer.add(location, InstallPolicy::Merge, GROUP_MODE, text.into_bytes(), secrets),
             Err(problem) => renderer.fail(location, problem),
         }
     }
@@ -109,7 +109,10 @@ impl RewriteQuoting {
 }
 
 /// Renders the settings, and returns an error for each one that cannot be written.
-pub(super) fn block<'m>(settings: &'m Settings, options: WriteOptions<'_>) -> (ConfBlock<'m>, Vec<Problem>) {
+pub(super) fn block<'m>(
+    settings: &'m Settings,
+    options: WriteOptions<'_>,
+) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
     let (mut block, mut problems) = (ConfBlock::default(), Vec::new());
     for setting in settings.list().filter(|setting| !is_server_managed(setting)) {
         let mut text = String::new();
@@ -127,7 +130,7 @@ fn section(setting: &Setting) -> ConfSection {
 
 /// Roles are not rendered: `replicaof` would make a promoted primary replicate from the failed one again.
 pub(super) fn is_server_managed(setting: &Setting) -> bool {
-    setting.directive.is_some_and(|directive| directive.owner == Owner::Server)
+    setting.directive.is_some_and(|directive| directive.owner == SettingOwner::Server)
 }
 
 /// Appends the lines of a setting, and returns the secrets that they need.
@@ -135,22 +138,22 @@ fn write(
     text: &mut String,
     setting: &Setting,
     options: WriteOptions<'_>,
-) -> Result<Vec<SecretSlot>, Problem> {
+) -> Result<Vec<SecretSlot>, RenderErrorKind> {
     let name = setting.name.as_str();
     if matches!(setting.origin, Origin::Node(_)) {
         push_comment(text, "Set for this node alone.");
     }
     let lines = match &setting.value {
-        Assigned::Secret(reference) => return write_secret(text, name, reference, options),
-        Assigned::Value(value) => value.to_lines(),
-        Assigned::Values(values) => values.iter().flat_map(Value::to_lines).collect(),
-        Assigned::Lines(lines) => {
+        SettingValue::Secret(reference) => return write_secret(text, name, reference, options),
+        SettingValue::Value(value) => value.to_lines(),
+        SettingValue::Values(values) => values.iter().flat_map(Value::to_lines).collect(),
+        SettingValue::Lines(lines) => {
             lines.iter().map(|args| args.iter().map(|arg| arg.clone().into_bytes()).collect()).collect()
         }
     };
     // An empty value is not a secret: it disables the password.
     if setting.is_secret() && lines.iter().flatten().any(|arg| !arg.is_empty()) {
-        return Err(Problem::LiteralSecret { directive: name.to_owned() });
+        return Err(RenderErrorKind::LiteralSecret { directive: name.to_owned() });
     }
     for args in lines {
         push_line(text, name, &args).map_err(|cause| unrepresentable(name, None, cause))?;
@@ -164,8 +167,8 @@ fn write_secret(
     name: &str,
     reference: &SecretRef,
     options: WriteOptions<'_>,
-) -> Result<Vec<SecretSlot>, Problem> {
-    let (secret, slot) = options.resolver.fill(reference, SecretPlace::Directive(name.to_owned()))?;
+) -> Result<Vec<SecretSlot>, RenderErrorKind> {
+    let (secret, slot) = options.resolver.fill(reference, SecretLocation::Directive(name.to_owned()))?;
     match secret {
         None => push_comment(text, &format!("{name}: secret {reference}, left out")),
         Some(secret) => {
@@ -178,6 +181,6 @@ fn write_secret(
     Ok(vec![slot])
 }
 
-fn unrepresentable(name: &str, secret: Option<&SecretRef>, cause: Unrepresentable) -> Problem {
-    Problem::Unrepresentable { what: name.to_owned(), secret: secret.cloned(), cause }
+fn unrepresentable(name: &str, secret: Option<&SecretRef>, cause: Unrepresentable) -> RenderErrorKind {
+    RenderErrorKind::Unrepresentable { what: name.to_owned(), secret: secret.cloned(), cause }
 }

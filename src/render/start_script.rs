@@ -8,10 +8,10 @@ use crate::escape::one_line;
 use crate::model::{Deployment, Node, Sentinel, SentinelSet, Shard, Topology, User};
 use crate::servers::catalog::{Engine, directive};
 
-use super::artifact::{Install, SCRIPT_MODE, SecretPlace, SecretSlot};
-use super::bootstrap::{client, shell_word};
+use super::artifact::{InstallPolicy, SCRIPT_MODE, SecretLocation, SecretSlot};
+use super::bootstrap::{client_binary, shell_word};
 use super::endpoint::{other_port, text, text_setting};
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
 use super::server_conf::{RewriteQuoting, conf_file};
@@ -76,7 +76,7 @@ pub(super) fn emit_sentinel(
 fn add(
     renderer: &mut Renderer<'_>,
     location: FileLocation<'_>,
-    script: Result<StartScript, Problem>,
+    script: Result<StartScript, RenderErrorKind>,
     slots: &[SecretSlot],
     users: &[User],
     rewrite: RewriteQuoting,
@@ -88,7 +88,7 @@ fn add(
         renderer.templates.render("start.sh.j2", script)
     });
     match text {
-        Ok(text) => renderer.add(location, Install::Replace, SCRIPT_MODE, text, Vec::new()),
+        Ok(text) => renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text, Vec::new()),
         Err(problem) => renderer.fail(location, problem),
     }
 }
@@ -134,7 +134,7 @@ fn with_passwords(slots: &[SecretSlot], users: &[User], filled: bool) -> Vec<Sec
     let passwords = users.into_iter().flat_map(|user| {
         user.passwords.iter().map(move |password| SecretSlot {
             secret: password.value.secret.clone(),
-            place: SecretPlace::for_password(&user.name.value, &password.value),
+            place: SecretLocation::for_password(&user.name.value, &password.value),
             filled,
         })
     });
@@ -146,7 +146,7 @@ fn server_script(
     renderer: &Renderer<'_>,
     deployment: &Deployment,
     node: &Node,
-) -> Result<StartScript, Problem> {
+) -> Result<StartScript, RenderErrorKind> {
     let engine = deployment.target.engine;
     let other = if engine == Engine::Valkey { Engine::Redis } else { Engine::Valkey };
     let file = conf_file(engine);
@@ -175,8 +175,8 @@ fn server_script(
     }
     facts.extend(primary_address.as_deref().map(|primary_address| ("follows", primary_address)));
     if starts != NodeKind::Alone {
-        let server = deployment.service.program.as_str();
-        facts.extend([("peers", peers.as_str()), ("server", server), ("client_name", client(engine))]);
+        let server = deployment.service.binary.as_str();
+        facts.extend([("peers", peers.as_str()), ("server", server), ("client_name", client_binary(engine))]);
         // With a configuration file, Redis 6.0 has no default save points.
         let save =
             directive(engine, "save").and_then(|save| save.at(deployment.target.versions.first)?.default);
@@ -225,7 +225,7 @@ fn port_changes<'d>(
     changes
 }
 
-fn port_change_arms(renderer: &Renderer<'_>, deployment: &Deployment) -> Result<String, Problem> {
+fn port_change_arms(renderer: &Renderer<'_>, deployment: &Deployment) -> Result<String, RenderErrorKind> {
     let mut arms = String::new();
     for PortChange { address, old, new } in port_changes(renderer, std::iter::once(deployment)) {
         let from = shell_word(&format!("replicaof {address} {old}"))?;
@@ -241,7 +241,7 @@ fn sentinel_script(
     renderer: &Renderer<'_>,
     set: &SentinelSet,
     sentinel: &Sentinel,
-) -> Result<StartScript, Problem> {
+) -> Result<StartScript, RenderErrorKind> {
     let path =
         |name| set.setting(sentinel, name).and_then(|setting| text(&setting.value)).unwrap_or_default();
     let (data, users) = (path("dir"), path("aclfile"));
@@ -271,7 +271,7 @@ fn sentinel_script(
 }
 
 /// Shell assignments, one per line.
-fn assignments(facts: &[(&str, &str)]) -> Result<String, Problem> {
+fn assignments(facts: &[(&str, &str)]) -> Result<String, RenderErrorKind> {
     let mut text = String::new();
     for (name, value) in facts {
         text.push_str(name);

@@ -6,9 +6,9 @@ use serde::Serialize;
 
 use crate::spec::SecretRef;
 
-use super::artifact::{SecretPlace, SecretSlot};
+use super::artifact::{SecretLocation, SecretSlot};
 use super::bootstrap::shell_word;
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::server_conf::RewriteQuoting;
 
 /// Each string consists of whole lines of sh, or is empty.
@@ -32,15 +32,15 @@ pub(super) struct StartSecrets {
 
 impl StartSecrets {
     /// Ignores slots that are already filled.
-    pub(super) fn new(slots: &[SecretSlot], rewrite: RewriteQuoting) -> Result<Self, Problem> {
+    pub(super) fn new(slots: &[SecretSlot], rewrite: RewriteQuoting) -> Result<Self, RenderErrorKind> {
         let mut numbered: Vec<&SecretRef> = Vec::new();
         let mut users: Vec<(&str, Vec<String>)> = Vec::new();
         let mut parts = StartSecrets::default();
         for slot in slots.iter().filter(|slot| !slot.filled) {
             let number = secret_number(&mut numbered, &slot.secret);
             match &slot.place {
-                SecretPlace::User(name) | SecretPlace::UserHash(name) => {
-                    let is_hash = matches!(slot.place, SecretPlace::UserHash(_));
+                SecretLocation::User(name) | SecretLocation::UserHash(name) => {
+                    let is_hash = matches!(slot.place, SecretLocation::UserHash(_));
                     let call = format!("{} {number}", if is_hash { "as_hash" } else { "hashed" });
                     match users.iter_mut().find(|(user, _)| user == name) {
                         Some((_, calls)) => calls.push(call),
@@ -62,7 +62,7 @@ impl StartSecrets {
     }
 
     /// Adds where each secret comes from.
-    fn add_sources(&mut self, numbered: &[&SecretRef]) -> Result<(), Problem> {
+    fn add_sources(&mut self, numbered: &[&SecretRef]) -> Result<(), RenderErrorKind> {
         let (mut taken, mut internal_names, mut variables) = (String::new(), String::new(), String::new());
         for (index, secret) in numbered.iter().enumerate() {
             let number = index + 1;
@@ -102,10 +102,10 @@ fn secret_number<'s>(numbered: &mut Vec<&'s SecretRef>, secret: &'s SecretRef) -
 }
 
 /// How the server quotes the secret when it rewrites its file. This limits the characters that it may contain.
-fn quoting(place: &SecretPlace, rewrite: RewriteQuoting) -> &'static str {
+fn quoting(place: &SecretLocation, rewrite: RewriteQuoting) -> &'static str {
     match (place, rewrite) {
-        (SecretPlace::Sentinel(_), _) => "bare",
-        (SecretPlace::Directive(name), RewriteQuoting::BareRequirepass) if name == "requirepass" => "bare",
+        (SecretLocation::Sentinel(_), _) => "bare",
+        (SecretLocation::Directive(name), RewriteQuoting::BareRequirepass) if name == "requirepass" => "bare",
         (_, RewriteQuoting::Unescaped) => "unescaped",
         (_, RewriteQuoting::Correct | RewriteQuoting::BareRequirepass) => "quoted",
     }

@@ -6,7 +6,7 @@ use crate::escape::one_line;
 use crate::model::{Memcached, Node};
 use crate::servers::text::env_file::{write_split_variable, write_variable};
 
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::memcached::value;
 use super::renderer::Renderer;
 
@@ -35,21 +35,21 @@ pub(super) fn text(
     deployment: &Memcached,
     node: &Node,
     args: &[String],
-) -> Result<String, Problem> {
+) -> Result<String, RenderErrorKind> {
     let mut variables = String::new();
     let user = deployment.spec.service.as_ref().and_then(|service| service.user.as_ref());
     for (variable, option, _, default) in VARIABLES {
         let declared = user.filter(|_| option == "user").map(|user| user.value.0.as_str());
         let value = value(node, option).or(declared).unwrap_or(default);
         let line = write_variable(variable, value);
-        variables.push_str(&line.map_err(|cause| Problem::unrepresentable(option, cause))?);
+        variables.push_str(&line.map_err(|cause| RenderErrorKind::unrepresentable(option, cause))?);
         variables.push('\n');
     }
     let has_variable =
         |arg: &&String| VARIABLES.iter().any(|(.., long, _)| arg.split('=').next() == Some(*long));
     let rest: Vec<&String> = args.iter().filter(|arg| !has_variable(arg)).collect();
     let line = write_split_variable("OPTIONS", &rest);
-    variables.push_str(&line.map_err(|cause| Problem::unrepresentable("the options", cause))?);
+    variables.push_str(&line.map_err(|cause| RenderErrorKind::unrepresentable("the options", cause))?);
     variables.push('\n');
     let (spec, name) = (one_line(&renderer.model.name), one_line(&deployment.name));
     let node = one_line(&node.id.0);

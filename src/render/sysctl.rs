@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::escape::one_line;
-use crate::model::{Host, HostId, Model, Node, NodeId, Running};
+use crate::model::{EffectiveConfig, Host, HostId, Model, Node, NodeId};
 use crate::servers::text::sysctl::{dotted, write_setting};
 
-use super::artifact::{Install, PUBLIC_MODE};
-use super::error::Problem;
+use super::artifact::{InstallPolicy, PUBLIC_MODE};
+use super::error::RenderErrorKind;
 use super::memcached::value;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
@@ -73,19 +73,19 @@ impl<'m> SysctlFiles<'m> {
         for deployment in &model.deployments {
             let name = deployment.name.value.as_str();
             for node in &deployment.nodes {
-                let running = Running::of_server(deployment, node);
+                let server = EffectiveConfig::for_server(deployment, node);
                 let machine = needs.entry(model.machine(node.host)).or_default();
-                machine.require_backlog(number_setting(&running, "tcp-backlog").unwrap_or_default(), name);
+                machine.require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), name);
                 machine.require_overcommit(name);
-                machine.huge_pages |= !running.is("disable-thp", true);
+                machine.huge_pages |= !server.is("disable-thp", true);
             }
         }
         for set in &model.sentinels {
             for sentinel in &set.nodes {
-                let running = Running::of_sentinel(set, sentinel);
+                let server = EffectiveConfig::for_sentinel(set, sentinel);
                 let machine = needs.entry(model.machine(sentinel.host)).or_default();
                 machine
-                    .require_backlog(number_setting(&running, "tcp-backlog").unwrap_or_default(), &set.name);
+                    .require_backlog(number_setting(&server, "tcp-backlog").unwrap_or_default(), &set.name);
             }
         }
         for deployment in &model.memcached {
@@ -126,7 +126,7 @@ impl<'m> SysctlFiles<'m> {
         let location = FileLocation { dir, node: Some(node), file: FILE };
         let needs = self.needs.get(self.model.machine(host)).cloned().unwrap_or_default();
         match text(renderer, self.model.host(host), &needs) {
-            Ok(text) => renderer.add(location, Install::Replace, PUBLIC_MODE, text, Vec::new()),
+            Ok(text) => renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text, Vec::new()),
             Err(problem) => renderer.fail(location, problem),
         }
     }
@@ -136,7 +136,7 @@ fn backlog(node: &Node) -> u64 {
     value(node, "listen-backlog").and_then(|length| length.parse().ok()).unwrap_or(MEMCACHED_BACKLOG)
 }
 
-fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result<String, Problem> {
+fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result<String, RenderErrorKind> {
     let mut settings: BTreeMap<String, (String, String)> = BTreeMap::new();
     if let Some(name) = needs.forks {
         // linuxOvercommitMemoryWarning in server.c and syscheck.c.
@@ -164,7 +164,7 @@ fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result
     let mut lines = String::new();
     for (name, (value, reason)) in &settings {
         let line = write_setting(name, value)
-            .map_err(|cause| Problem::unrepresentable(format!("sysctl {}", one_line(name)), cause))?;
+            .map_err(|cause| RenderErrorKind::unrepresentable(format!("sysctl {}", one_line(name)), cause))?;
         lines.extend(["\n# ", &one_line(reason), ".\n", &line, "\n"]);
     }
     let (spec, name) = (one_line(&renderer.model.name), one_line(&host.name));

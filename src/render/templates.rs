@@ -5,7 +5,7 @@ use minijinja::value::Serde;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use serde::Serialize;
 
-use super::error::Problem;
+use super::error::RenderErrorKind;
 
 mod custom;
 mod failure;
@@ -60,7 +60,7 @@ pub(crate) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
 }
 
 impl BuiltInTemplates {
-    pub(super) fn new() -> Result<Self, Problem> {
+    pub(super) fn new() -> Result<Self, RenderErrorKind> {
         let compiled = environment().and_then(|mut environment| {
             filters::register(&mut environment);
             for (name, text) in BUILT_IN {
@@ -71,13 +71,13 @@ impl BuiltInTemplates {
         compiled.map(BuiltInTemplates).map_err(|error| engine_error(&error))
     }
 
-    pub(super) fn render(&self, template: &str, data: impl Serialize) -> Result<String, Problem> {
+    pub(super) fn render(&self, template: &str, data: impl Serialize) -> Result<String, RenderErrorKind> {
         let template = self.0.get_template(template).map_err(|error| engine_error(&error))?;
         template.render(Serde(data)).map_err(|error| engine_error(&error))
     }
 }
 
 /// The engine's message, without the excerpt of the data that its long form prints.
-fn engine_error(error: &minijinja::Error) -> Problem {
-    Problem::Template { message: error.to_string() }
+fn engine_error(error: &minijinja::Error) -> RenderErrorKind {
+    RenderErrorKind::Template { message: error.to_string() }
 }

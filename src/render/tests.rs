@@ -5,15 +5,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::*;
-use crate::diagnostic::{At, Diagnostics, Span};
+use crate::diagnostic::{Diagnostics, Span, Spanned};
 use crate::model::{
-    self, Assigned, Deployment, Derivation, Login, Node, NodeId, Origin, SentinelSet, Setting, Settings,
+    self, Deployment, Derivation, Login, Node, NodeId, Origin, SentinelSet, Setting, SettingValue, Settings,
     Shard, ShardId, SlotRange, Slots, Topology, User,
 };
 use crate::servers::catalog::{self, Engine, Target};
 use crate::servers::text::acl::{AclFile, AclRule, read_rules};
 use crate::servers::text::conf::ConfDoc;
-use crate::servers::text::memcached_conf::MemcachedConf;
+use crate::servers::text::memcached_conf::MemcachedConfFile;
 use crate::servers::value::Value;
 use crate::spec::{self, ReadText, SecretRef, Spec, UserPassword};
 
@@ -77,40 +77,45 @@ impl ReadText for Text {
 }
 
 fn lowered(text: &'static str) -> (Spec, Model) {
-    let mut findings = Diagnostics::default();
-    let layers = spec::load(Path::new("shop.toml"), &Text(text), &mut findings);
-    let spec = spec::decode(&layers, &mut findings).unwrap();
-    let model = model::lower(&spec, &layers, &mut findings);
+    let mut diagnostics = Diagnostics::default();
+    let layers = spec::load(Path::new("shop.toml"), &Text(text), &mut diagnostics);
+    let spec = spec::decode(&layers, &mut diagnostics).unwrap();
+    let model = model::lower(&spec, &layers, &mut diagnostics);
     (spec, model)
 }
 
-fn at<T>(value: T) -> At<T> {
-    At::new(value, Span::default())
+fn at<T>(value: T) -> Spanned<T> {
+    Spanned::new(value, Span::default())
 }
 
 fn env(name: &str) -> SecretRef {
     SecretRef::Env(name.into())
 }
 
-fn setting(engine: Engine, name: &str, value: Assigned) -> Setting {
+fn setting(engine: Engine, name: &str, value: SettingValue) -> Setting {
     Setting {
         name: name.into(),
         directive: catalog::directive(engine, name),
         value,
         origin: Origin::Derived(Derivation::Topology, Span::default()),
         value_span: None,
-        overrode: Vec::new(),
+        overridden: Vec::new(),
     }
 }
 
-fn text(value: &str) -> Assigned {
-    Assigned::Value(Value::Text(value.into()))
+fn text(value: &str) -> SettingValue {
+    SettingValue::Value(Value::Text(value.into()))
 }
 
 fn user(name: &str, passwords: &[&str], rules: &str) -> User {
     let passwords =
         passwords.iter().map(|name| at(UserPassword { secret: env(name), hashed: false })).collect();
-    User::new(at(name.into()), passwords, read_rules(rules).plain().into_iter().map(at).collect(), None)
+    User::new(
+        at(name.into()),
+        passwords,
+        read_rules(rules).without_spans().into_iter().map(at).collect(),
+        None,
+    )
 }
 
 fn slots(first: u16, last: u16) -> SlotRange {
@@ -132,23 +137,30 @@ fn make_cluster(deployment: &mut Deployment) {
         ],
     };
     let mut shared = Settings::clone(&deployment.shared);
-    shared.set(setting(Engine::Redis, "cluster-enabled", Assigned::Value(Value::Bool(true))));
+    shared.set(setting(Engine::Redis, "cluster-enabled", SettingValue::Value(Value::Bool(true))));
     deployment.shared = Arc::new(shared);
-    deployment.nodes[1].own.set(setting(
+    deployment.nodes[1].overrides.set(setting(
         Engine::Redis,
         "cluster-announce-bus-port",
-        Assigned::Value(Value::Integer(20000)),
+        SettingValue::Value(Value::Integer(20000)),
     ));
 }
 
 /// A setting of Sentinel or memcached, with at most one argument.
 fn option(name: &str, value: Option<&str>) -> Setting {
-    raw_setting(name, Assigned::Lines(vec![value.into_iter().map(Into::into).collect()]))
+    raw_setting(name, SettingValue::Lines(vec![value.into_iter().map(Into::into).collect()]))
 }
 
-fn raw_setting(name: &str, value: Assigned) -> Setting {
+fn raw_setting(name: &str, value: SettingValue) -> Setting {
     let name = name.into();
-    Setting { name, directive: None, value, origin: Origin::Default, value_span: None, overrode: Vec::new() }
+    Setting {
+        name,
+        directive: None,
+        value,
+        origin: Origin::Default,
+        value_span: None,
+        overridden: Vec::new(),
+    }
 }
 
 fn settings<const N: usize>(all: [Setting; N]) -> Settings {
@@ -161,27 +173,28 @@ fn settings<const N: usize>(all: [Setting; N]) -> Settings {
 
 fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
     let mut shared = Settings::default();
-    shared.set(setting(Engine::Redis, "port", Assigned::Value(Value::Integer(26379))));
+    shared.set(setting(Engine::Redis, "port", SettingValue::Value(Value::Integer(26379))));
     let mut own = Settings::default();
     own.set(setting(Engine::Redis, "dir", text("/var/lib/sentinel main")));
     SentinelSet {
         name: at("main".into()),
-        service: model::Service::usual(Engine::Redis, "sentinels-main"),
+        service: model::Service::package_defaults(Engine::Redis, "sentinels-main"),
         target,
         version_span: Span::default(),
         shared: Arc::new(shared),
         global: settings([
             option("resolve-hostnames", Some("yes")),
             option("announce-hostnames", Some("no")),
-            raw_setting("sentinel-pass", Assigned::Secret(env("PEERS"))),
+            raw_setting("sentinel-pass", SettingValue::Secret(env("PEERS"))),
         ]),
-        own_global: [(NodeId("a".into()), settings([option("announce-hostnames", Some("yes"))]))].into(),
+        global_overrides: [(NodeId("a".into()), settings([option("announce-hostnames", Some("yes"))]))]
+            .into(),
         nodes: vec![Node {
             id: NodeId("a".into()),
             host: model::HostId(0),
             span: Span::default(),
             port: 26379,
-            own,
+            overrides: own,
         }],
         auth: Some(Login { user: Some(at("sentinel".into())), password: at(env("SENTINEL_PASSWORD")) }),
         observer: None,
@@ -197,7 +210,7 @@ fn memcached(spec: &Spec) -> model::Memcached {
     let build = catalog::Build { tls: false, defrag: false, systemd: false, modules: catalog::Modules::NONE };
     model::Memcached {
         name: at("fragments".into()),
-        service: model::Service::usual(Engine::Memcached, "fragments"),
+        service: model::Service::package_defaults(Engine::Memcached, "fragments"),
         target: Target::new(Engine::Memcached, versions, build),
         version_span: Span::default(),
         nodes: vec![Node {
@@ -205,7 +218,7 @@ fn memcached(spec: &Spec) -> model::Memcached {
             host: model::HostId(0),
             span: Span::default(),
             port: 11211,
-            own: settings([
+            overrides: settings([
                 option("port", Some("11211")),
                 option("memory-limit", Some("1024")),
                 option("listen", Some("10.0.1.11")),
@@ -220,7 +233,7 @@ fn memcached(spec: &Spec) -> model::Memcached {
         }],
         spec: Arc::new(spec.memcached.get("fragments").unwrap().value.clone()),
         invalid: BTreeSet::new(),
-        doubtful: BTreeSet::new(),
+        misread: BTreeSet::new(),
     }
 }
 
@@ -260,11 +273,11 @@ fn checked(model: Model) -> Checked<Model> {
 }
 
 fn files(model: Model) -> Vec<Artifact> {
-    emit(&checked(model), &RenderOptions::default()).unwrap()
+    render_all(&checked(model), &RenderOptions::default()).unwrap()
 }
 
 fn file(path: &str) -> String {
-    let artifact = emit_one(&checked(shop()), &RenderOptions::default(), path).unwrap().unwrap();
+    let artifact = render_file(&checked(shop()), &RenderOptions::default(), path).unwrap().unwrap();
     String::from_utf8(artifact.bytes.to_vec()).unwrap()
 }
 
@@ -297,7 +310,7 @@ impl SecretSource for NoSecrets {
 #[test]
 fn unusual_values_in_whole_files() {
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
-    let artifacts = emit(&checked(shop()), &options).unwrap();
+    let artifacts = render_all(&checked(shop()), &options).unwrap();
     let shown = [
         ("sessions/c/redis.conf", 0o600),
         ("sessions/a/users.acl", 0o600),
@@ -369,12 +382,12 @@ fn all_nodes_have_the_same_users_file() {
 #[test]
 fn a_single_file_matches_the_full_rendering() {
     let model = checked(shop());
-    for artifact in emit(&model, &RenderOptions::default()).unwrap() {
-        let single = emit_one(&model, &RenderOptions::default(), &artifact.path).unwrap();
+    for artifact in render_all(&model, &RenderOptions::default()).unwrap() {
+        let single = render_file(&model, &RenderOptions::default(), &artifact.path).unwrap();
         assert_eq!(single.as_ref(), Some(&artifact));
     }
     for path in ["nothing", "sessions/x/redis.conf", ""] {
-        assert_eq!(emit_one(&model, &RenderOptions::default(), path).unwrap(), None, "{path}");
+        assert_eq!(render_file(&model, &RenderOptions::default(), path).unwrap(), None, "{path}");
     }
 }
 
@@ -382,7 +395,7 @@ fn a_single_file_matches_the_full_rendering() {
 fn read_back(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
     let doc = ConfDoc::parse(bytes.to_vec());
     assert_eq!(doc.errors().count(), 0);
-    let line = |directive: &crate::servers::text::conf::Directive| {
+    let line = |directive: &crate::servers::text::conf::ConfDirective| {
         (directive.key().into_owned(), directive.args.iter().map(|arg| arg.value.clone()).collect())
     };
     let mut lines: Vec<_> = doc.directives().map(|(_, directive)| line(directive)).collect();
@@ -394,15 +407,15 @@ fn read_back(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
 fn conf_files_parse_back_to_the_model() {
     let model = shop();
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
-    let artifacts = emit(&checked(model.clone()), &options).unwrap();
+    let artifacts = render_all(&checked(model.clone()), &options).unwrap();
     let mut compared = 0;
     for deployment in &model.deployments {
         for node in &deployment.nodes {
             let mut expected: Vec<(String, Vec<Vec<u8>>)> = Vec::new();
             for setting in deployment.settings(node) {
                 let lines = match &setting.value {
-                    Assigned::Value(value) => value.to_lines(),
-                    Assigned::Secret(secret) => vec![vec![NamedSecrets.get(secret).unwrap().0]],
+                    SettingValue::Value(value) => value.to_lines(),
+                    SettingValue::Secret(secret) => vec![vec![NamedSecrets.get(secret).unwrap().0]],
                     _ => panic!("{}", setting.name),
                 };
                 expected.extend(lines.into_iter().map(|args| (setting.name.clone(), args)));
@@ -424,20 +437,20 @@ fn conf_files_parse_back_to_the_model() {
 fn the_users_file_reads_back() {
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let path = "sessions/b/users.acl";
-    let bytes = emit_one(&checked(shop()), &options, path).unwrap().unwrap().bytes;
+    let bytes = render_file(&checked(shop()), &options, path).unwrap().unwrap().bytes;
     let file = AclFile::parse(bytes.to_vec());
     assert_eq!(file.errors().count(), 0);
     let users: Vec<_> = file.users().map(|(_, user)| user.name.lossy().into_owned()).collect();
     assert_eq!(users, ["default", "app", "replica"]);
     let (_, app) = file.users().nth(1).unwrap();
-    let hashes = app.rules.plain().iter().filter(|rule| matches!(rule, AclRule::AddHash(_))).count();
+    let hashes = app.rules.without_spans().iter().filter(|rule| matches!(rule, AclRule::AddHash(_))).count();
     assert_eq!(hashes, 2);
 }
 
 #[test]
 fn memcached_reads_the_same_from_both_files() {
     let argv = file("fragments/a/memcached.argv");
-    let conf = MemcachedConf::parse(file("fragments/a/memcached.conf"));
+    let conf = MemcachedConfFile::parse(file("fragments/a/memcached.conf"));
     assert_eq!(conf.errors(), []);
     let words: Vec<_> = conf.words().iter().map(|word| word.lossy().into_owned()).collect();
     let mut expected: Vec<_> = argv.lines().map(str::to_owned).collect();
@@ -458,7 +471,7 @@ fn no_secret_without_a_source() {
 #[test]
 fn unrepresentable_secrets_are_named_but_not_shown() {
     let options = RenderOptions { secrets: Some(&FixedSecret(b"hunter two")), ..RenderOptions::default() };
-    let errors = emit(&checked(shop()), &options).unwrap_err();
+    let errors = render_all(&checked(shop()), &options).unwrap_err();
     let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
     let cause = "a value cannot be written to sentinel.conf, which Sentinel rewrites without quotes: \
                it holds a blank, which would split it (byte 7)";
@@ -471,7 +484,7 @@ fn unrepresentable_secrets_are_named_but_not_shown() {
     assert_eq!(texts, expected);
     assert!(!format!("{errors:?}").contains("hunter"));
 
-    let errors = emit(
+    let errors = render_all(
         &checked(shop()),
         &RenderOptions { secrets: Some(&FixedSecret(b"a\0")), ..RenderOptions::default() },
     )
@@ -485,10 +498,10 @@ fn redis_6_0_would_write_a_password_without_its_quotes() {
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     sessions.target.versions = "6.0.16".parse().unwrap();
     sessions.nodes.truncate(1);
-    sessions.nodes[0].own.set(setting(Engine::Redis, "requirepass", Assigned::Secret(env("ALL"))));
+    sessions.nodes[0].overrides.set(setting(Engine::Redis, "requirepass", SettingValue::Secret(env("ALL"))));
     let options = RenderOptions { secrets: Some(&FixedSecret(b"a b")), ..RenderOptions::default() };
     let errors = |model| {
-        let errors = emit(&checked(model), &options).unwrap_err();
+        let errors = render_all(&checked(model), &options).unwrap_err();
         errors.into_iter().filter(|error| error.artifact == "sessions/a/redis.conf").count()
     };
     assert_eq!(errors(model.clone()), 1);
@@ -501,12 +514,14 @@ fn deployment_credentials_override_those_of_the_set() {
     let mut model = shop();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     let Topology::Sentinel { watch, .. } = &mut sessions.topology else { panic!() };
-    let own = Assigned::Secret(env("OWN"));
+    let own = SettingValue::Secret(env("OWN"));
     watch.settings.set(option("auth-user", Some("someone")));
     watch.settings.set(raw_setting("auth-pass", own));
-    let artifacts =
-        emit(&checked(model), &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() })
-            .unwrap();
+    let artifacts = render_all(
+        &checked(model),
+        &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() },
+    )
+    .unwrap();
     let file = artifacts.iter().find(|file| file.path == "sentinels-main/a/sentinel.conf").unwrap();
     let lines: Vec<String> = String::from_utf8_lossy(&file.bytes)
         .lines()
@@ -521,9 +536,11 @@ fn deployment_credentials_override_those_of_the_set() {
 
 #[test]
 fn a_missing_secret_is_an_error() {
-    let errors =
-        emit(&checked(shop()), &RenderOptions { secrets: Some(&NoSecrets), ..RenderOptions::default() })
-            .unwrap_err();
+    let errors = render_all(
+        &checked(shop()),
+        &RenderOptions { secrets: Some(&NoSecrets), ..RenderOptions::default() },
+    )
+    .unwrap_err();
     let first = errors.iter().map(ToString::to_string).min().unwrap();
     assert_eq!(
         first,
@@ -536,8 +553,8 @@ fn names_cannot_traverse_paths_or_inject_lines() {
     for name in ["../x", "a/b", "a\nport 1", ".", ""] {
         let mut model = shop();
         model.deployments[1].name.value = name.into();
-        let errors = emit(&checked(model), &RenderOptions::default()).unwrap_err();
-        let unsafe_name = Problem::UnsafeName { name: name.into() };
+        let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
+        let unsafe_name = RenderErrorKind::UnsafeName { name: name.into() };
         assert!(errors.iter().all(|error| error.problem == unsafe_name), "{errors:?}");
     }
     let mut model = shop();
@@ -553,8 +570,8 @@ fn duplicate_paths_are_an_error() {
     let mut duplicate = model.deployments[0].clone();
     duplicate.nodes.truncate(1);
     model.deployments.push(duplicate);
-    let errors = emit(&checked(model), &RenderOptions::default()).unwrap_err();
-    assert!(errors.iter().all(|error| error.problem == Problem::SamePath));
+    let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
+    assert!(errors.iter().all(|error| error.problem == RenderErrorKind::DuplicatePath));
 }
 
 #[test]
@@ -562,21 +579,21 @@ fn roles_are_skipped_and_literal_secrets_rejected() {
     let mut model = shop();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     let args = Value::Args(vec![b"10.0.0.1".to_vec(), b"6379".to_vec()]);
-    sessions.nodes[0].own.set(setting(Engine::Redis, "replicaof", Assigned::Value(args)));
+    sessions.nodes[0].overrides.set(setting(Engine::Redis, "replicaof", SettingValue::Value(args)));
     let bytes =
         files(model.clone()).into_iter().find(|file| file.path == "sessions/a/redis.conf").unwrap().bytes;
     assert!(!String::from_utf8(bytes.to_vec()).unwrap().contains("replicaof"));
 
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
-    sessions.nodes[0].own.set(setting(Engine::Redis, "requirepass", text("hunter2")));
-    let errors = emit(&checked(model), &RenderOptions::default()).unwrap_err();
+    sessions.nodes[0].overrides.set(setting(Engine::Redis, "requirepass", text("hunter2")));
+    let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
     assert_eq!(errors.len(), 1);
     assert!(!format!("{errors:?} {}", errors[0]).contains("hunter2"));
 }
 
 #[test]
 fn passwords_come_after_rules_that_reset_them() {
-    let place = |rules: &str| users_acl::password_place(&read_rules(rules).plain());
+    let place = |rules: &str| users_acl::password_index(&read_rules(rules).without_spans());
     assert_eq!(place("on ~a +get"), 1);
     assert_eq!(place("~a on"), 0);
     assert_eq!(place(""), 0);
@@ -610,12 +627,15 @@ fn shellcheck_finds_nothing_in_the_scripts() {
     for deployment in &mut other.deployments {
         deployment.target.versions = "6.2".parse().unwrap();
         let span = Span::default();
-        deployment.tls = Some(model::Tls { plain_too: false, replication: true, cluster_bus: true, span });
+        deployment.tls =
+            Some(model::Tls { has_plain_port: false, replication: true, cluster_bus: true, span });
     }
     // Covers scripts that have no secrets to add.
-    let with_secrets =
-        emit(&checked(shop()), &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() })
-            .unwrap();
+    let with_secrets = render_all(
+        &checked(shop()),
+        &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() },
+    )
+    .unwrap();
     // The scripts of a deployment's nodes differ only in addresses.
     let kind = |file: &Artifact| {
         let (deployment, path) = file.path.split_once('/').unwrap();
@@ -651,7 +671,7 @@ fn start_scripts_list_their_peers() {
     let script = |node: &str| {
         let path = format!("{node}/start.sh");
         let artifact = artifacts.iter().find(|file| file.path == path).unwrap();
-        assert_eq!((artifact.mode, artifact.install), (0o755, Install::Replace));
+        assert_eq!((artifact.mode, artifact.install), (0o755, InstallPolicy::Replace));
         artifact.bytes.clone()
     };
     let has_line = |node: &str, line: &str| {

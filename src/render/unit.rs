@@ -4,15 +4,16 @@ use serde::Serialize;
 
 use crate::escape::one_line;
 use crate::model::{
-    Assigned, Deployment, Model, NodeId, Running, Sentinel, SentinelSet, Service, Setting, Topology,
+    Deployment, EffectiveConfig, Model, NodeId, Sentinel, SentinelSet, Service, Setting, SettingValue,
+    Topology,
 };
 use crate::servers::catalog::Modules;
 use crate::servers::text::systemd::{escape_value, quote_exec};
 use crate::servers::value::Value;
 use crate::spec::SecretRef;
 
-use super::artifact::{Install, PUBLIC_MODE};
-use super::error::Problem;
+use super::artifact::{InstallPolicy, PUBLIC_MODE};
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_conf;
 use super::server_conf;
@@ -78,7 +79,7 @@ struct UnitServer<'a> {
     service: &'a Service,
     /// Secrets that are not settings. The unit must let start.sh read their files.
     secrets: Vec<&'a SecretRef>,
-    running: Running<'a>,
+    running: EffectiveConfig<'a>,
     bus_links: u64,
     sentinel: bool,
 }
@@ -87,7 +88,7 @@ struct UnitServer<'a> {
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let engine = deployment.target.engine;
     for node in &deployment.nodes {
-        let running = Running::of_server(deployment, node);
+        let running = EffectiveConfig::for_server(deployment, node);
         let server = UnitServer {
             dir: &deployment.name,
             what: one_line(&deployment.name),
@@ -123,7 +124,7 @@ pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
             port: sentinel.port,
             service: &set.service,
             secrets: secrets_of_sentinel(renderer.model, set, sentinel),
-            running: Running::of_sentinel(set, sentinel),
+            running: EffectiveConfig::for_sentinel(set, sentinel),
             bus_links: 0,
             sentinel: true,
         };
@@ -143,31 +144,35 @@ fn sentinel_unit(set: &SentinelSet, sentinel: &Sentinel) -> String {
 fn add(renderer: &mut Renderer<'_>, server: &UnitServer<'_>) {
     let location = FileLocation { dir: server.dir, node: Some(server.id), file: &server.unit };
     match render_unit(renderer, server) {
-        Ok(text) => renderer.add(location, Install::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new()),
+        Ok(text) => {
+            renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+        }
         Err(problem) => renderer.fail(location, problem),
     }
 }
 
-fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<String, Problem> {
+fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
     let (running, service) = (&server.running, server.service);
     let (spec, node) = (one_line(&renderer.model.name), one_line(&server.id.0));
     // systemd starts services in `/`.
     let dir = running.text("dir").unwrap_or("/");
     let data = if dir.starts_with('/') { dir.to_owned() } else { normalize("/", dir) };
-    let word =
-        |what: &str, word: &str| quote_exec(word).map_err(|cause| Problem::unrepresentable(what, cause));
+    let word = |what: &str, word: &str| {
+        quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
+    };
     let file = word("dir", &[data.trim_end_matches('/'), "/", server.file].concat())?;
     let start =
-        [service.program.as_str(), " ", &file, if server.sentinel { " --sentinel" } else { "" }].concat();
+        [service.binary.as_str(), " ", &file, if server.sentinel { " --sentinel" } else { "" }].concat();
     let prepare = word("install-dir", &format!("{}/{}/start.sh", service.install_dir, server.id))?;
     let description = description(server)?;
-    let unrepresentable = |cause| Problem::unrepresentable("dir", cause);
+    let unrepresentable = |cause| RenderErrorKind::unrepresentable("dir", cause);
     let dirs =
         UnitDirs::new(Some(&data), written_dirs(running), read_paths(server)).map_err(unrepresentable)?;
     let kind = service_type(running);
     let pid_file = running.text("pidfile").filter(|_| kind == "forking");
     let pid_file = pid_file.map(|path| escape_value(&normalize(&data, path)));
-    let pid_file = pid_file.transpose().map_err(|cause| Problem::unrepresentable("pidfile", cause))?;
+    let pid_file =
+        pid_file.transpose().map_err(|cause| RenderErrorKind::unrepresentable("pidfile", cause))?;
     let clients = number_setting(running, "maxclients").unwrap_or_default();
     let saves = saves_at_stop(running) && !server.sentinel;
     let stop = if saves { Some("infinity".to_owned()) } else { stop_timeout(running) };
@@ -186,7 +191,7 @@ fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<Strin
         dirs,
         stop,
         saves,
-        files: (clients + Service::RESERVED_FILES + server.bus_links).max(Service::LEAST_FILES),
+        files: (clients + Service::RESERVED_FILES + server.bus_links).max(Service::MIN_OPEN_FILES),
         clients,
         privileges: privileges(running),
         sentinel: server.sentinel,
@@ -195,35 +200,35 @@ fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<Strin
 }
 
 /// The effective value of a numeric setting.
-pub(super) fn number_setting(running: &Running<'_>, name: &str) -> Option<u64> {
-    running.number(name).and_then(|number| u64::try_from(number).ok())
+pub(super) fn number_setting(server: &EffectiveConfig<'_>, name: &str) -> Option<u64> {
+    server.number(name).and_then(|number| u64::try_from(number).ok())
 }
 
-fn privileges(running: &Running<'_>) -> Privileges {
+fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
     let ports =
-        ["port", "tls-port", "cluster-port"].map(|name| number_setting(running, name).unwrap_or_default());
+        ["port", "tls-port", "cluster-port"].map(|name| number_setting(server, name).unwrap_or_default());
     let modules =
-        running.servers.target.build.modules != Modules::NONE || running.setting("loadmodule").is_some();
+        server.group.target.build.modules != Modules::NONE || server.setting("loadmodule").is_some();
     Privileges { low_port: ports.iter().any(|port| (1..FIRST_UNPRIVILEGED_PORT).contains(port)), modules }
 }
 
-fn description(server: &UnitServer<'_>) -> Result<String, Problem> {
-    let (engine, port) = (server.running.servers.target.engine.title(), server.port);
+fn description(server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
+    let (engine, port) = (server.running.group.target.engine.title(), server.port);
     let text = if server.sentinel {
         format!("{engine} Sentinel of {} on port {port}", server.what)
     } else {
         format!("{engine} {} on port {port}", server.what)
     };
-    escape_value(&text).map_err(|cause| Problem::unrepresentable("the description", cause))
+    escape_value(&text).map_err(|cause| RenderErrorKind::unrepresentable("the description", cause))
 }
 
 /// `Type=`. A server notifies systemd only if it is configured and built to, and then does not daemonize
 /// (`redisIsSupervised` and `main` in server.c).
-fn service_type(running: &Running<'_>) -> &'static str {
-    let supervised = running.says("supervised", "systemd") || running.says("supervised", "auto");
-    if supervised && running.servers.target.build.systemd {
+fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
+    let supervised = server.has_flag("supervised", "systemd") || server.has_flag("supervised", "auto");
+    if supervised && server.group.target.build.systemd {
         "notify"
-    } else if running.is("daemonize", true) {
+    } else if server.is("daemonize", true) {
         "forking"
     } else {
         "exec"
@@ -231,21 +236,21 @@ fn service_type(running: &Running<'_>) -> &'static str {
 }
 
 /// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).
-fn saves_at_stop(running: &Running<'_>) -> bool {
-    let on_sigterm = |word| running.says("shutdown-on-sigterm", word);
-    on_sigterm("save") || (running.saves_snapshots() && !on_sigterm("nosave"))
+fn saves_at_stop(server: &EffectiveConfig<'_>) -> bool {
+    let on_sigterm = |word| server.has_flag("shutdown-on-sigterm", word);
+    on_sigterm("save") || (server.saves_snapshots() && !on_sigterm("nosave"))
 }
 
 /// A longer timeout than systemd's default, if the server may wait longer for its replicas.
-fn stop_timeout(running: &Running<'_>) -> Option<String> {
-    let wait = number_setting(running, "shutdown-timeout")?;
+fn stop_timeout(server: &EffectiveConfig<'_>) -> Option<String> {
+    let wait = number_setting(server, "shutdown-timeout")?;
     (wait + STOP_MARGIN_SECONDS > DEFAULT_STOP_SECONDS).then(|| (wait + STOP_MARGIN_SECONDS).to_string())
 }
 
 /// The directories that it writes to, apart from its data directory.
-fn written_dirs(running: &Running<'_>) -> Vec<String> {
+fn written_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
     let files = ["logfile", "pidfile", "unixsocket", "aclfile", "cluster-config-file"];
-    files.iter().filter_map(|name| running.text(name)).map(parent).collect()
+    files.iter().filter_map(|name| server.text(name)).map(parent).collect()
 }
 
 /// The passwords that a sentinel accepts or logs in with.
@@ -266,7 +271,7 @@ fn secrets_of_sentinel<'m>(
 
 /// The paths that start.sh and the server must be able to read.
 fn read_paths(server: &UnitServer<'_>) -> Vec<String> {
-    let Service { program, install_dir, .. } = server.service;
+    let Service { binary: program, install_dir, .. } = server.service;
     let mut paths = vec![program.clone(), install_dir.clone()];
     for setting in server.running.settings() {
         collect_paths(setting, &mut paths);
@@ -279,10 +284,10 @@ fn read_paths(server: &UnitServer<'_>) -> Vec<String> {
 /// Collects the absolute paths in the value of a setting.
 fn collect_paths(setting: &Setting, paths: &mut Vec<String>) {
     let values = match &setting.value {
-        Assigned::Value(value) => std::slice::from_ref(value),
-        Assigned::Values(values) => values,
-        Assigned::Secret(secret) => return paths.extend(secret_file(secret).map(str::to_owned)),
-        Assigned::Lines(_) => return,
+        SettingValue::Value(value) => std::slice::from_ref(value),
+        SettingValue::Values(values) => values,
+        SettingValue::Secret(secret) => return paths.extend(secret_file(secret).map(str::to_owned)),
+        SettingValue::Lines(_) => return,
     };
     for value in values {
         let words = match value {

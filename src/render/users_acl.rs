@@ -3,9 +3,9 @@
 use crate::model::{Deployment, NodeId, SentinelSet, User};
 use crate::servers::text::acl::{AclRule, Sensitive, write_acl_line};
 
-use super::artifact::{GROUP_MODE, Install, SecretPlace, SecretSlot};
+use super::artifact::{GROUP_MODE, InstallPolicy, SecretLocation, SecretSlot};
 use super::bytes::Bytes;
-use super::error::Problem;
+use super::error::RenderErrorKind;
 use super::renderer::{FileLocation, Renderer};
 use super::secret::{SecretResolver, password_hash};
 
@@ -17,7 +17,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
 
 /// Adds the same file for every sentinel, if the set has users.
 pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
-    add(renderer, &SentinelSet::folder(&set.name), &set.users, set.nodes.iter().map(|node| &node.id));
+    add(renderer, &SentinelSet::dir_name(&set.name), &set.users, set.nodes.iter().map(|node| &node.id));
 }
 
 fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl Iterator<Item = &'m NodeId>) {
@@ -42,35 +42,35 @@ fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl I
     let bytes = Bytes::from(bytes);
     for node in nodes {
         let location = FileLocation { node: Some(node), ..location };
-        renderer.add(location, Install::Replace, GROUP_MODE, bytes.clone(), secrets.clone());
+        renderer.add(location, InstallPolicy::Replace, GROUP_MODE, bytes.clone(), secrets.clone());
     }
 }
 
 /// Without secrets, the line has no passwords, so no one can log in as this user.
-fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<SecretSlot>), Problem> {
+fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<SecretSlot>), RenderErrorKind> {
     let (mut slots, mut hashes) = (Vec::new(), Vec::new());
     for password in &user.passwords {
         let password = &password.value;
-        let location = SecretPlace::for_password(&user.name.value, password);
+        let location = SecretLocation::for_password(&user.name.value, password);
         let (secret, slot) = resolver.fill(&password.secret, location)?;
         if let Some(secret) = secret {
             let hash = password_hash(password, &secret)
-                .ok_or_else(|| Problem::NoHash { secret: password.secret.clone() })?;
+                .ok_or_else(|| RenderErrorKind::InvalidHash { secret: password.secret.clone() })?;
             hashes.push(AclRule::AddHash(Sensitive(hash)));
         }
         slots.push(slot);
     }
     let mut rules: Vec<AclRule> = user.rules.iter().map(|rule| rule.value.clone()).collect();
-    let index = password_place(&rules);
+    let index = password_index(&rules);
     rules.splice(index..index, hashes);
     let text = write_acl_line(&user.name, &rules)
-        .map_err(|cause| Problem::unrepresentable(format!("user {}", user.name.value), cause))?;
+        .map_err(|cause| RenderErrorKind::unrepresentable(format!("user {}", user.name.value), cause))?;
     Ok((text, slots))
 }
 
 /// The position of passwords among the rules: after `on` or `off`, but not before a rule that removes passwords or
 /// makes them unnecessary.
-pub(crate) fn password_place(rules: &[AclRule]) -> usize {
+pub(crate) fn password_index(rules: &[AclRule]) -> usize {
     let resets_passwords =
         |rule: &AclRule| matches!(rule, AclRule::Reset | AclRule::ResetPass | AclRule::NoPass);
     let is_on_or_off = |rule: &AclRule| matches!(rule, AclRule::On | AclRule::Off);

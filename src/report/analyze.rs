@@ -6,14 +6,14 @@ mod prometheus;
 
 use super::ci::{self, CiFormat, Suite};
 use super::drift::advice::advice;
-use super::drift::{Format, HumanOptions};
-use crate::analyze::{Analysis, Node, NodeAnalysis, is_problem};
+use super::drift::{HumanOptions, LiveFormat};
+use crate::analyze::{Analysis, MeasuredNode, NodeAnalysis, is_problem};
 use crate::change::rules::NOT_CHECKED;
 use crate::diagnostic::{Diagnostic, Level, Rule, Sources};
 use crate::live::Error;
 
 #[derive(Debug, Clone, Copy)]
-pub struct Report<'a> {
+pub struct AnalyzeReport<'a> {
     /// The name of the spec; empty without one.
     pub name: &'a str,
     /// Empty without a spec.
@@ -22,18 +22,18 @@ pub struct Report<'a> {
 }
 
 /// Without `verbose`, the human format omits the predictions.
-pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> String {
+pub fn emit(report: &AnalyzeReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
     match format {
-        Format::Human => human::render(report, options),
-        Format::Json => json::render(report),
-        Format::Junit => render_ci(report, CiFormat::Junit),
-        Format::Github => render_ci(report, CiFormat::Github),
-        Format::Sarif => render_ci(report, CiFormat::Sarif),
-        Format::Prometheus => prometheus::render(report),
+        LiveFormat::Human => human::render(report, options),
+        LiveFormat::Json => json::render(report),
+        LiveFormat::Junit => render_ci(report, CiFormat::Junit),
+        LiveFormat::Github => render_ci(report, CiFormat::Github),
+        LiveFormat::Sarif => render_ci(report, CiFormat::Sarif),
+        LiveFormat::Prometheus => prometheus::render(report),
     }
 }
 
-impl<'a> Report<'a> {
+impl<'a> AnalyzeReport<'a> {
     /// The nodes of all deployments.
     pub fn nodes(&self) -> impl Iterator<Item = &'a NodeAnalysis<'a>> + use<'a> {
         self.deployments.iter().flat_map(|deployment| &deployment.nodes)
@@ -41,11 +41,11 @@ impl<'a> Report<'a> {
 
     fn file_and_line(&self, diagnostic: &Diagnostic) -> Option<(&'a str, usize)> {
         let location = self.sources.locate(diagnostic.span()?);
-        Some((location.file, location.at.line))
+        Some((location.file, location.start.line))
     }
 
     /// A diagnostic's help, followed by the line to edit if it is about a setting.
-    fn action(&self, node: &Node<'_>, diagnostic: &Diagnostic) -> String {
+    fn action(&self, node: &MeasuredNode<'_>, diagnostic: &Diagnostic) -> String {
         let syntax = diagnostic.syntax(self.sources);
         let help = diagnostic
             .help
@@ -54,7 +54,7 @@ impl<'a> Report<'a> {
             .collect::<Vec<_>>()
             .join("; ");
         let is_about_setting = diagnostic.help.iter().any(|help| help.suggestion.is_some())
-            || diagnostic.span() != node.declared.map(|declared| declared.declared().span);
+            || diagnostic.span() != node.declared.map(|declared| declared.group_name().span);
         match self.file_and_line(diagnostic) {
             Some((file, line)) if is_about_setting => format!("{help} ({file}:{line})"),
             _ => help,
@@ -73,7 +73,7 @@ pub(super) fn priority(rule: &Rule, level: Level) -> &'static str {
     }
 }
 
-fn render_ci(report: &Report<'_>, format: CiFormat) -> String {
+fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
     let suites = report.deployments.iter().map(|deployment| {
         let diagnostics = deployment
             .nodes
@@ -86,7 +86,7 @@ fn render_ci(report: &Report<'_>, format: CiFormat) -> String {
 }
 
 /// Diagnostics for everything that could not be read from a node.
-fn unchecked(node: &Node<'_>) -> Vec<Diagnostic> {
+fn unchecked(node: &MeasuredNode<'_>) -> Vec<Diagnostic> {
     let error = failure(node).map(|(title, help)| node.diagnostic(NOT_CHECKED, title).help(help));
     let level = if node.is_checked() { Level::Info } else { Level::Error };
     let missing = not_measured(node)
@@ -96,13 +96,13 @@ fn unchecked(node: &Node<'_>) -> Vec<Diagnostic> {
 }
 
 /// Why a node could not be checked, and what to do.
-fn failure(node: &Node<'_>) -> Option<(String, String)> {
+fn failure(node: &MeasuredNode<'_>) -> Option<(String, String)> {
     let error = node.error()?;
     let help = match error {
         Error::NeedsLogin | Error::WrongLogin(_) if node.declared.is_none() => {
-            format!("put the password into REDISCLI_AUTH, and the user into `--user`{}", error.see_page())
+            format!("put the password into REDISCLI_AUTH, and the user into `--user`{}", error.explain_hint())
         }
-        Error::NoConnection(_) | Error::Lost(_) | Error::NoAnswer | Error::UnknownServer(_)
+        Error::NoConnection(_) | Error::ConnectionLost(_) | Error::Timeout | Error::UnknownServer(_)
             if node.declared.is_none() =>
         {
             "check that it is running, and the scheme: `redis://`, `rediss://` for TLS, or `memcached://`"
@@ -114,7 +114,7 @@ fn failure(node: &Node<'_>) -> Option<(String, String)> {
 }
 
 /// What could not be measured on a node, and why.
-fn not_measured(node: &Node<'_>) -> Vec<String> {
+fn not_measured(node: &MeasuredNode<'_>) -> Vec<String> {
     let reason = |error: &Error, help: &str| match error {
         Error::Forbidden(permission) => format!("the user lacks {permission}{help}"),
         Error::Unsupported(reason) => reason.clone(),
@@ -123,9 +123,9 @@ fn not_measured(node: &Node<'_>) -> Vec<String> {
     let help = if node.declared.is_some() { "; `analyze = true` gives it to the `observer`" } else { "" };
     let keys =
         node.samples.as_ref().err().map(|error| format!("sizes and ages of keys: {}", reason(error, help)));
-    let hot = node.tracked.as_ref().err().map(|error| format!("hot keys: {}", reason(error, "")));
+    let hot = node.hot_keys.as_ref().err().map(|error| format!("hot keys: {}", reason(error, "")));
     let others = node
-        .unanswered()
+        .failed_requests()
         .into_iter()
         .map(|(permission, refusal)| format!("what needs `+{permission}`: {refusal}"));
     others.chain(keys).chain(hot).collect()

@@ -4,7 +4,7 @@ mod github;
 mod junit;
 mod sarif;
 
-use super::json::Report;
+use super::json::CheckReport;
 use super::messages::{self, Message};
 use crate::diagnostic::{Diagnostic, Level, Rule, Sources};
 
@@ -24,7 +24,7 @@ pub(crate) struct Suite {
 }
 
 impl Suite {
-    pub(crate) fn from_report(name: &str, report: &Report<'_>) -> Self {
+    pub(crate) fn from_report(name: &str, report: &CheckReport<'_>) -> Self {
         Suite { name: name.to_owned(), nodes: Vec::new(), messages: messages::resolve(report) }
     }
 
@@ -36,7 +36,7 @@ impl Suite {
     ) -> Self {
         Suite::from_report(
             name,
-            &Report { findings: &diagnostics.into_iter().collect(), sources, redact: &[] },
+            &CheckReport { diagnostics: &diagnostics.into_iter().collect(), sources, redact: &[] },
         )
     }
 }

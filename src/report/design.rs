@@ -6,11 +6,11 @@ use std::error::Error;
 use minijinja::value::Serde;
 use serde_json::{Value, json};
 
-use super::table::Table;
+use super::table::TextTable;
 use crate::escape::string_literal;
-use crate::model::estimate;
+use crate::model::estimate_memory;
 use crate::render::environment;
-use crate::servers::value::{rounded, size_text};
+use crate::servers::value::{format_size, format_size_rounded};
 
 const MIB: u64 = 1 << 20;
 /// Larger value sizes are rounded down to whole MiB, for readability.
@@ -26,7 +26,7 @@ fn field<'a>(design: &'a Value, name: &str) -> &'a str {
 
 /// A table of all use cases.
 pub(crate) fn list() -> Result<String, Box<dyn Error>> {
-    let mut table = Table::with_header(["USE CASE", "TYPE", "ENTRIES ARE"]);
+    let mut table = TextTable::with_header(["USE CASE", "TYPE", "ENTRIES ARE"]);
     for (name, design) in &designs()? {
         table.row([name.as_str(), field(design, "type"), field(design, "unit")]);
     }
@@ -49,15 +49,15 @@ pub(crate) fn proposal(
     let (keys, value_size) =
         if design["one-key"] == true { (1, item_size.saturating_mul(count)) } else { (count, item_size) };
     let (bytes, terms) =
-        estimate(&field(design, "key").parse()?, keys, value_size, design["strategy"] != "none");
+        estimate_memory(&field(design, "key").parse()?, keys, value_size, design["strategy"] != "none");
     let data = json!({
         "name": use_case,
         "design": design,
         "deployment": string_literal(deployment),
         "count": count,
         "entries": keys,
-        "value_size": size_text(if value_size > MAX_EXACT_SIZE { value_size / MIB * MIB } else { value_size }),
-        "memory": rounded(bytes),
+        "value_size": format_size(if value_size > MAX_EXACT_SIZE { value_size / MIB * MIB } else { value_size }),
+        "memory": format_size_rounded(bytes),
         "terms": terms,
     });
     Ok(environment()?.render_str(include_str!("../../templates/design.toml.j2"), Serde(data))?)

@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 
 use super::ci::CiFormat;
 use super::messages::{self, Message};
-use crate::change::{Action, Change, Diff, Side, Subject, Summary, UpgradeDiagnostics};
-use crate::diagnostic::{Owner, Sources, counted};
+use crate::change::{Action, Change, ComparedValue, Diff, DiffSummary, Subject, UpgradeDiagnostics};
+use crate::diagnostic::{Owner, Sources, pluralize};
 use crate::model::{Model, SentinelSet};
 
 use super::grouping::{by_deployment, shared_changes};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Format {
+pub enum DiffFormat {
     /// For people
     Human,
     /// For a comment on a pull request
@@ -34,21 +34,21 @@ pub enum Format {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct Report<'a> {
+pub struct DiffReport<'a> {
     pub diff: &'a Diff<'a>,
     /// The new spec.
     pub model: &'a Model,
     pub sources: &'a Sources,
 }
 
-pub fn emit(report: &Report<'_>, format: Format, color: bool) -> String {
+pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
     match format {
-        Format::Human => human::render(report, color),
-        Format::Markdown => markdown::render(report),
-        Format::Json => json::render(report),
-        Format::Junit => diagnostics::render(report, CiFormat::Junit),
-        Format::Sarif => diagnostics::render(report, CiFormat::Sarif),
-        Format::Github => {
+        DiffFormat::Human => human::render(report, color),
+        DiffFormat::Markdown => markdown::render(report),
+        DiffFormat::Json => json::render(report),
+        DiffFormat::Junit => diagnostics::render(report, CiFormat::Junit),
+        DiffFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        DiffFormat::Github => {
             diagnostics::render(report, CiFormat::Github) + &summary(report.diff.summary()) + "\n"
         }
     }
@@ -88,7 +88,7 @@ struct DeploymentSection<'a> {
 }
 
 /// Groups the diff by deployment, and within one by the nodes that have the same changes.
-fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, DeploymentSection<'a>> {
+fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'a>> {
     let diff = report.diff;
     let mut sections: BTreeMap<String, DeploymentSection<'a>> = BTreeMap::new();
     for (name, message) in upgrade_messages(diff) {
@@ -101,7 +101,7 @@ fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, DeploymentSection<'a>> 
             None => parts.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
         }
     }
-    for (name, indexes) in by_deployment(diff.nodes.iter().map(|changed| changed.node.group())) {
+    for (name, indexes) in by_deployment(diff.nodes.iter().map(|changed| changed.node.group_dir())) {
         let blocks = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
         sections.entry(name).or_default().parts.extend(blocks.into_iter().map(|block| ChangeGroup {
             nodes: block.nodes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
@@ -115,11 +115,11 @@ fn sections<'a>(report: &Report<'a>) -> BTreeMap<String, DeploymentSection<'a>> 
 fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
     let mut all = Vec::new();
     for UpgradeDiagnostics { diagnostics, sources, secrets, is_fixed } in &diff.diagnostics {
-        let report = super::json::Report { findings: diagnostics, sources, redact: secrets };
+        let report = super::json::CheckReport { diagnostics, sources, redact: secrets };
         for (diagnostic, message) in diagnostics.iter().zip(messages::resolve(&report)) {
             let name = match &diagnostic.owner {
                 Some(Owner::Deployment(name)) => name.clone(),
-                Some(Owner::Sentinels(name)) => SentinelSet::folder(name),
+                Some(Owner::Sentinels(name)) => SentinelSet::dir_name(name),
                 None => message.fields.file.clone(),
             };
             all.push((name, UpgradeMessage { message, is_fixed: *is_fixed }));
@@ -141,7 +141,7 @@ fn cost(change: &Change) -> String {
         }
         (_, Some(Action::AfterCheck { .. })) => "restart, check first".to_owned(),
         (_, Some(Action::Restart)) => "restart".to_owned(),
-        (_, Some(Action::ByHand(text))) => text.clone(),
+        (_, Some(Action::Manual(text))) => text.clone(),
         (_, Some(Action::Edit(help, syntax))) => crate::report::help::render(help, *syntax),
     }
 }
@@ -158,18 +158,20 @@ fn risk(change: &Change) -> Option<&str> {
 fn values(change: &Change) -> String {
     let (old, new) = (&change.live, &change.wanted);
     match (&change.subject, old, new) {
-        (Subject::Server, Side::Absent, _) => "new".to_owned(),
-        (Subject::Server, _, Side::Absent) => "removed".to_owned(),
+        (Subject::Server, ComparedValue::Absent, _) => "new".to_owned(),
+        (Subject::Server, _, ComparedValue::Absent) => "removed".to_owned(),
         (Subject::Server, ..) => format!("renamed from {old}"),
         (Subject::Data, ..)
-        | (Subject::File(_) | Subject::User(_), Side::Unknown, _)
-        | (Subject::Files, Side::Absent, _) => new.to_string(),
-        (Subject::Files, _, Side::Absent) => format!("{old} no longer rendered"),
+        | (Subject::File(_) | Subject::User(_), ComparedValue::Unknown, _)
+        | (Subject::Files, ComparedValue::Absent, _) => new.to_string(),
+        (Subject::Files, _, ComparedValue::Absent) => format!("{old} no longer rendered"),
         (Subject::Files, ..) => format!("{new}; {old} no longer rendered"),
         (Subject::Slots(_), ..) => format!("{old} → {new} shards"),
-        (_, Side::Secret, Side::Secret) => "new secret".to_owned(),
-        (Subject::User(_), Side::Text(old), Side::Text(new)) => acl_rule_changes(old, new),
-        (_, Side::Text(old), Side::Text(new)) if old.len() + new.len() > MAX_FULL_VALUES_LEN => {
+        (_, ComparedValue::Secret, ComparedValue::Secret) => "new secret".to_owned(),
+        (Subject::User(_), ComparedValue::Text(old), ComparedValue::Text(new)) => acl_rule_changes(old, new),
+        (_, ComparedValue::Text(old), ComparedValue::Text(new))
+            if old.len() + new.len() > MAX_FULL_VALUES_LEN =>
+        {
             elide_common_words(old, new)
         }
         _ => format!("{old} → {new}"),
@@ -212,17 +214,17 @@ fn acl_rule_changes(old: &str, new: &str) -> String {
 }
 
 /// How much there is to do, in one line.
-fn summary(summary: Summary) -> String {
-    let Summary { errors, live, files, restarted, migrated, added, removed, slots } = summary;
+fn summary(summary: DiffSummary) -> String {
+    let DiffSummary { errors, live, files, restarted, migrated, added, removed, slots } = summary;
     let parts = [
-        (errors, format!("{} to fix first", counted(errors, "error"))),
-        (migrated, format!("the data of {} must be migrated", counted(migrated, "node"))),
-        (restarted, format!("rolling restart of {}", counted(restarted, "node"))),
-        (live, format!("live changes on {}", counted(live, "node"))),
-        (files, format!("only new files for {}", counted(files, "node"))),
-        (added, counted(added, "new node")),
-        (removed, format!("{} removed", counted(removed, "node"))),
-        (slots, format!("{} move", counted(slots, "slot"))),
+        (errors, format!("{} to fix first", pluralize(errors, "error"))),
+        (migrated, format!("the data of {} must be migrated", pluralize(migrated, "node"))),
+        (restarted, format!("rolling restart of {}", pluralize(restarted, "node"))),
+        (live, format!("live changes on {}", pluralize(live, "node"))),
+        (files, format!("only new files for {}", pluralize(files, "node"))),
+        (added, pluralize(added, "new node")),
+        (removed, format!("{} removed", pluralize(removed, "node"))),
+        (slots, format!("{} move", pluralize(slots, "slot"))),
     ];
     let parts: Vec<String> =
         parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();

@@ -11,13 +11,13 @@ pub(super) mod rows;
 mod tests;
 
 use super::ci::CiFormat;
-use crate::change::{Change, Class, NodeReport, Side, Standing, Subject, Tally};
+use crate::change::{Change, ChangeClass, ComparedValue, DriftSource, DriftTotals, NodeReport, Subject};
 use crate::diagnostic::{Diagnostic, Sources};
 use crate::live::Route;
 use crate::model::Model;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Format {
+pub enum LiveFormat {
     /// For people
     Human,
     /// For programs: see docs/drift.md and docs/analyze.md
@@ -33,7 +33,7 @@ pub enum Format {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct Report<'a> {
+pub struct DriftReport<'a> {
     pub model: &'a Model,
     pub sources: &'a Sources,
     /// The outcome for each node.
@@ -44,9 +44,9 @@ pub struct Report<'a> {
     pub version_warnings: &'a [Diagnostic],
     pub baseline: Option<AppliedBaseline<'a>>,
     /// Whether expected changes count as drift.
-    pub deny_moved: bool,
+    pub deny_expected: bool,
     /// When the servers were queried, as a Unix timestamp.
-    pub asked_at: u64,
+    pub queried_at: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -68,30 +68,30 @@ pub struct HumanOptions {
     pub verbose: bool,
 }
 
-pub fn emit(report: &Report<'_>, format: Format, options: HumanOptions) -> String {
+pub fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
     match format {
-        Format::Human => human::render(report, options),
-        Format::Json => json::render(report),
-        Format::Junit => diagnostics::render(report, CiFormat::Junit),
-        Format::Sarif => diagnostics::render(report, CiFormat::Sarif),
-        Format::Github => diagnostics::render(report, CiFormat::Github) + &human::last_line(report),
-        Format::Prometheus => prometheus::render(report),
+        LiveFormat::Human => human::render(report, options),
+        LiveFormat::Json => json::render(report),
+        LiveFormat::Junit => diagnostics::render(report, CiFormat::Junit),
+        LiveFormat::Sarif => diagnostics::render(report, CiFormat::Sarif),
+        LiveFormat::Github => diagnostics::render(report, CiFormat::Github) + &human::last_line(report),
+        LiveFormat::Prometheus => prometheus::render(report),
     }
 }
 
 /// Lists only what could not be checked; empty if everything could.
-pub fn unobserved(report: &Report<'_>, options: HumanOptions) -> String {
+pub fn unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
     human::unchecked_only(report, options)
 }
 
-impl Report<'_> {
+impl DriftReport<'_> {
     /// The deployment of each node.
     fn deployment_names(&self) -> impl Iterator<Item = String> {
-        self.nodes.iter().map(|node| node.node.group())
+        self.nodes.iter().map(|node| node.node.group_dir())
     }
 
-    fn tally(&self) -> Tally {
-        Tally::of(self.nodes, self.deny_moved)
+    fn tally(&self) -> DriftTotals {
+        DriftTotals::new(self.nodes, self.deny_expected)
     }
 }
 
@@ -99,7 +99,7 @@ impl Report<'_> {
 fn wanted(difference: &Change) -> String {
     let is_setting = matches!(difference.subject, Subject::Setting(_));
     match &difference.wanted {
-        side @ Side::Text(_) if is_setting && difference.class == Class::NotInSpec => {
+        side @ ComparedValue::Text(_) if is_setting && difference.class == ChangeClass::NotInSpec => {
             format!("{side} (default)")
         }
         side => side.to_string(),
@@ -108,8 +108,8 @@ fn wanted(difference: &Change) -> String {
 
 /// The live value, marked if it is the one after the next start.
 fn live(difference: &Change) -> String {
-    let after_restart = difference.class == Class::AtRestart
-        || (difference.class == Class::Moved && difference.standing == Some(Standing::Pending));
+    let after_restart = difference.class == ChangeClass::AtRestart
+        || (difference.class == ChangeClass::Expected && difference.source == Some(DriftSource::Pending));
     if after_restart {
         format!("{} (at the next start)", difference.live)
     } else {
@@ -118,11 +118,11 @@ fn live(difference: &Change) -> String {
 }
 
 /// A line for each warning about the baseline or a server version.
-pub fn warnings(report: &Report<'_>) -> String {
+pub fn warnings(report: &DriftReport<'_>) -> String {
     let baseline = report.baseline.iter().flat_map(|baseline| {
         baseline.diagnostics.iter().filter_map(|diagnostic| {
             let location = baseline.sources.locate(diagnostic.span()?);
-            Some(format!("warning: {}:{}: {}\n", location.file, location.at.line, diagnostic.title))
+            Some(format!("warning: {}:{}: {}\n", location.file, location.start.line, diagnostic.title))
         })
     });
     baseline

@@ -7,13 +7,13 @@ use serde::Serialize;
 
 use super::analyze::priority;
 use super::table::truncate;
-use crate::analyze::{Analysis, NodeAnalysis, Role};
+use crate::analyze::{Analysis, LiveRole, NodeAnalysis};
 use crate::live::cluster_nodes;
 use crate::model::{AnyNode, HostId, Model, Slots};
 use crate::render::environment;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Format {
+pub enum GraphFormat {
     /// For a `mermaid` code block on GitHub or GitLab
     Mermaid,
     /// One file for light and dark pages
@@ -48,7 +48,7 @@ struct GraphNode {
     deployment: String,
     shard: Option<u16>,
     port: u16,
-    role: Role,
+    role: LiveRole,
     /// Its slots, or what it watches.
     detail: String,
     /// `healthy`, `warning`, `critical`, or empty if it was not queried.
@@ -63,10 +63,10 @@ struct GraphNode {
 }
 
 /// Draws a model. `live` has the results for all its nodes, or is empty.
-pub fn draw(model: &Model, live: &[Analysis<'_>], format: Format) -> String {
+pub fn draw(model: &Model, live: &[Analysis<'_>], format: GraphFormat) -> String {
     let template = match format {
-        Format::Mermaid => include_str!("../../templates/graph/mermaid.j2"),
-        Format::Svg => include_str!("../../templates/graph/svg.j2"),
+        GraphFormat::Mermaid => include_str!("../../templates/graph/mermaid.j2"),
+        GraphFormat::Svg => include_str!("../../templates/graph/svg.j2"),
     };
     let drawn = environment().and_then(|mut environment| {
         environment.add_filter("fit", truncate);
@@ -97,7 +97,7 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
         let AnyNode::Sentinel(set, _) = node else { continue };
         let names: Vec<&str> = model.watches(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
         let is_watched =
-            |node: &GraphNode| node.role == Role::Primary && names.contains(&node.deployment.as_str());
+            |node: &GraphNode| node.role == LiveRole::Primary && names.contains(&node.deployment.as_str());
         nodes[index].watches = (0..nodes.len()).filter(|other| is_watched(&nodes[*other])).collect();
         nodes[index].detail = format!("watches {}", names.join(", "));
     }
@@ -122,16 +122,16 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
 
 /// The node with this index, as the spec has it.
 fn declared(index: usize, node: &AnyNode<'_>) -> GraphNode {
-    let base = GraphNode { deployment: node.group(), port: node.node().port, ..GraphNode::default() };
+    let base = GraphNode { deployment: node.group_dir(), port: node.node().port, ..GraphNode::default() };
     let deployment = match node {
         AnyNode::Server(deployment, _) => deployment,
-        AnyNode::Sentinel(..) => return GraphNode { role: Role::Sentinel, ..base },
-        AnyNode::Memcached(..) => return GraphNode { role: Role::Memcached, ..base },
+        AnyNode::Sentinel(..) => return GraphNode { role: LiveRole::Sentinel, ..base },
+        AnyNode::Memcached(..) => return GraphNode { role: LiveRole::Memcached, ..base },
     };
     let position = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
-    let (primary, shard) = deployment.topology.place(position);
+    let (primary, shard) = deployment.topology.primary_and_shard(position);
     GraphNode {
-        role: if primary == position { Role::Primary } else { Role::Replica },
+        role: if primary == position { LiveRole::Primary } else { LiveRole::Replica },
         follows: (primary != position).then(|| index - position + primary),
         shard: shard.map(|shard| shard.id.0),
         detail: shard
@@ -145,7 +145,7 @@ fn declared(index: usize, node: &AnyNode<'_>) -> GraphNode {
 /// Replaces what the spec says by what the server reports.
 fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
     node.role = analysis.node.role();
-    node.follows = all.iter().position(|other| analysis.node.follows(other.node));
+    node.follows = all.iter().position(|other| analysis.node.replicates_from(other.node));
     (node.health, node.problem) = match (analysis.worst_problem(), analysis.node.error()) {
         (Some(problem), _) => (priority(problem.rule, problem.level), problem.rule.name),
         (None, Some(error)) => {
@@ -156,6 +156,7 @@ fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&N
     };
     let cluster =
         analysis.node.server().and_then(|state| cluster_nodes(state.cluster_nodes.as_ref()?.as_ref().ok()?));
-    let myself = cluster.into_iter().flatten().find(|other| other.is("myself") && !other.slots.is_empty());
+    let myself =
+        cluster.into_iter().flatten().find(|other| other.has_flag("myself") && !other.slots.is_empty());
     node.detail = myself.map(|myself| format!("slots {}", Slots(myself.slots))).unwrap_or_default();
 }

@@ -57,6 +57,16 @@ pub(super) fn shared_changes<'a>(
 
 /// Covers everything that is printed. The span is left out because it may differ between nodes.
 fn grouping_key(difference: &Change) -> String {
-    let Change { subject, class, wanted, live, action, note, standing, span: _, lets_in: _ } = difference;
+    let Change {
+        subject,
+        class,
+        wanted,
+        live,
+        action,
+        note,
+        source: standing,
+        span: _,
+        allows_anonymous_access: _,
+    } = difference;
     format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?} {standing:?}")
 }

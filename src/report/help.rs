@@ -1,13 +1,13 @@
 //! Prints help, with its suggestions in the syntax of the input.
 
-use crate::diagnostic::{Help, Literal, Suggestion, Syntax, listed};
-use crate::servers::catalog::memcached::{self, Spelling};
+use crate::diagnostic::{Help, Literal, Suggestion, Syntax, quoted_list};
+use crate::servers::catalog::memcached::{self, OptionSyntax};
 use crate::servers::text::conf::write_directive;
 
 pub(crate) fn render(help: &Help, syntax: Syntax) -> String {
     let Some(suggestion) = &help.suggestion else { return help.text.clone() };
     let lines = setting(suggestion, syntax);
-    format!("{}: {}", help.text, listed(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
+    format!("{}: {}", help.text, quoted_list(&lines.iter().map(String::as_str).collect::<Vec<_>>()))
 }
 
 /// The lines or flags to write.
@@ -41,7 +41,7 @@ fn arguments(value: &Literal) -> Vec<Vec<String>> {
 
 fn memcached_flag(name: &str, value: &str) -> String {
     match memcached::option(name).map(|option| option.spelling) {
-        Some(Spelling::Flag { short, .. }) => format!("-{short} {value}"),
+        Some(OptionSyntax::Flag { short, .. }) => format!("-{short} {value}"),
         _ => format!("-o {name}={value}"),
     }
 }

@@ -7,13 +7,13 @@ use std::ops::Range;
 use annotate_snippets::{AnnotationKind, Group, Level as Severity, Origin, Renderer, Snippet};
 
 use super::excerpt::Excerpt;
-use super::json::Report;
-use super::{LevelCounts, Options, messages};
+use super::json::CheckReport;
+use super::{LevelCounts, PrintOptions, messages};
 use crate::diagnostic::{
-    Diagnostic, Diagnostics, Edit, Level, Place, Redaction, SourceId, Sources, Span, clamp, counted,
+    Diagnostic, Diagnostics, Edit, Level, Location, Redaction, SourceId, Sources, Span, clamp, pluralize,
 };
-use crate::escape::{visible, visible_line};
-use crate::spec::edits::{self, Change};
+use crate::escape::{escape_controls, escape_controls_inline};
+use crate::spec::edits::{self, TextEdit};
 
 /// Wider than any line of an [`Excerpt`]. Excerpts cut lines themselves: the renderer knows nothing about secrets, and
 /// shows cuts in another way.
@@ -23,7 +23,7 @@ const RENDERER_WIDTH: usize = 10_000;
 const MAX_QUOTED_CHARS: usize = 60;
 
 /// Writes each diagnostic as a message, with an empty line after it, and then [`summary`]. Empty without findings.
-pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -> String {
+pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
     if diagnostics.is_empty() {
         return String::new();
     }
@@ -38,7 +38,7 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -
 }
 
 /// The text of each diagnostic without the source: the title, then a line for each help and each note.
-pub(super) fn plain(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -> Vec<String> {
+pub(super) fn plain(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> Vec<String> {
     let printer = DiagnosticPrinter::new(sources, options);
     let text = |diagnostic: &Diagnostic| {
         let help = printer.help(diagnostic).into_iter().map(|help| format!("help: {help}"));
@@ -53,10 +53,10 @@ pub(super) fn plain(diagnostics: &Diagnostics, sources: &Sources, options: &Opti
 pub fn summary(diagnostics: &Diagnostics, sources: &Sources) -> String {
     let files: BTreeSet<&str> = diagnostics
         .iter()
-        .map(|diagnostic| match &diagnostic.place {
-            Place::Span(span) => sources.get(span.source).name.as_str(),
-            Place::Output { path, .. } => path,
-            Place::Named(name) | Place::Server { address: name, .. } => name,
+        .map(|diagnostic| match &diagnostic.location {
+            Location::Span(span) => sources.get(span.source).name.as_str(),
+            Location::Output { path, .. } => path,
+            Location::Named(name) | Location::Server { address: name, .. } => name,
         })
         .collect();
     let rules: BTreeSet<&str> = diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect();
@@ -67,20 +67,20 @@ pub fn summary(diagnostics: &Diagnostics, sources: &Sources) -> String {
     format!(
         "{} in {}\nrun `cachewright explain {rule}` for more\n",
         LevelCounts::new(diagnostics).text(),
-        counted(files.len(), "file"),
+        pluralize(files.len(), "file"),
     )
 }
 
 /// A line for each diagnostic that was fixed.
-pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &Options) -> String {
+pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
     let redaction = Redaction::new(sources, options.redact);
     let line = |diagnostic: &Diagnostic| {
         let location = diagnostic.span().map_or_else(String::new, |span| {
             let location = sources.locate(span);
-            format!("{}:{}: ", visible_line(location.file), location.at.line)
+            format!("{}:{}: ", escape_controls_inline(location.file), location.start.line)
         });
         let title = redaction.message(&diagnostic.title);
-        format!("fixed {location}{} ({})\n", visible_line(&title), diagnostic.rule.name)
+        format!("fixed {location}{} ({})\n", escape_controls_inline(&title), diagnostic.rule.name)
     };
     diagnostics.iter().map(line).collect()
 }
@@ -89,27 +89,31 @@ pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &Optio
 pub fn clean_line(name: &str, deployments: usize, nodes: usize) -> String {
     format!(
         "{}: {}, {}: no findings\n",
-        visible_line(name),
-        counted(deployments, "deployment"),
-        counted(nodes, "node")
+        escape_controls_inline(name),
+        pluralize(deployments, "deployment"),
+        pluralize(nodes, "node")
     )
 }
 
 /// The line for a file that is checked as a part of the specs that extend it.
 pub fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
     let specs = specs.join(", ");
-    format!("{}: only a layer, checked as part of {}\n", visible_line(name), visible_line(&specs))
+    format!(
+        "{}: only a layer, checked as part of {}\n",
+        escape_controls_inline(name),
+        escape_controls_inline(&specs)
+    )
 }
 
 /// The line below the reports of several specs. A finding in a layer that they share counts once.
-pub fn total_line(reports: &[Report<'_>]) -> String {
+pub fn total_line(reports: &[CheckReport<'_>]) -> String {
     let messages = messages::unique(reports.iter().flat_map(messages::resolve));
     let errors = messages.iter().filter(|message| message.level == Level::Error).count();
     let counts = LevelCounts { errors, warnings: messages.len() - errors };
-    let with_diagnostics = reports.iter().filter(|report| !report.findings.is_empty()).count();
+    let with_diagnostics = reports.iter().filter(|report| !report.diagnostics.is_empty()).count();
     let location =
         if with_diagnostics == 0 { String::new() } else { format!(" in {with_diagnostics} of them") };
-    format!("{} checked: {}{location}\n", counted(reports.len(), "spec"), counts.text())
+    format!("{} checked: {}{location}\n", pluralize(reports.len(), "spec"), counts.text())
 }
 
 struct LabeledSpan<'a> {
@@ -125,7 +129,7 @@ struct DiagnosticPrinter<'a> {
 }
 
 impl<'a> DiagnosticPrinter<'a> {
-    fn new(sources: &'a Sources, options: &Options) -> Self {
+    fn new(sources: &'a Sources, options: &PrintOptions) -> Self {
         let renderer = if options.color { Renderer::styled() } else { Renderer::plain() };
         let redaction = Redaction::new(sources, options.redact);
         DiagnosticPrinter { sources, redaction, renderer: renderer.term_width(RENDERER_WIDTH) }
@@ -153,13 +157,13 @@ impl<'a> DiagnosticPrinter<'a> {
         let title = self.sanitize_line(&diagnostic.title);
         let mut group = Group::with_title(severity.primary_title(title).id(diagnostic.rule.name));
         let mut headers = HeaderLocations::default();
-        match &diagnostic.place {
-            Place::Span(_) => {}
-            Place::Output { path, line } => {
+        match &diagnostic.location {
+            Location::Span(_) => {}
+            Location::Output { path, line } => {
                 group =
                     group.element(Origin::path(headers.add(format!("{}:{line}", self.sanitize_line(path)))));
             }
-            Place::Named(name) | Place::Server { address: name, .. } => {
+            Location::Named(name) | Location::Server { address: name, .. } => {
                 group = group.element(Origin::path(headers.add(self.sanitize_line(name))));
             }
         }
@@ -188,7 +192,7 @@ impl<'a> DiagnosticPrinter<'a> {
     ) -> Snippet<'m, annotate_snippets::Annotation<'m>> {
         let source = self.sources.get(id);
         let ranges: Vec<Range<usize>> = marks.iter().map(|mark| clamp(source, mark.span)).collect();
-        let excerpt = Excerpt::new(source, &ranges, self.redaction.places(id));
+        let excerpt = Excerpt::new(source, &ranges, self.redaction.ranges(id));
         let location = marks.first().map_or_else(
             || source.name.clone(),
             |mark| self.sources.locate(clamped(mark.span, &clamp(source, mark.span))).to_string(),
@@ -198,12 +202,12 @@ impl<'a> DiagnosticPrinter<'a> {
         });
         Snippet::source(excerpt.text)
             .line_start(excerpt.first_line)
-            .path(headers.add(visible_line(&location).into_owned()))
+            .path(headers.add(escape_controls_inline(&location).into_owned()))
             .annotations(annotations)
     }
 
     /// Describes an edit, without what the message shows already.
-    fn edit(&self, change: &Change, diagnostic: &Diagnostic) -> String {
+    fn edit(&self, change: &TextEdit, diagnostic: &Diagnostic) -> String {
         let source = self.sources.get(change.source);
         let span = Sources::span(change.source, change.range.clone());
         let range = clamp(source, span);
@@ -212,11 +216,17 @@ impl<'a> DiagnosticPrinter<'a> {
         let old = old.trim_end_matches(['\n', '\r']);
         let is_primary_span = diagnostic.span() == Some(span);
         let location = self.sources.locate(clamped(span, &range)).to_string();
-        let location =
-            if is_primary_span { String::new() } else { format!(" at {}", visible_line(&location)) };
+        let location = if is_primary_span {
+            String::new()
+        } else {
+            format!(" at {}", escape_controls_inline(&location))
+        };
         let quotable = !old.contains('\n') && old.chars().count() <= MAX_QUOTED_CHARS;
-        let old =
-            if quotable && !is_primary_span { format!(" `{}`", visible(old)) } else { " this".to_owned() };
+        let old = if quotable && !is_primary_span {
+            format!(" `{}`", escape_controls(old))
+        } else {
+            " this".to_owned()
+        };
         match (range.is_empty(), change.text.is_empty()) {
             (_, true) => format!("remove{old}{location}"),
             (true, false) if new.contains('\n') => format!("insert{location}{}", quoted(&new)),
@@ -227,11 +237,11 @@ impl<'a> DiagnosticPrinter<'a> {
     }
 
     fn sanitize(&self, text: &str) -> String {
-        visible(&self.redaction.message(text)).into_owned()
+        escape_controls(&self.redaction.message(text)).into_owned()
     }
 
     fn sanitize_line(&self, text: &str) -> String {
-        visible_line(&self.redaction.message(text)).into_owned()
+        escape_controls_inline(&self.redaction.message(text)).into_owned()
     }
 }
 

@@ -3,9 +3,11 @@
 
 use serde::Serialize;
 
-use super::{LevelCounts, Options};
-use crate::diagnostic::{Certainty, Diagnostic, Diagnostics, Fix, Place, Redaction, Sources, Span, clamp};
-use crate::spec::edits::{self, Change};
+use super::{LevelCounts, PrintOptions};
+use crate::diagnostic::{
+    Applicability, Diagnostic, Diagnostics, Fix, Location, Redaction, Sources, Span, clamp,
+};
+use crate::spec::edits::{self, TextEdit};
 
 /// The name of the format, in the field `format`.
 pub const FORMAT: &str = "cachewright.findings";
@@ -14,22 +16,22 @@ pub const VERSION: u32 = 1;
 
 /// The diagnostics of one spec, with what is needed to print them.
 #[derive(Debug, Clone, Copy)]
-pub struct Report<'a> {
-    pub findings: &'a Diagnostics,
+pub struct CheckReport<'a> {
+    pub diagnostics: &'a Diagnostics,
     pub sources: &'a Sources,
-    /// As [`Options::redact`].
+    /// As [`PrintOptions::redact`].
     pub redact: &'a [Span],
 }
 
-/// Writes the document for one spec. Ignores [`Options::color`].
-pub fn render(findings: &Diagnostics, sources: &Sources, options: &Options) -> String {
-    render_all(&[Report { findings, sources, redact: options.redact }], &[])
+/// Writes the document for one spec. Ignores [`PrintOptions::color`].
+pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
+    render_all(&[CheckReport { diagnostics, sources, redact: options.redact }], &[])
 }
 
 /// Writes one document for several specs, in their order, and for what `--fix` has fixed in them. A finding in a layer
 /// that several specs extend appears once for each.
-pub fn render_all(reports: &[Report<'_>], fixed: &[Report<'_>]) -> String {
-    let counts = reports.iter().map(|report| LevelCounts::new(report.findings));
+pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> String {
+    let counts = reports.iter().map(|report| LevelCounts::new(report.diagnostics));
     let (errors, warnings) = counts
         .fold((0, 0), |(errors, warnings), counts| (errors + counts.errors, warnings + counts.warnings));
     let document = CheckDocument {
@@ -50,14 +52,14 @@ pub(super) fn text(document: &impl Serialize) -> String {
     crate::escape::json(&json) + "\n"
 }
 
-fn all_diagnostics(reports: &[Report<'_>]) -> Vec<DiagnosticJson> {
-    reports.iter().flat_map(findings).collect()
+fn all_diagnostics(reports: &[CheckReport<'_>]) -> Vec<DiagnosticJson> {
+    reports.iter().flat_map(diagnostics).collect()
 }
 
-pub(super) fn findings(report: &Report<'_>) -> Vec<DiagnosticJson> {
+pub(super) fn diagnostics(report: &CheckReport<'_>) -> Vec<DiagnosticJson> {
     let resolver =
         SpanResolver { sources: report.sources, redaction: Redaction::new(report.sources, report.redact) };
-    report.findings.iter().map(|diagnostic| resolver.diagnostic(diagnostic)).collect()
+    report.diagnostics.iter().map(|diagnostic| resolver.diagnostic(diagnostic)).collect()
 }
 
 #[derive(Serialize)]
@@ -165,8 +167,8 @@ impl SpanResolver<'_> {
         if let Some(fix) = &diagnostic.fix {
             self.fix(fix, &mut json);
         }
-        match &diagnostic.place {
-            Place::Span(span) => {
+        match &diagnostic.location {
+            Location::Span(span) => {
                 let extent = self.extent(*span);
                 json.place = LocationKind::Source;
                 json.file = extent.file;
@@ -175,12 +177,12 @@ impl SpanResolver<'_> {
                 json.end_line = Some(extent.end_line);
                 json.end_column = Some(extent.end_column);
             }
-            Place::Output { path, line } => {
+            Location::Output { path, line } => {
                 json.place = LocationKind::Output;
                 json.file = self.text(path);
                 json.line = Some(*line);
             }
-            Place::Named(name) | Place::Server { address: name, .. } => json.file = self.text(name),
+            Location::Named(name) | Location::Server { address: name, .. } => json.file = self.text(name),
         }
         json
     }
@@ -194,9 +196,9 @@ impl SpanResolver<'_> {
         let changes: Option<Vec<_>> =
             fix.edits.iter().map(|edit| edits::resolve(edit, self.sources)).collect();
         let Some(changes) = changes else { return };
-        json.certainty = Some(match fix.certainty {
-            Certainty::Sure => "sure",
-            Certainty::Guess => "guess",
+        json.certainty = Some(match fix.applicability {
+            Applicability::Safe => "sure",
+            Applicability::Unsafe => "guess",
         });
         json.edits = changes.iter().map(|change| self.edit(change)).collect();
         if let [change] = changes.as_slice() {
@@ -204,7 +206,7 @@ impl SpanResolver<'_> {
         }
     }
 
-    fn edit(&self, change: &Change) -> EditJson {
+    fn edit(&self, change: &TextEdit) -> EditJson {
         let span = Sources::span(change.source, change.range.clone());
         EditJson { place: self.extent(span), replacement: self.text(&change.text) }
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::json::{self, DiagnosticJson, Report};
-use super::{Options, human};
-use crate::diagnostic::{Level, Place, Rule};
+use super::json::{self, CheckReport, DiagnosticJson};
+use super::{PrintOptions, human};
+use crate::diagnostic::{Level, Location, Rule};
 
 const MAX_LISTED_NODES: usize = 5;
 
@@ -30,15 +30,15 @@ impl Message {
 }
 
 /// One message for each diagnostic, in the same order.
-pub(super) fn resolve(report: &Report<'_>) -> Vec<Message> {
-    let options = Options { color: false, redact: report.redact };
-    let texts = human::plain(report.findings, report.sources, &options);
-    let parts = report.findings.iter().zip(json::findings(report)).zip(texts);
+pub(super) fn resolve(report: &CheckReport<'_>) -> Vec<Message> {
+    let options = PrintOptions { color: false, redact: report.redact };
+    let texts = human::plain(report.diagnostics, report.sources, &options);
+    let parts = report.diagnostics.iter().zip(json::diagnostics(report)).zip(texts);
     let messages = parts.map(|((diagnostic, fields), text)| Message {
         rule: diagnostic.rule,
         level: diagnostic.level,
         nodes: diagnostic.nodes.clone(),
-        has_file: !matches!(diagnostic.place, Place::Server { .. }),
+        has_file: !matches!(diagnostic.location, Location::Server { .. }),
         fields,
         text,
     });

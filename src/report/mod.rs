@@ -21,10 +21,10 @@ pub mod rules;
 pub mod table;
 pub(crate) mod why;
 
-use crate::diagnostic::{Diagnostics, Level, Span, counted};
+use crate::diagnostic::{Diagnostics, Level, Span, pluralize};
 
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Options<'a> {
+pub struct PrintOptions<'a> {
     /// Whether to use colours. JSON never has any.
     pub color: bool,
     /// Spans of secrets. Reports replace each with a fixed number of dots, and keep the quotes.
@@ -48,7 +48,7 @@ impl LevelCounts {
         let counts: Vec<String> = [(self.errors, "error"), (self.warnings, "warning")]
             .into_iter()
             .filter(|(count, _)| *count > 0)
-            .map(|(count, noun)| counted(count, noun))
+            .map(|(count, noun)| pluralize(count, noun))
             .collect();
         if counts.is_empty() { "no findings".to_owned() } else { counts.join(", ") }
     }

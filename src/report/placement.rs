@@ -2,7 +2,7 @@
 
 use toml_edit::{InlineTable, Key};
 
-use super::table::Table;
+use super::table::TextTable;
 use crate::model::{Deployment, Host, Model, ShardMember};
 use crate::spec::PinRole;
 
@@ -10,9 +10,9 @@ use crate::spec::PinRole;
 pub(crate) const PINS_HEADER: &str = "# Pins of cluster nodes, written by `cachewright place --write`. Commit this file and name it in the\n\
                       # spec's `extends`: then later changes move as few nodes as they can.\n";
 
-pub(crate) fn table(model: &Model) -> Table {
+pub(crate) fn table(model: &Model) -> TextTable {
     let mut table =
-        Table::with_header(["CLUSTER", "SHARD", "INITIAL ROLE", "NODE", "ZONE", "PINNED", "SLOTS"]);
+        TextTable::with_header(["CLUSTER", "SHARD", "INITIAL ROLE", "NODE", "ZONE", "PINNED", "SLOTS"]);
     for cluster in model.clusters() {
         for ShardMember { node, shard, role, is_pinned } in cluster.cluster_members() {
             table.row([

@@ -7,8 +7,8 @@ use anstyle::{AnsiColor, Style};
 use similar::ChangeTag;
 
 use crate::change::output::{DiffLine, FileChange, data_hazards};
-use crate::diagnostic::{counted, nearest};
-use crate::escape::visible_line;
+use crate::diagnostic::{closest_match, pluralize};
+use crate::escape::escape_controls_inline;
 use crate::render::tree::{FileOrigin, OutputComparison, VersionChange};
 use crate::render::{Artifact, MANIFEST};
 
@@ -33,19 +33,19 @@ pub fn pending_changes(
             let _ = writeln!(out, "  the same: {}", dir.join(path).display());
         }
         if others.len() > MAX_PATHS_PER_CHANGE {
-            let _ = writeln!(out, "  and {}", counted(others.len() - MAX_PATHS_PER_CHANGE, "more file"));
+            let _ = writeln!(out, "  and {}", pluralize(others.len() - MAX_PATHS_PER_CHANGE, "more file"));
         }
         out.push('\n');
     }
     if changes.len() > MAX_CHANGES {
-        let _ = writeln!(out, "and {}", counted(changes.len() - MAX_CHANGES, "other change"));
+        let _ = writeln!(out, "and {}", pluralize(changes.len() - MAX_CHANGES, "other change"));
     }
     out.extend(comparison.version_changes.iter().map(version_change));
     let dir = dir.display();
     let _ = match changes.iter().map(|(_, paths)| paths.len()).sum::<usize>() {
         0 if comparison.new_manifest => writeln!(out, "{dir}/{MANIFEST} is out of date: render again"),
         0 => writeln!(out, "{dir} is up to date"),
-        files => writeln!(out, "{dir} is out of date, {}: render again", counted(files, "file")),
+        files => writeln!(out, "{dir} is out of date, {}: render again", pluralize(files, "file")),
     };
     out
 }
@@ -67,7 +67,7 @@ fn unified_diff(path: &Path, lines: &[DiffLine], color: bool) -> String {
     let mut out = String::new();
     let mut push = |style: Style, prefix: &str, text: &str| {
         let style = if color { style } else { Style::new() };
-        let _ = writeln!(out, "{style}{prefix}{}{style:#}", visible_line(text));
+        let _ = writeln!(out, "{style}{prefix}{}{style:#}", escape_controls_inline(text));
     };
     push(Style::new().bold(), "--- ", &path.to_string_lossy());
     push(Style::new().bold(), "+++ ", &format!("{} (rendered)", path.display()));
@@ -81,7 +81,7 @@ fn unified_diff(path: &Path, lines: &[DiffLine], color: bool) -> String {
         }
     }
     if lines.len() > MAX_LINES_PER_CHANGE {
-        let _ = writeln!(out, "({})", counted(lines.len() - MAX_LINES_PER_CHANGE, "more line"));
+        let _ = writeln!(out, "({})", pluralize(lines.len() - MAX_LINES_PER_CHANGE, "more line"));
     }
     out
 }
@@ -99,7 +99,7 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
     // An emergency fix must not get lost unnoticed.
     let edited: Vec<&str> = comparison.overwritten(FileOrigin::Edited).collect();
     if !edited.is_empty() {
-        let (files, paths) = (counted(edited.len(), "file"), join_first(&edited, MAX_PATHS_PER_CHANGE));
+        let (files, paths) = (pluralize(edited.len(), "file"), join_first(&edited, MAX_PATHS_PER_CHANGE));
         let _ = writeln!(
             out,
             "warning: {files} had been changed by hand, and these changes were overwritten: {paths}"
@@ -112,14 +112,18 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
         details.push(format!("{} unchanged", comparison.unchanged));
     }
     if !comparison.wrong_mode.is_empty() {
-        details.push(format!("the mode of {} corrected", counted(comparison.wrong_mode.len(), "file")));
+        details.push(format!("the mode of {} corrected", pluralize(comparison.wrong_mode.len(), "file")));
     }
     if !comparison.obsolete.is_empty() {
         details.push(format!("{} removed", comparison.obsolete.len()));
     }
     let details = if details.is_empty() { String::new() } else { format!(" ({})", details.join(", ")) };
-    let _ =
-        writeln!(out, "{} written to {}{details}", counted(comparison.changed.len(), "file"), dir.display());
+    let _ = writeln!(
+        out,
+        "{} written to {}{details}",
+        pluralize(comparison.changed.len(), "file"),
+        dir.display()
+    );
     out.extend(comparison.version_changes.iter().map(version_change));
     out
 }
@@ -144,7 +148,7 @@ fn version_change(VersionChange { deployment, old, new }: &VersionChange) -> Str
 /// The error message for a path that is not among the rendered files.
 pub fn unknown_file(path: &str, files: &[Artifact]) -> String {
     let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
-    let hint = match nearest(path, paths.iter().copied()) {
+    let hint = match closest_match(path, paths.iter().copied()) {
         Some(similar) => format!("did you mean `{similar}`?"),
         None if paths.len() <= MAX_SUGGESTED_PATHS => format!("its files are:\n  {}", paths.join("\n  ")),
         None => format!(

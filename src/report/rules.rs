@@ -1,23 +1,23 @@
 //! The table of all rules, and the diagnostics shown on their pages.
 
-use super::table::Table;
-use super::{Options, human};
+use super::table::TextTable;
+use super::{PrintOptions, human};
 use crate::check::Example;
 use crate::diagnostic::{Enabled, Level, Rule, RuleGroup};
 
 /// The messages of an example for people, or an empty text if it has no findings.
-pub fn messages(example: &Example) -> String {
+pub fn example_output(example: &Example) -> String {
     let compiled = example.compile();
     let secrets = compiled.secrets();
-    let options = Options { color: false, redact: &secrets };
-    let text = human::render(&compiled.findings, &compiled.sources, &options);
+    let options = PrintOptions { color: false, redact: &secrets };
+    let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
     // The last line refers to the rule's page, where the reader is already.
     let end = text.rfind("\n\n").unwrap_or(text.len());
     format!("{}\n", text[..end].trim_end()).trim_start_matches('\n').to_owned()
 }
 
 /// The rule's level, as shown in lists.
-pub fn level(rule: &Rule) -> &'static str {
+pub fn level_label(rule: &Rule) -> &'static str {
     match (rule.enabled, rule.level) {
         (Enabled::Always, Level::Error) => "error, always",
         (Enabled::OptIn, _) => "allow",
@@ -27,11 +27,11 @@ pub fn level(rule: &Rule) -> &'static str {
 }
 
 /// A table of all rules.
-pub fn list() -> Table {
-    let mut table = Table::with_header(["RULE", "GROUP", "LEVEL", "WHAT IT FINDS"]);
+pub fn rule_table() -> TextTable {
+    let mut table = TextTable::with_header(["RULE", "GROUP", "LEVEL", "WHAT IT FINDS"]);
     for group in RuleGroup::iter() {
         for rule in Rule::all().filter(|rule| rule.group == group) {
-            table.row([rule.name, group.name(), level(rule), rule.summary()]);
+            table.row([rule.name, group.name(), level_label(rule), rule.summary()]);
         }
     }
     table

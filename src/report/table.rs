@@ -2,7 +2,7 @@
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use crate::escape::{visible, visible_line};
+use crate::escape::{escape_controls, escape_controls_inline};
 
 /// The space between columns.
 const GAP: usize = 2;
@@ -21,20 +21,20 @@ pub enum Overflow {
 
 /// A table of text. Only the last column adapts to the width; the others are as wide as their widest cell.
 #[derive(Debug, Clone, Default)]
-pub struct Table {
+pub struct TextTable {
     rows: Vec<Vec<String>>,
     overflow: Overflow,
 }
 
-impl Table {
+impl TextTable {
     /// An empty table without a header.
     pub fn new() -> Self {
-        Table::default()
+        TextTable::default()
     }
 
     /// An empty table below a header: the names of the columns.
     pub fn with_header<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> Self {
-        let mut table = Table::new();
+        let mut table = TextTable::new();
         table.row(names);
         table
     }
@@ -66,11 +66,11 @@ impl Table {
         for row in &self.rows {
             let mut line = String::new();
             for (cell, width) in row.iter().zip(&widths) {
-                let cell = visible_line(cell);
+                let cell = escape_controls_inline(cell);
                 line.push_str(&cell);
                 line.push_str(&" ".repeat((width + GAP).saturating_sub(cell.width())));
             }
-            let cell = row.get(last).map_or("".into(), |cell| visible(cell));
+            let cell = row.get(last).map_or("".into(), |cell| escape_controls(cell));
             for (index, part) in self.fit(&cell, available).iter().enumerate() {
                 if index > 0 {
                     line = " ".repeat(indent);
@@ -85,7 +85,7 @@ impl Table {
 
     fn column_width(&self, column: usize) -> usize {
         let cells = self.rows.iter().filter_map(|row| row.get(column));
-        cells.map(|cell| visible_line(cell).width()).max().unwrap_or(0)
+        cells.map(|cell| escape_controls_inline(cell).width()).max().unwrap_or(0)
     }
 
     fn fit(&self, cell: &str, available: usize) -> Vec<String> {
@@ -162,8 +162,8 @@ pub(super) fn prefix(text: &str, width: usize) -> &str {
 mod tests {
     use super::*;
 
-    fn table() -> Table {
-        let mut table = Table::with_header(["NAME", "SINCE", "MEANING"]);
+    fn table() -> TextTable {
+        let mut table = TextTable::with_header(["NAME", "SINCE", "MEANING"]);
         table.row(["maxmemory", "2.0", "The limit of memory for data"]);
         table.row(["größe-漢字", "", "ends\nhere"]);
         table.row(["save", "1.0"]);
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn an_empty_table_has_no_text() {
-        assert_eq!(Table::new().render(Some(80)), "");
+        assert_eq!(TextTable::new().render(Some(80)), "");
     }
 
     proptest::proptest! {

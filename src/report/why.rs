@@ -1,6 +1,6 @@
 //! The output of `cachewright why`: each setting's value, where it was set, what it overrides, and its default.
 
-use crate::diagnostic::{Redaction, Sources, Span, listed};
+use crate::diagnostic::{Redaction, Sources, Span, quoted_list};
 use crate::model::{
     AnyNode, Derivation, ExplainedKey, Explanation, NoSuchSetting, NodeLookupError, Origin, SettingSource,
 };
@@ -41,7 +41,7 @@ impl WhyReport<'_> {
             SettingSource::Set { setting, default } => {
                 let mut lines = vec![set_by(setting.origin)];
                 lines.extend(
-                    setting.overrode.iter().map(|origin| format!("overrides  {}", self.origin(*origin))),
+                    setting.overridden.iter().map(|origin| format!("overrides  {}", self.origin(*origin))),
                 );
                 lines.extend(
                     default.map(|default| format!("default    {}  ({version})", quote_empty(default))),
@@ -131,7 +131,7 @@ pub(crate) fn node_error(name: &str, error: &NodeLookupError) -> String {
         }
         NodeLookupError::Ambiguous(matches) => {
             let matches: Vec<&str> = matches.iter().map(String::as_str).collect();
-            format!("several nodes are called `{name}`: name one of {}", listed(&matches))
+            format!("several nodes are called `{name}`: name one of {}", quoted_list(&matches))
         }
     }
 }
@@ -176,7 +176,7 @@ mod tests {
         let compiled = compile_example(SPEC, &[]);
         let (model, sources) = (compiled.model.as_ref().unwrap(), &compiled.sources);
         let node = AnyNode::find(model, node).unwrap();
-        let explainer = Explainer { model, node, diagnostics: &compiled.findings };
+        let explainer = Explainer { model, node, diagnostics: &compiled.diagnostics };
         let report = WhyReport { node, sources, redaction: &Redaction::new(sources, &[]) };
         explainer
             .setting(name)

@@ -26,7 +26,7 @@ macro_rules! record {
             $(
                 $(#[doc = $field_doc])+
                 $(#[validate(range(min = $min, max = $max, message = $expected))])?
-                pub $field: Option<$crate::diagnostic::At<$ty>>,
+                pub $field: Option<$crate::diagnostic::Spanned<$ty>>,
             )*
             $($(
                 $(#[doc = $map_doc])+
@@ -72,7 +72,7 @@ macro_rules! record {
             const EXPECTED: &'static str = $what;
 
             fn decode(
-                node: &$crate::spec::raw::Node,
+                node: &$crate::spec::raw::RawNode,
                 decoder: &mut $crate::spec::decode::Decoder<'_>,
             ) -> Option<Self> {
                 // Only required fields mutate it.
@@ -161,7 +161,7 @@ macro_rules! choice {
             const EXPECTED: &'static str = $what;
 
             fn decode(
-                node: &$crate::spec::raw::Node,
+                node: &$crate::spec::raw::RawNode,
                 decoder: &mut $crate::spec::decode::Decoder<'_>,
             ) -> Option<Self> {
                 match $crate::spec::decode::decode_choice(node, $what, Self::WORDS, decoder)? {

@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 
 use super::merge::merge_into;
 use super::names::Name;
-use super::raw::{Entry, Node, Raw, Table};
+use super::raw::{RawEntry, RawNode, RawTable, RawValue};
 use super::shape::{Describe, Field, Presence, Record, Shape};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Edit, Span, builtin, listed, nearest};
-use crate::servers::catalog::{self, Engine, Owner};
+use crate::diagnostic::{Diagnostic, Diagnostics, Edit, Span, Spanned, builtin, closest_match, quoted_list};
+use crate::servers::catalog::{self, Engine, SettingOwner};
 
 /// The state shared by all decoding functions.
 #[derive(Debug)]
 pub struct Decoder<'a> {
-    pub findings: &'a mut Diagnostics,
+    pub diagnostics: &'a mut Diagnostics,
     /// A layer could not be read, so missing keys are not reported.
-    pub lossy: bool,
+    pub is_partial: bool,
 }
 
 /// A type that can be decoded from a value of the tree.
@@ -30,14 +30,14 @@ pub trait Decode: Sized {
     const ONLY_VALUE: Option<&'static str> = None;
 
     /// Decodes a value. `None` means that a finding was reported.
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self>;
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self>;
 }
 
 /// Reports a value of the wrong type.
-pub(super) fn wrong_type<T>(node: &Node, expected: &str, decoder: &mut Decoder<'_>) -> Option<T> {
-    let title = format!("expected {expected}, found {}", node.value.what());
+pub(super) fn wrong_type<T>(node: &RawNode, expected: &str, decoder: &mut Decoder<'_>) -> Option<T> {
+    let title = format!("expected {expected}, found {}", node.value.type_name());
     decoder
-        .findings
+        .diagnostics
         .push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!("write {expected}")));
     None
 }
@@ -49,7 +49,7 @@ pub(super) fn invalid<T>(
     help: &str,
     decoder: &mut Decoder<'_>,
 ) -> Option<T> {
-    decoder.findings.push(Diagnostic::new(builtin::INVALID_FIELD, span, title).help(help));
+    decoder.diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, span, title).help(help));
     None
 }
 
@@ -62,9 +62,9 @@ pub struct Named<T> {
 /// An entry of [`Named`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct NamedEntry<T> {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     /// The record; `None` if it could not be decoded at all.
-    pub value: Option<At<T>>,
+    pub value: Option<Spanned<T>>,
 }
 
 impl<T> Default for Named<T> {
@@ -79,7 +79,7 @@ impl<T> Named<T> {
         self.entries.contains_key(name)
     }
 
-    pub fn get(&self, name: &str) -> Option<&At<T>> {
+    pub fn get(&self, name: &str) -> Option<&Spanned<T>> {
         self.entries.get(name)?.value.as_ref()
     }
 
@@ -89,11 +89,11 @@ impl<T> Named<T> {
     }
 
     /// Every record with its name.
-    pub fn iter(&self) -> impl Iterator<Item = (&At<String>, &At<T>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Spanned<String>, &Spanned<T>)> {
         self.entries.values().filter_map(|entry| Some((&entry.name, entry.value.as_ref()?)))
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut At<T>> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Spanned<T>> {
         self.entries.values_mut().filter_map(|entry| entry.value.as_mut())
     }
 
@@ -114,13 +114,13 @@ impl<T> Named<T> {
 impl<T: Decode> Decode for Named<T> {
     const EXPECTED: &'static str = "a table of names";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let mut named = Named::default();
         for (key, entry) in &table.entries {
-            let Some(Name(name)) = Name::new(key, entry.key, decoder) else { continue };
-            let value = T::decode(&entry.value, decoder).map(|value| At::new(value, entry.value.span));
-            named.entries.insert(key.clone(), NamedEntry { name: At::new(name, entry.key), value });
+            let Some(Name(name)) = Name::new(key, entry.key_span, decoder) else { continue };
+            let value = T::decode(&entry.value, decoder).map(|value| Spanned::new(value, entry.value.span));
+            named.entries.insert(key.clone(), NamedEntry { name: Spanned::new(name, entry.key_span), value });
         }
         report_unused_unsets(table, decoder);
         Some(named)
@@ -133,28 +133,31 @@ impl<T: Describe> Describe for Named<T> {
     }
 }
 
-impl<T: Decode> Decode for Vec<At<T>> {
+impl<T: Decode> Decode for Vec<Spanned<T>> {
     const EXPECTED: &'static str = "a list";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::List(items) = &node.value else {
-            let title = format!("expected a list, found {}", node.value.what());
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::List(items) = &node.value else {
+            let title = format!("expected a list, found {}", node.value.type_name());
             let help = format!("put it in brackets: each item is {}", T::EXPECTED);
-            let finding = Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(help);
+            let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(help);
             let mut item_errors = Diagnostics::default();
-            let is_item =
-                T::decode(node, &mut Decoder { findings: &mut item_errors, lossy: decoder.lossy }).is_some();
-            decoder.findings.push(if is_item && item_errors.is_empty() {
-                finding.fix_by_edits(wrap_in_list(node.span))
+            let is_item = T::decode(
+                node,
+                &mut Decoder { diagnostics: &mut item_errors, is_partial: decoder.is_partial },
+            )
+            .is_some();
+            decoder.diagnostics.push(if is_item && item_errors.is_empty() {
+                diagnostic.fix_by_edits(wrap_in_list(node.span))
             } else {
-                finding
+                diagnostic
             });
             return None;
         };
         // Decode every item before the list fails, to report every mistake.
         let values: Vec<_> = items
             .iter()
-            .map(|item| T::decode(item, decoder).map(|value| At::new(value, item.span)))
+            .map(|item| T::decode(item, decoder).map(|value| Spanned::new(value, item.span)))
             .collect();
         values.into_iter().collect()
     }
@@ -166,7 +169,7 @@ fn wrap_in_list(value: Span) -> Vec<Edit> {
     vec![insert(value.start_only(), "["), insert(end, "]")]
 }
 
-impl<T: Describe> Describe for Vec<At<T>> {
+impl<T: Describe> Describe for Vec<Spanned<T>> {
     fn shape() -> Shape {
         Shape::List(Box::new(T::shape()))
     }
@@ -181,7 +184,7 @@ struct MissingField {
 
 /// Decodes the fields of one record, and collects the missing ones.
 pub(super) struct RecordDecoder<'t> {
-    table: Cow<'t, Table>,
+    table: Cow<'t, RawTable>,
     span: Span,
     keys: &'static [&'static str],
     description: &'static str,
@@ -191,16 +194,16 @@ pub(super) struct RecordDecoder<'t> {
 impl<'t> RecordDecoder<'t> {
     /// Opens a table and reports keys that the record does not have.
     pub(super) fn open(
-        node: &'t Node,
+        node: &'t RawNode,
         record: &'static Record,
         keys: &'static [&'static str],
         decoder: &mut Decoder<'_>,
     ) -> Option<Self> {
         let description = record.what;
-        let Raw::Table(table) = &node.value else { return not_a_table(node, record, decoder) };
+        let RawValue::Table(table) = &node.value else { return not_a_table(node, record, decoder) };
         for (key, entry) in &table.entries {
             if !keys.contains(&key.as_str()) {
-                decoder.findings.push(unknown_key(key, entry.key, description, keys));
+                decoder.diagnostics.push(unknown_key(key, entry.key_span, description, keys));
             }
         }
         report_unused_unsets(table, decoder);
@@ -213,17 +216,17 @@ impl<'t> RecordDecoder<'t> {
         })
     }
 
-    pub(super) fn optional<T: Decode>(&self, key: &str, decoder: &mut Decoder<'_>) -> Option<At<T>> {
+    pub(super) fn optional<T: Decode>(&self, key: &str, decoder: &mut Decoder<'_>) -> Option<Spanned<T>> {
         let node = self.table.get(key)?;
-        T::decode(node, decoder).map(|value| At::new(value, node.span))
+        T::decode(node, decoder).map(|value| Spanned::new(value, node.span))
     }
 
     pub(super) fn required<T: Decode>(
         &mut self,
         key: &'static str,
         decoder: &mut Decoder<'_>,
-    ) -> Option<At<T>> {
-        if self.table.get(key).is_none() && !decoder.lossy {
+    ) -> Option<Spanned<T>> {
+        if self.table.get(key).is_none() && !decoder.is_partial {
             self.missing.push(MissingField { key, expected: T::EXPECTED, only_value: T::ONLY_VALUE });
         }
         self.optional(key, decoder)
@@ -240,28 +243,28 @@ impl<'t> RecordDecoder<'t> {
         if keys.is_empty() {
             return;
         }
-        let title = format!("{} needs {}", self.description, listed(&keys));
-        let mut finding = Diagnostic::new(builtin::MISSING_KEY, self.span, title);
+        let title = format!("{} needs {}", self.description, quoted_list(&keys));
+        let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, self.span, title);
         for MissingField { key, expected, only_value } in &self.missing {
-            finding = finding.help(match only_value {
+            diagnostic = diagnostic.help(match only_value {
                 Some(only_value) => format!("add `{key} = {only_value}`: {expected}"),
                 None => format!("add `{key} = ` with {expected}"),
             });
         }
         if let Some(edits) = self.insert_missing() {
-            finding = finding.fix_by_edits(edits);
+            diagnostic = diagnostic.fix_by_edits(edits);
         }
-        decoder.findings.push(finding);
+        decoder.diagnostics.push(diagnostic);
     }
 
     /// The lines to add if every missing key has only one valid value. They go after the first key of the record that
     /// is not a table.
     fn insert_missing(&self) -> Option<Vec<Edit>> {
-        let is_anchor = |entry: &&Entry| {
-            entry.key.source == self.span.source && !matches!(entry.value.value, Raw::Table(_))
+        let is_anchor = |entry: &&RawEntry| {
+            entry.key_span.source == self.span.source && !matches!(entry.value.value, RawValue::Table(_))
         };
         let entries = self.table.entries.values().map(AsRef::as_ref).filter(is_anchor);
-        let beside = entries.map(|entry| entry.key).min_by_key(|key| key.start)?;
+        let beside = entries.map(|entry| entry.key_span).min_by_key(|key| key.start)?;
         let add = |missing: &MissingField| {
             let value = missing.only_value?.to_owned();
             Some(Edit::Insert { beside, key: missing.key.to_owned(), value })
@@ -284,7 +287,7 @@ impl<'t> RecordDecoder<'t> {
             for error in *found {
                 let expected = error.message.as_deref().unwrap_or("a value within its bounds");
                 let title = format!("`{key}` must be {expected}");
-                decoder.findings.push(Diagnostic::new(builtin::INVALID_FIELD, node.span, title));
+                decoder.diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, node.span, title));
             }
         }
     }
@@ -292,16 +295,16 @@ impl<'t> RecordDecoder<'t> {
 
 /// Reports a value in place of a record. If the record has exactly one required field, a string is probably its
 /// value.
-fn not_a_table<T>(node: &Node, record: &Record, decoder: &mut Decoder<'_>) -> Option<T> {
+fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) -> Option<T> {
     let required: Vec<&Field> =
         record.fields.iter().filter(|field| field.presence == Presence::Required).collect();
-    let (Raw::Text(text), [field]) = (&node.value, &required[..]) else {
+    let (RawValue::Text(text), [field]) = (&node.value, &required[..]) else {
         return wrong_type(node, record.what, decoder);
     };
     // Secrets must not be shown.
     let Shape::Scalar(_) = (field.shape)() else { return wrong_type(node, record.what, decoder) };
-    let title = format!("expected {}, found {}", record.what, node.value.what());
-    decoder.findings.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
+    let title = format!("expected {}, found {}", record.what, node.value.type_name());
+    decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
         "write `{{ {} = \"{}\" }}`",
         field.key,
         text.escape_debug()
@@ -311,7 +314,7 @@ fn not_a_table<T>(node: &Node, record: &Record, decoder: &mut Decoder<'_>) -> Op
 
 /// The table with misspelled keys corrected, so that a typo causes no further findings, and mistakes in its value are
 /// reported too.
-fn with_corrected_keys<'t>(table: &'t Table, keys: &[&'static str]) -> Cow<'t, Table> {
+fn with_corrected_keys<'t>(table: &'t RawTable, keys: &[&'static str]) -> Cow<'t, RawTable> {
     let mut corrected = Cow::Borrowed(table);
     for (key, entry) in table.entries.iter().filter(|(key, _)| !keys.contains(&key.as_str())) {
         let Some(intended) = intended_key(key, keys) else { continue };
@@ -319,9 +322,9 @@ fn with_corrected_keys<'t>(table: &'t Table, keys: &[&'static str]) -> Cow<'t, T
             (None, _) => {
                 corrected.to_mut().entries.insert(intended.to_owned(), entry.clone());
             }
-            (Some(Raw::Table(_)), Raw::Table(overlay)) => {
+            (Some(RawValue::Table(_)), RawValue::Table(overlay)) => {
                 let entry = corrected.to_mut().entries.get_mut(intended).map(AsMut::as_mut);
-                if let Some(Entry { value: Node { value: Raw::Table(base), .. }, .. }) = entry {
+                if let Some(RawEntry { value: RawNode { value: RawValue::Table(base), .. }, .. }) = entry {
                     merge_into(base, overlay.clone(), &mut Vec::new());
                 }
             }
@@ -331,33 +334,39 @@ fn with_corrected_keys<'t>(table: &'t Table, keys: &[&'static str]) -> Cow<'t, T
     corrected
 }
 
-fn report_unused_unsets(table: &Table, decoder: &mut Decoder<'_>) {
-    for unset in table.unset.iter().filter(|unset| !unset.used && !decoder.lossy) {
+fn report_unused_unsets(table: &RawTable, decoder: &mut Decoder<'_>) {
+    for unset in table.unset.iter().filter(|unset| !unset.used && !decoder.is_partial) {
         let title = format!("`unset` removes `{}`, but no layer below sets it", unset.name.value);
-        let finding = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
+        let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
             .help("remove the name, or correct its spelling");
-        let misspelled = nearest(&unset.name.value, table.entries.keys().map(String::as_str)).is_some();
-        decoder.findings.push(if misspelled { finding } else { finding.fix_by_removing(unset.name.span) });
+        let misspelled = closest_match(&unset.name.value, table.entries.keys().map(String::as_str)).is_some();
+        decoder.diagnostics.push(if misspelled {
+            diagnostic
+        } else {
+            diagnostic.fix_by_removing(unset.name.span)
+        });
     }
 }
 
 /// The finding for a key that a table does not have.
 pub(super) fn unknown_key(key: &str, span: Span, description: &str, keys: &[&'static str]) -> Diagnostic {
-    let finding = Diagnostic::new(
+    let diagnostic = Diagnostic::new(
         builtin::UNKNOWN_KEY,
         span,
         format!("{description} has no key `{}`", key.escape_debug()),
     );
     let derived_from = || {
-        catalog::directive(Engine::Redis, key).filter(|directive| directive.owner == Owner::Ours)?.from_spec
+        catalog::directive(Engine::Redis, key)
+            .filter(|directive| directive.owner == SettingOwner::Ours)?
+            .from_spec
     };
     match intended_key(key, keys) {
-        Some(near) => finding.meant(At::new(key, span), near),
-        None if keys.contains(&"config") && is_server_setting(key) => finding.help(match derived_from() {
+        Some(near) => diagnostic.did_you_mean(Spanned::new(key, span), near),
+        None if keys.contains(&"config") && is_server_setting(key) => diagnostic.help(match derived_from() {
             Some(source) => format!("remove it: it follows from {source}"),
             None => "it is one of the server's own settings: write it under `config`".to_owned(),
         }),
-        None => finding.help(format!("its keys are {}", listed(keys))),
+        None => diagnostic.help(format!("its keys are {}", quoted_list(keys))),
     }
 }
 
@@ -372,7 +381,7 @@ const KEY_ALIASES: [(&str, &str); 4] = [
 /// The key that the user probably meant.
 fn intended_key(key: &str, keys: &[&'static str]) -> Option<&'static str> {
     let alias = KEY_ALIASES.iter().find(|(word, intended)| *word == key && keys.contains(intended));
-    alias.map(|(_, intended)| *intended).or_else(|| nearest(key, keys.iter().copied()))
+    alias.map(|(_, intended)| *intended).or_else(|| closest_match(key, keys.iter().copied()))
 }
 
 /// Whether any server has a setting with this name.
@@ -384,28 +393,28 @@ fn is_server_setting(key: &str) -> bool {
 
 /// Decodes one of a list of words, or reports the list.
 pub(super) fn decode_choice(
-    node: &Node,
+    node: &RawNode,
     description: &str,
     words: &'static [&'static str],
     decoder: &mut Decoder<'_>,
 ) -> Option<&'static str> {
-    let choose = || format!("write one of {}", listed(words));
-    let Raw::Text(text) = &node.value else {
-        let title = format!("expected {description}, found {}", node.value.what());
-        decoder.findings.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(choose()));
+    let choose = || format!("write one of {}", quoted_list(words));
+    let RawValue::Text(text) = &node.value else {
+        let title = format!("expected {description}, found {}", node.value.type_name());
+        decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(choose()));
         return None;
     };
     let found = words.iter().find(|word| *word == text);
     if found.is_none() {
         let title = format!("`{}` is not {description}", text.escape_debug());
-        let finding = Diagnostic::new(builtin::INVALID_FIELD, node.span, title);
-        let finding = match nearest(text, words.iter().copied()) {
-            Some(near) => {
-                finding.help(format!("did you mean `{near}`?")).guess(node.span, format!("\"{near}\""))
-            }
-            None => finding.help(choose()),
+        let diagnostic = Diagnostic::new(builtin::INVALID_FIELD, node.span, title);
+        let diagnostic = match closest_match(text, words.iter().copied()) {
+            Some(near) => diagnostic
+                .help(format!("did you mean `{near}`?"))
+                .unsafe_fix(node.span, format!("\"{near}\"")),
+            None => diagnostic.help(choose()),
         };
-        decoder.findings.push(finding);
+        decoder.diagnostics.push(diagnostic);
     }
     found.copied()
 }

@@ -8,24 +8,24 @@ use super::records::{FactsSpec, Spec};
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 
 /// Reads the fact files into the layers. Paths are relative to the layer that names them.
-pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
+pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, diagnostics: &mut Diagnostics) {
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
         let path = normalize(&layer.join(&name.value));
-        let before = findings.len();
+        let before = diagnostics.len();
         match load::read(&path, reader, &mut layers.sources) {
             Err(reason) => {
                 let title = format!("cannot read the facts `{}`: {reason}", name.value.escape_debug());
-                findings.push(
+                diagnostics.push(
                     Diagnostic::new(builtin::UNREADABLE_LAYER, name.span, title)
                         .help(unreadable_help(&path, reader))
                         .note("paths in `facts` are relative to the file that contains them"),
                 );
             }
             Ok(id) => {
-                layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, findings))
+                layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, diagnostics))
             }
         }
-        layers.facts_lost |= findings.len() > before;
+        layers.has_invalid_facts |= diagnostics.len() > before;
     }
 }

@@ -2,7 +2,7 @@
 
 use super::decode::{Decode, Decoder, invalid, wrong_type};
 use super::names::is_plain_path;
-use super::raw::{Node, Raw};
+use super::raw::{RawNode, RawValue};
 use super::shape::{Describe, Form, Scalar, Shape};
 
 /// An absolute path on a host that needs no quotes in any rendered file.
@@ -18,8 +18,8 @@ impl HostPath {
 impl Decode for HostPath {
     const EXPECTED: &'static str = "an absolute path such as \"/opt/redis/bin/redis-server\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         if HostPath::is_valid(text) {
             return Some(HostPath(text.clone()));
         }
@@ -56,8 +56,8 @@ impl DataDir {
 impl Decode for DataDir {
     const EXPECTED: &'static str = "an absolute path such as \"/srv/redis\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let Some(problem) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
         let title = format!("`{}` cannot be a data folder: it is {problem}", text.escape_debug());
         let help = "write the absolute path of a folder that only this server uses, such as \"/srv/redis\"";

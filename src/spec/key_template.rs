@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use super::decode::{Decode, Decoder, invalid, wrong_type};
 use super::names::is_key_parameter;
-use super::raw::{Node, Raw};
+use super::raw::{RawNode, RawValue};
 use super::shape::{Describe, Form, Scalar, Shape};
 
 /// Punctuation allowed in parameter values. Clients percent-encode everything else but letters and digits.
@@ -69,7 +69,7 @@ impl KeyTemplate {
     }
 
     /// A key of another template that this one's pattern matches.
-    pub fn reached_key(&self, other: &KeyTemplate) -> Option<String> {
+    pub fn key_matching_pattern(&self, other: &KeyTemplate) -> Option<String> {
         let pattern = self.char_classes().into_iter().flat_map(|class| match class {
             CharClass::Word => vec![CharClass::Any],
             CharClass::Digits => vec![CharClass::Any, CharClass::Digits],
@@ -216,8 +216,8 @@ impl fmt::Display for KeyTemplate {
 impl Decode for KeyTemplate {
     const EXPECTED: &'static str = "a key such as \"user:{user_id:int}:profile\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match text.parse() {
             Ok(key) => Some(key),
             Err(help) => {
@@ -279,8 +279,11 @@ mod tests {
     #[test]
     fn acl_patterns_can_match_keys_of_other_templates() {
         let other = key("user:{id:int}:doc:{name}");
-        assert_eq!(key("user:{id}:profile").reached_key(&other).as_deref(), Some("user:1:doc:profile"));
-        assert_eq!(key("user:{id:int}:profile").reached_key(&other), None);
+        assert_eq!(
+            key("user:{id}:profile").key_matching_pattern(&other).as_deref(),
+            Some("user:1:doc:profile")
+        );
+        assert_eq!(key("user:{id:int}:profile").key_matching_pattern(&other), None);
     }
 
     #[test]

@@ -7,12 +7,14 @@ use std::path::{Component, Path, PathBuf};
 use super::decode::unknown_key;
 use super::merge::{extract_unset, merge_into};
 use super::parse::parse;
-use super::raw::{Entry, Raw, Table};
+use super::raw::{RawEntry, RawTable, RawValue};
 use super::scalars::{OneOrMany, literal_secret};
 use super::shape::{Describe, Field, Presence};
-use super::templates::TemplateFolder;
+use super::templates::TemplateDir;
 use super::{FactsSpec, Spec};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Place, SourceId, Sources, Span, builtin, nearest};
+use crate::diagnostic::{
+    Diagnostic, Diagnostics, Location, SourceId, Sources, Span, Spanned, builtin, closest_match,
+};
 
 /// The key that names the layers below; every layer may have it.
 pub const EXTENDS: Field = Field {
@@ -80,36 +82,36 @@ pub(super) fn unreadable_help(path: &Path, reader: &dyn ReadText) -> String {
 #[expect(clippy::struct_excessive_bools, reason = "independent traits")]
 pub struct Layers {
     pub sources: Sources,
-    pub root: Table,
+    pub root: RawTable,
     /// The span of the whole main file.
     pub main: Option<Span>,
     /// A layer could not be read, so a key that seems to be missing may be set there.
-    pub lossy: bool,
+    pub is_partial: bool,
     pub has_syntax_error: bool,
     /// The main file itself could not be read.
     pub unreadable: bool,
     /// The tree was imported from existing servers, so no settings are derived from hosts, topology or users.
-    pub existing: bool,
+    pub is_imported: bool,
     /// The spec's custom templates; [`read_templates`](super::read_templates) puts them here.
-    pub templates: TemplateFolder,
+    pub templates: TemplateDir,
     /// The fact files that the spec names; [`read_facts`](super::read_facts) puts them here.
     pub facts: Vec<FactsSpec>,
     /// A facts file was unreadable or had errors.
-    pub facts_lost: bool,
+    pub has_invalid_facts: bool,
 }
 
 /// Reads the layer at `path` and all layers that it extends.
-pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Diagnostics) -> Layers {
+pub fn load(path: &Path, reader: &dyn ReadText, diagnostics: &mut Diagnostics) -> Layers {
     let mut loader =
-        Loader { reader, findings, layers: Layers::default(), stack: Vec::new(), merged: BTreeSet::new() };
+        Loader { reader, diagnostics, layers: Layers::default(), stack: Vec::new(), merged: BTreeSet::new() };
     match read(path, reader, &mut loader.layers.sources) {
         Err(reason) => {
             loader.layers.unreadable = true;
             let name = path.to_string_lossy().into_owned();
             let title = format!("cannot read `{name}`: {reason}");
-            let mut finding = Diagnostic::at(builtin::UNREADABLE_LAYER, Place::Named(name), title);
-            finding.help.extend(reader.access_help(path).map(Into::into));
-            loader.findings.push(finding);
+            let mut diagnostic = Diagnostic::at(builtin::UNREADABLE_LAYER, Location::Named(name), title);
+            diagnostic.help.extend(reader.access_help(path).map(Into::into));
+            loader.diagnostics.push(diagnostic);
         }
         Ok(id) => {
             let end = loader.layers.sources.get(id).text.len();
@@ -122,7 +124,7 @@ pub fn load(path: &Path, reader: &dyn ReadText, findings: &mut Diagnostics) -> L
 
 struct Loader<'a> {
     reader: &'a dyn ReadText,
-    findings: &'a mut Diagnostics,
+    diagnostics: &'a mut Diagnostics,
     layers: Layers,
     /// The layers being read, outermost first, each with the span of its `extends` item.
     stack: Vec<(PathBuf, Option<Span>)>,
@@ -138,10 +140,10 @@ impl Loader<'_> {
             Err(error) => {
                 self.layers.has_syntax_error = true;
                 self.merged.insert(normalize(path));
-                return self.findings.push(*error);
+                return self.diagnostics.push(*error);
             }
         };
-        extract_unset(&mut table, self.findings);
+        extract_unset(&mut table, self.diagnostics);
 
         self.stack.push((normalize(path), None));
         for (base, span) in self.take_extended_paths(&mut table) {
@@ -151,20 +153,21 @@ impl Loader<'_> {
         let mut secrets = Vec::new();
         merge_into(&mut self.layers.root, table, &mut secrets);
         for span in secrets {
-            self.findings.push(literal_secret(At::new("a password that a later layer overrides", span)));
+            self.diagnostics
+                .push(literal_secret(Spanned::new("a password that a later layer overrides", span)));
         }
     }
 
     /// Takes `extends` out of a layer.
-    fn take_extended_paths(&mut self, table: &mut Table) -> Vec<(String, Span)> {
+    fn take_extended_paths(&mut self, table: &mut RawTable) -> Vec<(String, Span)> {
         let Some(entry) = self.take_extends_entry(table) else { return Vec::new() };
         let items = match entry.value.value {
-            Raw::List(items) => items,
-            Raw::Text(_) => vec![entry.value],
+            RawValue::List(items) => items,
+            RawValue::Text(_) => vec![entry.value],
             other => {
-                self.layers.lossy = true;
-                let title = format!("`extends` is a list of paths, not {}", other.what());
-                self.findings.push(
+                self.layers.is_partial = true;
+                let title = format!("`extends` is a list of paths, not {}", other.type_name());
+                self.diagnostics.push(
                     Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title)
                         .help("write `extends = [\"../base.toml\"]`"),
                 );
@@ -174,11 +177,11 @@ impl Loader<'_> {
         let mut paths = Vec::new();
         for item in items {
             match item.value {
-                Raw::Text(path) => paths.push((path, item.span)),
+                RawValue::Text(path) => paths.push((path, item.span)),
                 other => {
-                    self.layers.lossy = true;
-                    let title = format!("`extends` lists paths, but {} is not a path", other.what());
-                    self.findings.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
+                    self.layers.is_partial = true;
+                    let title = format!("`extends` lists paths, but {} is not a path", other.type_name());
+                    self.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
                 }
             }
         }
@@ -186,15 +189,15 @@ impl Loader<'_> {
     }
 
     /// The entry `extends`, even if it is misspelled: without its layers, the spec makes no sense.
-    fn take_extends_entry(&mut self, table: &mut Table) -> Option<Entry> {
+    fn take_extends_entry(&mut self, table: &mut RawTable) -> Option<RawEntry> {
         if let Some(entry) = table.entries.remove(EXTENDS.key) {
             return Some(*entry);
         }
         let known = |key: &str| Spec::RECORD.fields.iter().any(|field| field.key == key);
-        let is_typo = |key: &&String| !known(key) && nearest(key, [EXTENDS.key].into_iter()).is_some();
+        let is_typo = |key: &&String| !known(key) && closest_match(key, [EXTENDS.key].into_iter()).is_some();
         let key = table.entries.keys().find(is_typo)?.clone();
         let entry = table.entries.remove(&key)?;
-        self.findings.push(unknown_key(&key, entry.key, "a spec", &[EXTENDS.key]));
+        self.diagnostics.push(unknown_key(&key, entry.key_span, "a spec", &[EXTENDS.key]));
         Some(*entry)
     }
 
@@ -213,9 +216,9 @@ impl Loader<'_> {
         };
         match text {
             Err(reason) => {
-                self.layers.lossy = true;
+                self.layers.is_partial = true;
                 let title = format!("cannot read the layer `{base}`: {reason}");
-                self.findings.push(
+                self.diagnostics.push(
                     Diagnostic::new(builtin::UNREADABLE_LAYER, span, title)
                         .help(unreadable_help(&path, self.reader))
                         .note("paths in `extends` are relative to the file that contains them. A layer may be an empty file"),
@@ -231,16 +234,16 @@ impl Loader<'_> {
     }
 
     fn report_cycle(&mut self, start: usize, path: &Path, span: Span) {
-        self.layers.lossy = true;
+        self.layers.is_partial = true;
         let title = format!("`{}` extends itself", path.display());
-        let mut finding =
+        let mut diagnostic =
             Diagnostic::new(builtin::CYCLIC_EXTENDS, span, title).label("this closes the cycle");
         for (layer, extends_span) in &self.stack[start..] {
             if let Some(extends_span) = extends_span.filter(|extends_span| *extends_span != span) {
-                finding = finding.related(extends_span, format!("`{}` extends this", layer.display()));
+                diagnostic = diagnostic.related(extends_span, format!("`{}` extends this", layer.display()));
             }
         }
-        self.findings.push(finding.help("move what both need into a separate layer"));
+        self.diagnostics.push(diagnostic.help("move what both need into a separate layer"));
     }
 }
 
@@ -265,36 +268,36 @@ mod tests {
     use crate::spec::MemoryFiles;
 
     fn loaded(texts: &[(&'static str, &'static str)]) -> (Layers, Diagnostics) {
-        let mut findings = Diagnostics::default();
+        let mut diagnostics = Diagnostics::default();
         let reader = MemoryFiles::new(texts);
-        let layers = load(Path::new(texts[0].0), &reader, &mut findings);
-        (layers, findings)
+        let layers = load(Path::new(texts[0].0), &reader, &mut diagnostics);
+        (layers, diagnostics)
     }
 
-    fn integer(table: &Table, path: &[&str]) -> Option<i64> {
+    fn integer(table: &RawTable, path: &[&str]) -> Option<i64> {
         let (last, tables) = path.split_last()?;
         let mut table = table;
         for key in tables {
-            let Raw::Table(inner) = &table.get(key)?.value else { return None };
+            let RawValue::Table(inner) = &table.get(key)?.value else { return None };
             table = inner;
         }
         match table.get(last)?.value {
-            Raw::Integer(number) => Some(number),
+            RawValue::Integer(number) => Some(number),
             _ => None,
         }
     }
 
     #[test]
     fn layers_merge_from_left_to_right_and_this_file_last() {
-        let (layers, findings) = loaded(&[
+        let (layers, diagnostics) = loaded(&[
             ("prod/shop.toml", "extends = [\"../base.toml\", \"hosts.json\"]\n[a]\nx = 1\n"),
             ("base.toml", "[a]\nx = 3\ny = 3\nz = 3\n"),
             ("prod/hosts.json", "{\"a\": {\"x\": 2, \"y\": 2}}"),
         ]);
-        assert!(findings.is_empty(), "{findings:?}");
+        assert!(diagnostics.is_empty(), "{diagnostics:?}");
         let values: Vec<_> = ["x", "y", "z"].map(|key| integer(&layers.root, &["a", key])).into();
         assert_eq!(values, [Some(1), Some(2), Some(3)]);
-        let Raw::Table(a) = &layers.root.get("a").unwrap().value else { panic!() };
+        let RawValue::Table(a) = &layers.root.get("a").unwrap().value else { panic!() };
         let history: Vec<_> =
             a.entries["x"].overrode.iter().map(|span| layers.sources.locate(*span).to_string()).collect();
         assert_eq!(history, ["base.toml:2:1", "prod/hosts.json:1:8"]);
@@ -302,48 +305,48 @@ mod tests {
 
     #[test]
     fn literal_secrets_are_reported_even_if_a_later_layer_replaces_them() {
-        let (_, findings) = loaded(&[
+        let (_, diagnostics) = loaded(&[
             (
                 "a.toml",
                 "extends = [\"b.toml\"]\n[c]\nrequirepass = { env = \"A\" }\nunset = [\"masterauth\"]\n",
             ),
             ("b.toml", "[c]\nrequirepass = \"hunter2\"\nmasterauth = \"hunter3\"\nmaxmemory = \"1gb\"\n"),
         ]);
-        let codes: Vec<_> = findings.iter().map(|finding| finding.rule).collect();
+        let codes: Vec<_> = diagnostics.iter().map(|diagnostic| diagnostic.rule).collect();
         assert_eq!(codes, [builtin::LITERAL_SECRET, builtin::LITERAL_SECRET]);
     }
 
     #[test]
     fn unset_removes_what_a_layer_below_set() {
-        let (layers, findings) = loaded(&[
+        let (layers, diagnostics) = loaded(&[
             ("a.toml", "extends = [\"b.toml\"]\n[c]\nunset = [\"x\", \"w\"]\n"),
             ("b.toml", "[c]\nx = 1\ny = 2\n"),
         ]);
-        assert!(findings.is_empty());
+        assert!(diagnostics.is_empty());
         assert_eq!((integer(&layers.root, &["c", "x"]), integer(&layers.root, &["c", "y"])), (None, Some(2)));
-        let Raw::Table(c) = &layers.root.get("c").unwrap().value else { panic!() };
+        let RawValue::Table(c) = &layers.root.get("c").unwrap().value else { panic!() };
         let unset: Vec<_> = c.unset.iter().map(|unset| (unset.name.value.as_str(), unset.used)).collect();
         assert_eq!(unset, [("x", true), ("w", false)]);
     }
 
     #[test]
     fn a_cycle_is_one_finding_that_shows_every_step() {
-        let (_, findings) =
+        let (_, diagnostics) =
             loaded(&[("a.toml", "extends = [\"b.toml\"]"), ("b.toml", "extends = [\"./a.toml\"]")]);
-        let list: Vec<_> = findings.into_iter().collect();
+        let list: Vec<_> = diagnostics.into_iter().collect();
         assert_eq!(list.len(), 1);
         assert_eq!((list[0].rule, list[0].related.len()), (builtin::CYCLIC_EXTENDS, 1));
     }
 
     #[test]
     fn a_layer_extended_twice_is_merged_once() {
-        let (layers, findings) = loaded(&[
+        let (layers, diagnostics) = loaded(&[
             ("a.toml", "extends = [\"b.toml\", \"c.toml\"]"),
             ("b.toml", "extends = [\"d.toml\"]\nx = 2\nunset = [\"z\"]"),
             ("c.toml", "extends = [\"./d.toml\"]\ny = 2"),
             ("d.toml", "x = 1\ny = 1\nz = 1"),
         ]);
-        assert!(findings.is_empty());
+        assert!(diagnostics.is_empty());
         assert_eq!(["x", "y", "z"].map(|key| integer(&layers.root, &[key])), [Some(2), Some(2), None]);
     }
 
@@ -361,10 +364,10 @@ mod tests {
             }
         }
 
-        let mut findings = Diagnostics::default();
-        let layers = load(Path::new("0"), &Endless, &mut findings);
+        let mut diagnostics = Diagnostics::default();
+        let layers = load(Path::new("0"), &Endless, &mut diagnostics);
         assert_eq!(layers.sources.iter().len(), MAX_FILES);
-        let reported = |part: &str| findings.iter().any(|finding| finding.title.contains(part));
+        let reported = |part: &str| diagnostics.iter().any(|diagnostic| diagnostic.title.contains(part));
         assert!(
             reported("at most 50 layers extend each other") && reported("at most 1000 layers and templates")
         );
@@ -372,12 +375,15 @@ mod tests {
 
     #[test]
     fn each_invalid_layer_is_one_error_and_nothing_is_decoded() {
-        let (layers, mut findings) = loaded(&[
+        let (layers, mut diagnostics) = loaded(&[
             ("a.toml", "extends = [\"b.toml\", \"c.json\", \"b.toml\"]"),
             ("b.toml", "x = \ny = 2\nz = [1,\n"),
             ("c.json", "{"),
         ]);
-        assert!(crate::spec::decode(&layers, &mut findings).is_none());
-        assert_eq!(findings.iter().map(|finding| finding.rule.name).collect::<Vec<_>>(), ["syntax"; 2]);
+        assert!(crate::spec::decode(&layers, &mut diagnostics).is_none());
+        assert_eq!(
+            diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect::<Vec<_>>(),
+            ["syntax"; 2]
+        );
     }
 }

@@ -1,9 +1,9 @@
 //! Merges layers: tables merge recursively, other values are replaced, and `unset` removes entries.
 
-use super::raw::{Entry, Node, Raw, Table, Unset};
+use super::raw::{RawEntry, RawNode, RawTable, RawValue, Unset};
 use super::secrets::literal_secrets;
 use super::shape::{Describe, Field, Presence};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
 /// The key that removes what earlier layers set. Every table outside of lists may have it.
 pub const UNSET: Field = Field {
@@ -11,47 +11,47 @@ pub const UNSET: Field = Field {
     doc: "Keys to remove from this table: what layers below set and, under `config`, what profiles set.",
     presence: Presence::Optional,
     bounds: None,
-    shape: Vec::<At<String>>::shape,
+    shape: Vec::<Spanned<String>>::shape,
 };
 
-/// Moves the `unset` lists of a new layer from the entries to [`Table::unset`].
-pub(super) fn extract_unset(table: &mut Table, findings: &mut Diagnostics) {
+/// Moves the `unset` lists of a new layer from the entries to [`RawTable::unset`].
+pub(super) fn extract_unset(table: &mut RawTable, diagnostics: &mut Diagnostics) {
     if let Some(entry) = table.entries.remove(UNSET.key) {
-        read_unset_list(table, *entry, findings);
+        read_unset_list(table, *entry, diagnostics);
     }
     for entry in table.entries.values_mut() {
-        if let Raw::Table(inner) = &mut entry.value.value {
-            extract_unset(inner, findings);
+        if let RawValue::Table(inner) = &mut entry.value.value {
+            extract_unset(inner, diagnostics);
         }
     }
 }
 
-fn read_unset_list(table: &mut Table, entry: Entry, findings: &mut Diagnostics) {
-    let Raw::List(items) = entry.value.value else {
-        let title = format!("`unset` is a list of names, not {}", entry.value.value.what());
-        let finding = Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title);
-        findings.push(finding.help("write `unset = [\"maxmemory-clients\"]`"));
+fn read_unset_list(table: &mut RawTable, entry: RawEntry, diagnostics: &mut Diagnostics) {
+    let RawValue::List(items) = entry.value.value else {
+        let title = format!("`unset` is a list of names, not {}", entry.value.value.type_name());
+        let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title);
+        diagnostics.push(diagnostic.help("write `unset = [\"maxmemory-clients\"]`"));
         return;
     };
     for item in items {
-        let Raw::Text(name) = item.value else {
-            let title = format!("`unset` lists names, but {} is not a name", item.value.what());
-            findings.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
+        let RawValue::Text(name) = item.value else {
+            let title = format!("`unset` lists names, but {} is not a name", item.value.type_name());
+            diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, item.span, title));
             continue;
         };
         if let Some(set) = table.entries.get(&name) {
             let title = format!("`{name}` is set and unset in the same table");
-            let finding =
-                Diagnostic::new(builtin::INVALID_FIELD, item.span, title).related(set.key, "set here");
-            findings.push(finding.help("keep one of the two"));
+            let diagnostic =
+                Diagnostic::new(builtin::INVALID_FIELD, item.span, title).related(set.key_span, "set here");
+            diagnostics.push(diagnostic.help("keep one of the two"));
             continue;
         }
-        table.unset.push(Unset { name: At::new(name, item.span), used: false });
+        table.unset.push(Unset { name: Spanned::new(name, item.span), used: false });
     }
 }
 
 /// Merges `overlay` into `base`. Replaced values are not checked later, so their literal secrets are collected here.
-pub(super) fn merge_into(base: &mut Table, overlay: Table, secrets: &mut Vec<Span>) {
+pub(super) fn merge_into(base: &mut RawTable, overlay: RawTable, secrets: &mut Vec<Span>) {
     for mut unset in overlay.unset {
         let removed = base.entries.remove(&unset.name.value);
         secrets.extend(removed.iter().flat_map(|entry| literal_secrets(&unset.name.value, &entry.value)));
@@ -73,18 +73,18 @@ pub(super) fn merge_into(base: &mut Table, overlay: Table, secrets: &mut Vec<Spa
     }
 }
 
-fn merge_entry(name: &str, below: Entry, overlay: Entry, secrets: &mut Vec<Span>) -> Entry {
-    let Entry { key: below_key, value: mut below_value, mut overrode } = below;
+fn merge_entry(name: &str, below: RawEntry, overlay: RawEntry, secrets: &mut Vec<Span>) -> RawEntry {
+    let RawEntry { key_span: below_key, value: mut below_value, mut overrode } = below;
     match (&mut below_value.value, overlay.value.value) {
-        (Raw::Table(base), Raw::Table(table)) => {
+        (RawValue::Table(base), RawValue::Table(table)) => {
             merge_into(base, table, secrets);
-            Entry { key: overlay.key, value: below_value, overrode }
+            RawEntry { key_span: overlay.key_span, value: below_value, overrode }
         }
         (_, replacement) => {
             secrets.extend(literal_secrets(name, &below_value));
             overrode.push(below_key);
-            let value = Node { value: replacement, span: overlay.value.span };
-            Entry { key: overlay.key, value, overrode }
+            let value = RawNode { value: replacement, span: overlay.value.span };
+            RawEntry { key_span: overlay.key_span, value, overrode }
         }
     }
 }

@@ -31,34 +31,34 @@ pub(crate) use names::is_env_var;
 pub use names::{Account, NAME_PATTERN, Name};
 pub use records::*;
 pub use scalars::{
-    ArtifactPath, Date, FileMode, Format, OneOrMany, Port, SecretRef, SecretTable, Size, UserPassword,
-    UserPasswordTable, literal_secret,
+    ArtifactPath, ByteSize, Date, FileMode, FormatVersion, OneOrMany, Port, SecretRef, SecretTable,
+    UserPassword, UserPasswordTable, literal_secret,
 };
 pub(crate) use secrets::literal_secrets;
-pub use templates::{TemplateFile, TemplateFolder, read_templates};
+pub use templates::{TemplateDir, TemplateFile, read_templates};
 
 use crate::diagnostic::{Diagnostics, SourceId, Sources};
-use raw::{Node, Raw};
+use raw::{RawNode, RawValue};
 
 /// Decodes merged layers. Returns `None` if the main file is unreadable or a layer has a syntax error.
-pub fn decode(layers: &Layers, findings: &mut Diagnostics) -> Option<Spec> {
+pub fn decode(layers: &Layers, diagnostics: &mut Diagnostics) -> Option<Spec> {
     if layers.has_syntax_error {
         return None;
     }
-    let node = Node { value: Raw::Table(layers.root.clone()), span: layers.main?.start_only() };
-    let mut decoder = Decoder { findings, lossy: layers.lossy };
+    let node = RawNode { value: RawValue::Table(layers.root.clone()), span: layers.main?.start_only() };
+    let mut decoder = Decoder { diagnostics, is_partial: layers.is_partial };
     Spec::decode(&node, &mut decoder)
 }
 
 /// Decodes a baseline: a single TOML text without layers.
-pub fn read_baseline(id: SourceId, text: &str, findings: &mut Diagnostics) -> Option<BaselineSpec> {
-    decode_file(id, text, findings)
+pub fn read_baseline(id: SourceId, text: &str, diagnostics: &mut Diagnostics) -> Option<BaselineSpec> {
+    decode_file(id, text, diagnostics)
 }
 
-fn decode_file<T: Decode>(id: SourceId, toml: &str, findings: &mut Diagnostics) -> Option<T> {
-    let table = parse::parse_toml(id, toml).map_err(|error| findings.push(*error)).ok()?;
-    let node = Node { value: Raw::Table(table), span: Sources::span(id, 0..0) };
-    T::decode(&node, &mut Decoder { findings, lossy: false })
+fn decode_file<T: Decode>(id: SourceId, toml: &str, diagnostics: &mut Diagnostics) -> Option<T> {
+    let table = parse::parse_toml(id, toml).map_err(|error| diagnostics.push(*error)).ok()?;
+    let node = RawNode { value: RawValue::Table(table), span: Sources::span(id, 0..0) };
+    T::decode(&node, &mut Decoder { diagnostics, is_partial: false })
 }
 
 #[cfg(test)]
@@ -74,10 +74,12 @@ mod tests {
              [redis.s]\nversion = 7.2\ntopology = \"sentinal\"\nport = 70000\nhosts = \"a\"\n",
             &[],
         );
-        let findings = &compiled.findings;
-        let line = |span| compiled.sources.locate(span).at.line;
-        let kinds: Vec<_> =
-            findings.iter().map(|finding| (finding.rule.name, line(finding.span().unwrap()))).collect();
+        let diagnostics = &compiled.diagnostics;
+        let line = |span| compiled.sources.locate(span).start.line;
+        let kinds: Vec<_> = diagnostics
+            .iter()
+            .map(|diagnostic| (diagnostic.rule.name, line(diagnostic.span().unwrap())))
+            .collect();
         assert_eq!(
             kinds,
             [
@@ -88,29 +90,32 @@ mod tests {
                 ("invalid-field", 9),
                 ("wrong-type", 10),
             ],
-            "{findings:#?}"
+            "{diagnostics:#?}"
         );
     }
 
     #[test]
     fn bounds_are_checked() {
-        let findings = diagnose(
+        let diagnostics = diagnose(
             "format = 1\nname = \"x\"\nhosts.a.address = '127.0.0.1'\n[redis.s]\nhosts = ['a']\n\
              version = \"7.2\"\ntopology = \"cluster\"\nshards = 0\n",
         );
-        assert_eq!(findings.len(), 1);
-        assert_eq!(findings[0].title, "`shards` must be 1 to 1000 shards");
+        assert_eq!(diagnostics.len(), 1);
+        assert_eq!(diagnostics[0].title, "`shards` must be 1 to 1000 shards");
     }
 
     #[test]
     fn a_secret_in_the_spec_is_reported_and_not_shown() {
-        let findings = diagnose(
+        let diagnostics = diagnose(
             "format = 1\nname = \"x\"\nhosts.a.address = '127.0.0.1'\n[redis.s]\nhosts = ['a']\n\
              version = \"7.2\"\ntopology = \"standalone\"\n\
              users.app.passwords = [\"hunter2\"]\n",
         );
-        assert_eq!(findings.iter().map(|finding| finding.rule.name).collect::<Vec<_>>(), ["literal-secret"]);
-        assert!(!findings[0].title.contains("hunter2"));
+        assert_eq!(
+            diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect::<Vec<_>>(),
+            ["literal-secret"]
+        );
+        assert!(!diagnostics[0].title.contains("hunter2"));
     }
 
     #[test]
@@ -143,9 +148,9 @@ mod tests {
                 "a secret comes from a variable, `{ env = \"NAME\" }`, or from a file, `{ file = \"/path\" }`",
             ),
         ] {
-            let findings = diagnose(&spec.replace(right, wrong));
-            assert_eq!(findings.len(), 1, "{wrong}: {findings:#?}");
-            assert_eq!(findings[0].help[0].text, help, "{wrong}");
+            let diagnostics = diagnose(&spec.replace(right, wrong));
+            assert_eq!(diagnostics.len(), 1, "{wrong}: {diagnostics:#?}");
+            assert_eq!(diagnostics[0].help[0].text, help, "{wrong}");
         }
     }
 }

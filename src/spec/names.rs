@@ -6,7 +6,7 @@ use regex::Regex;
 use validator::Validate;
 
 use super::decode::{Decode, Decoder, invalid, wrong_type};
-use super::raw::{Node, Raw};
+use super::raw::{RawNode, RawValue};
 use super::shape::{Describe, Form, Scalar, Shape};
 use crate::diagnostic::Span;
 
@@ -20,12 +20,12 @@ macro_rules! name_validator {
             static PATTERN: LazyLock<Regex> = LazyLock::new(|| Regex::new($pattern).expect("the pattern is valid"));
 
             #[derive(Validate)]
-            struct Input<'a> {
+            struct NameFields<'a> {
                 #[validate(regex(path = *PATTERN) $(, length(max = $max))?)]
                 text: &'a str,
             }
 
-            Input { text }.validate().is_ok()
+            NameFields { text }.validate().is_ok()
         }
     };
 }
@@ -63,7 +63,7 @@ impl Name {
 impl Decode for Name {
     const EXPECTED: &'static str = String::EXPECTED;
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         Name::new(&String::decode(node, decoder)?, node.span, decoder)
     }
 }
@@ -91,8 +91,8 @@ fn is_account(text: &str) -> bool {
 impl Decode for Account {
     const EXPECTED: &'static str = "the name or number of a user or group";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         if is_account(text) {
             return Some(Account(text.clone()));
         }

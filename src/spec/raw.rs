@@ -4,17 +4,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::diagnostic::{At, Span};
+use crate::diagnostic::{Span, Spanned};
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Node {
-    pub value: Raw,
+pub struct RawNode {
+    pub value: RawValue,
     pub span: Span,
 }
 
 /// A value of TOML or JSON.
 #[derive(Clone, PartialEq)]
-pub enum Raw {
+pub enum RawValue {
     /// JSON's `null`; no field accepts it.
     Null,
     Bool(bool),
@@ -23,67 +23,67 @@ pub enum Raw {
     Text(String),
     /// A TOML date or time, as written.
     Datetime(String),
-    List(Vec<Node>),
-    Table(Table),
+    List(Vec<RawNode>),
+    Table(RawTable),
 }
 
-impl fmt::Debug for Raw {
+impl fmt::Debug for RawValue {
     /// Shows no values: any of them may be a secret written into the spec.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Raw::List(items) => f.debug_list().entries(items).finish(),
-            Raw::Table(table) => table.fmt(f),
-            Raw::Text(text) => write!(f, "a string of {} bytes", text.len()),
-            other => f.write_str(other.what()),
+            RawValue::List(items) => f.debug_list().entries(items).finish(),
+            RawValue::Table(table) => table.fmt(f),
+            RawValue::Text(text) => write!(f, "a string of {} bytes", text.len()),
+            other => f.write_str(other.type_name()),
         }
     }
 }
 
-impl Raw {
+impl RawValue {
     /// Its type with an article, for messages.
-    pub fn what(&self) -> &'static str {
+    pub fn type_name(&self) -> &'static str {
         match self {
-            Raw::Null => "null",
-            Raw::Bool(_) => "a boolean",
-            Raw::Integer(_) => "an integer",
-            Raw::Float(_) => "a float",
-            Raw::Text(_) => "a string",
-            Raw::Datetime(_) => "a date",
-            Raw::List(_) => "a list",
-            Raw::Table(_) => "a table",
+            RawValue::Null => "null",
+            RawValue::Bool(_) => "a boolean",
+            RawValue::Integer(_) => "an integer",
+            RawValue::Float(_) => "a float",
+            RawValue::Text(_) => "a string",
+            RawValue::Datetime(_) => "a date",
+            RawValue::List(_) => "a list",
+            RawValue::Table(_) => "a table",
         }
     }
 }
 
 /// A table: entries by key, and the names that `unset` removes.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Table {
+pub struct RawTable {
     /// The entries. They are boxed because a map reserves room for eleven, and most tables have two or three.
-    pub entries: BTreeMap<String, Box<Entry>>,
+    pub entries: BTreeMap<String, Box<RawEntry>>,
     /// The names in `unset` that no later layer sets again.
     pub unset: Vec<Unset>,
 }
 
-impl Table {
-    pub fn get(&self, key: &str) -> Option<&Node> {
+impl RawTable {
+    pub fn get(&self, key: &str) -> Option<&RawNode> {
         self.entries.get(key).map(|entry| &entry.value)
     }
 
     /// Uses `span` for both the key and the value.
-    pub fn set(&mut self, key: &str, value: Raw, span: Span) {
-        self.set_at(key, span, value, span);
+    pub fn set(&mut self, key: &str, value: RawValue, span: Span) {
+        self.set_with_key_span(key, span, value, span);
     }
 
-    pub fn set_at(&mut self, key: &str, key_span: Span, value: Raw, span: Span) {
-        let entry = Entry { key: key_span, value: Node { value, span }, overrode: Vec::new() };
+    pub fn set_with_key_span(&mut self, key: &str, key_span: Span, value: RawValue, span: Span) {
+        let entry = RawEntry { key_span, value: RawNode { value, span }, overrode: Vec::new() };
         self.entries.insert(key.to_owned(), Box::new(entry));
     }
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct Entry {
-    pub key: Span,
-    pub value: Node,
+pub struct RawEntry {
+    pub key_span: Span,
+    pub value: RawNode,
     /// Where earlier layers set the same key, oldest first.
     pub overrode: Vec<Span>,
 }
@@ -91,7 +91,7 @@ pub struct Entry {
 /// One name of an `unset` list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unset {
-    pub name: At<String>,
+    pub name: Spanned<String>,
     /// Whether it removed an entry of an earlier layer.
     pub used: bool,
 }

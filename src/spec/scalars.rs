@@ -4,19 +4,19 @@ use std::fmt;
 
 use super::decode::{Decode, Decoder, invalid, record, wrong_type};
 use super::names::is_env_var;
-use super::raw::{Node, Raw};
+use super::raw::{RawNode, RawValue};
 use super::secret_file::SecretFile;
 use super::shape::{Describe, Form, Scalar, Shape};
-use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use crate::servers::catalog::VersionRange;
 use crate::servers::value::parse_size;
 
 impl Decode for bool {
     const EXPECTED: &'static str = "`true` or `false`";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
-            Raw::Bool(flag) => Some(flag),
+            RawValue::Bool(flag) => Some(flag),
             _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
@@ -32,9 +32,9 @@ impl Describe for bool {
 impl Decode for i64 {
     const EXPECTED: &'static str = "an integer";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
-            Raw::Integer(number) => Some(number),
+            RawValue::Integer(number) => Some(number),
             _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
@@ -51,15 +51,15 @@ impl Describe for i64 {
 impl Decode for String {
     const EXPECTED: &'static str = "a string";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::Text(text) if text.is_empty() => invalid(
+            RawValue::Text(text) if text.is_empty() => invalid(
                 node.span,
                 "an empty string has no meaning here",
                 "write a value or remove the key",
                 decoder,
             ),
-            Raw::Text(text) => Some(text.clone()),
+            RawValue::Text(text) => Some(text.clone()),
             _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
@@ -75,21 +75,21 @@ impl Describe for String {
 
 /// The version of the spec language.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Format(pub i64);
+pub struct FormatVersion(pub i64);
 
-impl Format {
+impl FormatVersion {
     /// The only version of the language.
     const CURRENT: i64 = 1;
 }
 
-impl Decode for Format {
+impl Decode for FormatVersion {
     const EXPECTED: &'static str = "the version of the language";
     const ONLY_VALUE: Option<&'static str> = Some("1");
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         let number = i64::decode(node, decoder)?;
         if number != Self::CURRENT {
-            decoder.findings.push(
+            decoder.diagnostics.push(
                 Diagnostic::new(
                     builtin::UNSUPPORTED_FORMAT,
                     node.span,
@@ -98,16 +98,16 @@ impl Decode for Format {
                 .help("write `format = 1`; a newer format needs a newer cachewright"),
             );
         }
-        Some(Format(number))
+        Some(FormatVersion(number))
     }
 }
 
-impl Describe for Format {
+impl Describe for FormatVersion {
     fn shape() -> Shape {
         const FORMAT: &Scalar = &Scalar {
             name: "format",
             doc: "The version of the language: 1.",
-            forms: &[Form::Integer(Format::CURRENT, Format::CURRENT)],
+            forms: &[Form::Integer(FormatVersion::CURRENT, FormatVersion::CURRENT)],
         };
         Shape::Scalar(FORMAT)
     }
@@ -126,8 +126,8 @@ impl fmt::Display for Port {
 impl Decode for Port {
     const EXPECTED: &'static str = "a port, 1 to 65535";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Integer(number) = node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Integer(number) = node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match u16::try_from(number) {
             Ok(port) if port > 0 => Some(Port(port)),
             _ => invalid(node.span, format!("{number} is not a port"), "ports are 1 to 65535", decoder),
@@ -145,19 +145,19 @@ impl Describe for Port {
 
 /// A number of bytes, written as a number or as `"32gb"` (1024-based with a `b`, 1000-based without).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Size(pub u64);
+pub struct ByteSize(pub u64);
 
-impl Decode for Size {
+impl Decode for ByteSize {
     const EXPECTED: &'static str = "a size such as \"512mb\" or \"4gb\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::Integer(number) => match u64::try_from(*number) {
-                Ok(bytes) => Some(Size(bytes)),
+            RawValue::Integer(number) => match u64::try_from(*number) {
+                Ok(bytes) => Some(ByteSize(bytes)),
                 Err(_) => invalid(node.span, "a size cannot be negative", "write a number of bytes", decoder),
             },
-            Raw::Text(text) => match parse_size(text) {
-                Ok(bytes) => Some(Size(bytes)),
+            RawValue::Text(text) => match parse_size(text) {
+                Ok(bytes) => Some(ByteSize(bytes)),
                 Err(reason) => {
                     let title = format!("`{}` is not a size", text.escape_debug());
                     invalid(node.span, title, &reason.to_string(), decoder)
@@ -168,7 +168,7 @@ impl Decode for Size {
     }
 }
 
-impl Describe for Size {
+impl Describe for ByteSize {
     fn shape() -> Shape {
         const SIZE: &Scalar = &Scalar {
             name: "size",
@@ -183,16 +183,16 @@ impl Describe for Size {
 impl Decode for VersionRange {
     const EXPECTED: &'static str = "a version such as \"7.2\" or \"7.2.6\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::Text(text) => match text.parse() {
+            RawValue::Text(text) => match text.parse() {
                 Ok(range) => Some(range),
                 Err(reason) => {
                     let title = format!("`{}` is not a version", text.escape_debug());
                     invalid(node.span, title, &reason.to_string(), decoder)
                 }
             },
-            Raw::Float(_) => {
+            RawValue::Float(_) => {
                 // There is no automatic fix: the TOML parser has already turned 8.10 into 8.1.
                 let help = "write it in quotes: as numbers, 8.10 and 8.1 are the same";
                 invalid(node.span, "a version is a string, not a number", help, decoder)
@@ -257,8 +257,8 @@ impl fmt::Debug for SecretRef {
 
 impl SecretRef {
     /// Whether a directive's value is meant as a reference: secret directives accept no other table.
-    pub fn is_reference(node: &Node, directive_is_secret: bool) -> bool {
-        matches!(&node.value, Raw::Table(table)
+    pub fn is_reference(node: &RawNode, directive_is_secret: bool) -> bool {
+        matches!(&node.value, RawValue::Table(table)
             if directive_is_secret || table.entries.keys().any(|key| key == "env" || key == "file"))
     }
 }
@@ -266,20 +266,20 @@ impl SecretRef {
 impl Decode for SecretRef {
     const EXPECTED: &'static str = "a reference to a secret, `{ env = \"NAME\" }` or `{ file = \"/path\" }`";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        if matches!(node.value, Raw::Text(_) | Raw::Integer(_)) {
-            decoder.findings.push(literal_secret(At::new("a password", node.span)));
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        if matches!(node.value, RawValue::Text(_) | RawValue::Integer(_)) {
+            decoder.diagnostics.push(literal_secret(Spanned::new("a password", node.span)));
             return None;
         }
-        if let Raw::Table(table) = &node.value
+        if let RawValue::Table(table) = &node.value
             && let Some(entry) = table.entries.get("hashed")
         {
             let help = "refer to the password itself: the server needs it here, not its hash";
-            return invalid(entry.key, "`hashed` is only for passwords of ACL users", help, decoder);
+            return invalid(entry.key_span, "`hashed` is only for passwords of ACL users", help, decoder);
         }
         if let Some((key, value)) = unknown_reference_entry(node) {
-            decoder.findings.push(if implies_literal_secret(&key.value) {
-                literal_secret(At::new("a password", value))
+            decoder.diagnostics.push(if implies_literal_secret(&key.value) {
+                literal_secret(Spanned::new("a password", value))
             } else {
                 unknown_reference(&key)
             });
@@ -296,7 +296,7 @@ impl Decode for SecretRef {
             (Some(name), None) => {
                 // Do not show it: it may be the password itself.
                 let title = "this is not a valid name for an environment variable";
-                decoder.findings.push(
+                decoder.diagnostics.push(
                     Diagnostic::new(builtin::LITERAL_SECRET, name.span, title)
                         .help("use letters, digits and `_`, and do not begin with a digit")
                         .note("if it is the secret itself, change the password: it is no longer secret"),
@@ -307,7 +307,9 @@ impl Decode for SecretRef {
             (Some(_), Some(_)) => {
                 invalid(node.span, "a secret has one source", "keep either `env` or `file`", decoder)
             }
-            (None, None) if matches!(&node.value, Raw::Table(table) if !table.entries.is_empty()) => None,
+            (None, None) if matches!(&node.value, RawValue::Table(table) if !table.entries.is_empty()) => {
+                None
+            }
             (None, None) => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
@@ -335,10 +337,10 @@ record! {
 impl Decode for UserPassword {
     const EXPECTED: &'static str = SecretRef::EXPECTED;
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         let mut node = node.clone();
         let hashed = match &mut node.value {
-            Raw::Table(table) => table.entries.remove("hashed"),
+            RawValue::Table(table) => table.entries.remove("hashed"),
             _ => None,
         };
         let hashed = hashed.map_or(Some(false), |entry| bool::decode(&entry.value, decoder));
@@ -354,12 +356,12 @@ impl Describe for UserPassword {
 }
 
 /// A string under an unknown key that is not a typo, with that key.
-fn unknown_reference_entry(node: &Node) -> Option<(At<String>, Span)> {
-    let Raw::Table(table) = &node.value else { return None };
-    let is_unknown = |key: &str| nearest(key, ["env", "file"].into_iter()).is_none();
+fn unknown_reference_entry(node: &RawNode) -> Option<(Spanned<String>, Span)> {
+    let RawValue::Table(table) = &node.value else { return None };
+    let is_unknown = |key: &str| closest_match(key, ["env", "file"].into_iter()).is_none();
     let (key, entry) = table.entries.iter().find(|(key, _)| is_unknown(key))?;
-    let is_text = matches!(entry.value.value, Raw::Text(_) | Raw::Integer(_));
-    is_text.then(|| (At::new(key.clone(), entry.key), entry.value.span))
+    let is_text = matches!(entry.value.value, RawValue::Text(_) | RawValue::Integer(_));
+    is_text.then(|| (Spanned::new(key.clone(), entry.key_span), entry.value.span))
 }
 
 /// Whether a key such as `value` shows that the secret itself was written there instead of a reference.
@@ -368,7 +370,7 @@ fn implies_literal_secret(key: &str) -> bool {
     WORDS.iter().any(|word| key.to_ascii_lowercase().contains(word))
 }
 
-fn unknown_reference(key: &At<String>) -> Diagnostic {
+fn unknown_reference(key: &Spanned<String>) -> Diagnostic {
     Diagnostic::new(
         builtin::UNKNOWN_KEY,
         key.span,
@@ -391,7 +393,7 @@ fn is_reserved_variable(name: &str) -> bool {
 }
 
 /// The finding for a secret written into the spec.
-pub fn literal_secret(what: At<&str>) -> Diagnostic {
+pub fn literal_secret(what: Spanned<&str>) -> Diagnostic {
     let title = format!("{} is written in the spec", what.value);
     Diagnostic::new(builtin::LITERAL_SECRET, what.span, title)
         .help("name its source: `{ env = \"NAME\" }` or `{ file = \"/path\" }`")
@@ -400,7 +402,7 @@ pub fn literal_secret(what: At<&str>) -> Diagnostic {
 
 /// A list; a single item can be written without brackets.
 #[derive(Clone, PartialEq)]
-pub struct OneOrMany<T>(pub Vec<At<T>>);
+pub struct OneOrMany<T>(pub Vec<Spanned<T>>);
 
 impl<T> fmt::Debug for OneOrMany<T> {
     /// Hides the items: the rules of a user may contain a password.
@@ -412,17 +414,17 @@ impl<T> fmt::Debug for OneOrMany<T> {
 impl<T: Decode> Decode for OneOrMany<T> {
     const EXPECTED: &'static str = T::EXPECTED;
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match node.value {
-            Raw::List(_) => Vec::decode(node, decoder).map(OneOrMany),
-            _ => T::decode(node, decoder).map(|value| OneOrMany(vec![At::new(value, node.span)])),
+            RawValue::List(_) => Vec::decode(node, decoder).map(OneOrMany),
+            _ => T::decode(node, decoder).map(|value| OneOrMany(vec![Spanned::new(value, node.span)])),
         }
     }
 }
 
 impl<T: Describe> Describe for OneOrMany<T> {
     fn shape() -> Shape {
-        Shape::Either(vec![T::shape(), Vec::<At<T>>::shape()])
+        Shape::Either(vec![T::shape(), Vec::<Spanned<T>>::shape()])
     }
 }
 
@@ -445,8 +447,8 @@ impl fmt::Display for Date {
 impl Decode for Date {
     const EXPECTED: &'static str = "a date such as 2027-03-01";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let (Raw::Datetime(text) | Raw::Text(text)) = &node.value else {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let (RawValue::Datetime(text) | RawValue::Text(text)) = &node.value else {
             return wrong_type(node, Self::EXPECTED, decoder);
         };
         match text.parse::<toml::value::Datetime>() {
@@ -504,8 +506,8 @@ impl ArtifactPath {
 impl Decode for ArtifactPath {
     const EXPECTED: &'static str = "a file name or a relative path such as \"monitoring/targets.json\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match ArtifactPath::rejection_reason(text) {
             None => Some(ArtifactPath(text.clone())),
             Some(reason) => {
@@ -536,10 +538,10 @@ pub struct FileMode(pub u32);
 impl Decode for FileMode {
     const EXPECTED: &'static str = "permissions such as \"0644\" or \"0755\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         let text = match &node.value {
-            Raw::Text(text) => text,
-            Raw::Integer(_) => {
+            RawValue::Text(text) => text,
+            RawValue::Integer(_) => {
                 let help = "write it as a string, such as \"0644\": TOML would read the number as decimal";
                 return invalid(node.span, "permissions are a string, not a number", help, decoder);
             }

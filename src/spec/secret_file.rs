@@ -1,7 +1,7 @@
 //! The path of a file that contains a secret.
 
 use super::decode::{Decode, Decoder, invalid, wrong_type};
-use super::raw::{Node, Raw};
+use super::raw::{RawNode, RawValue};
 use super::shape::{Describe, Form, Scalar, Shape};
 use crate::diagnostic::{Diagnostic, builtin};
 
@@ -13,8 +13,8 @@ pub struct SecretFile(pub String);
 impl Decode for SecretFile {
     const EXPECTED: &'static str = "an absolute path such as \"/run/secrets/sessions\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         if text.len() > 1 && text.starts_with('/') {
             return Some(SecretFile(text.clone()));
         }
@@ -24,7 +24,7 @@ impl Decode for SecretFile {
             return invalid(node.span, title, help, decoder);
         }
         // Do not show it: it may be the password itself.
-        decoder.findings.push(
+        decoder.diagnostics.push(
             Diagnostic::new(builtin::LITERAL_SECRET, node.span, title)
                 .help(help)
                 .note("if it is the secret itself, change the password: it is no longer secret"),

@@ -9,9 +9,9 @@ use toml_parser::lexer::TokenKind;
 use super::Spec;
 use super::names::is_env_var;
 use super::parse::parse;
-use super::raw::{Node, Raw, Table};
+use super::raw::{RawNode, RawTable, RawValue};
 use super::shape::{Field, Shape};
-use crate::diagnostic::{Source, SourceId, Sources, Span, nearest};
+use crate::diagnostic::{Source, SourceId, Sources, Span, closest_match};
 use crate::servers::catalog::{self, Engine, memcached, sentinel};
 use crate::servers::text::conf::split_args;
 
@@ -60,23 +60,23 @@ struct SecretFinder<'a> {
 }
 
 impl SecretFinder<'_> {
-    fn visit_table(&mut self, table_key: &str, table: &Table, in_secret: bool) {
+    fn visit_table(&mut self, table_key: &str, table: &RawTable, in_secret: bool) {
         for (key, entry) in &table.entries {
             let is_secret = match (key.as_str(), &entry.value.value) {
-                ("env", Raw::Text(name)) if is_env_var(name) => false,
-                ("file", Raw::Text(_)) => false,
+                ("env", RawValue::Text(name)) if is_env_var(name) => false,
+                ("file", RawValue::Text(_)) => false,
                 // A host named `auth-1` or the lint `shared-password` is not a misspelled secret key.
-                (_, Raw::Table(_)) if key_index().maps.contains(table_key) => in_secret,
+                (_, RawValue::Table(_)) if key_index().maps.contains(table_key) => in_secret,
                 _ => in_secret || (table_key != "lints" && may_hold_secret(key)),
             };
             self.visit_value(key, &entry.value, is_secret);
         }
     }
 
-    fn visit_value(&mut self, key: &str, node: &Node, is_secret: bool) {
+    fn visit_value(&mut self, key: &str, node: &RawNode, is_secret: bool) {
         match &node.value {
-            Raw::Table(table) => self.visit_table(key, table, is_secret),
-            Raw::List(items) => items.iter().for_each(|item| self.visit_value(key, item, is_secret)),
+            RawValue::Table(table) => self.visit_table(key, table, is_secret),
+            RawValue::List(items) => items.iter().for_each(|item| self.visit_value(key, item, is_secret)),
             _ if is_secret => self.ranges.push(node.span.range()),
             _ => self.add_acl_passwords(node.span.range()),
         }
@@ -122,14 +122,14 @@ impl SecretFinder<'_> {
 }
 
 /// The strings in `value`, the value of the key `name`, that are certainly secrets.
-pub(crate) fn literal_secrets(name: &str, value: &Node) -> Vec<Span> {
+pub(crate) fn literal_secrets(name: &str, value: &RawNode) -> Vec<Span> {
     match &value.value {
-        Raw::Table(table) => {
+        RawValue::Table(table) => {
             let entries = table.entries.iter();
             entries.flat_map(|(name, entry)| literal_secrets(name, &entry.value)).collect()
         }
-        Raw::List(items) => items.iter().flat_map(|item| literal_secrets(name, item)).collect(),
-        Raw::Text(text) if is_literal_secret(name, text) => vec![value.span],
+        RawValue::List(items) => items.iter().flat_map(|item| literal_secrets(name, item)).collect(),
+        RawValue::Text(text) if is_literal_secret(name, text) => vec![value.span],
         _ => Vec::new(),
     }
 }
@@ -155,7 +155,7 @@ pub(crate) fn may_hold_secret(key: &str) -> bool {
         return false;
     }
     let is_similar = SECRET_KEY_FRAGMENTS.iter().any(|part| key.contains(part))
-        || nearest(&key, key_index.secret.iter().copied()).is_some();
+        || closest_match(&key, key_index.secret.iter().copied()).is_some();
     // Looked up last, because that reads the data of all engines.
     let is_known = || {
         memcached::option(&key).is_some()
@@ -183,8 +183,11 @@ struct KeyIndex {
 fn key_index() -> &'static KeyIndex {
     static INDEX: OnceLock<KeyIndex> = OnceLock::new();
     INDEX.get_or_init(|| {
-        let mut key_index =
-            KeyIndex { secret: catalog::secrets().collect(), public: BTreeSet::new(), maps: BTreeSet::new() };
+        let mut key_index = KeyIndex {
+            secret: catalog::secret_setting_names().collect(),
+            public: BTreeSet::new(),
+            maps: BTreeSet::new(),
+        };
         key_index.add_fields(Spec::RECORD.fields);
         key_index
     })

@@ -110,6 +110,6 @@ impl Presence {
 }
 
 /// Joins the lines of a doc comment into one paragraph.
-pub fn prose(doc: &str) -> String {
+pub fn join_doc_lines(doc: &str) -> String {
     doc.lines().map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned()
 }

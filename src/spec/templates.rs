@@ -6,19 +6,19 @@ use std::sync::Arc;
 
 use super::Spec;
 use super::load::{self, Layers, ReadText, normalize, unreadable_help};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, SourceId, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, SourceId, Span, Spanned, builtin};
 
 /// The extension of templates. Other files in the directory are ignored.
 const EXTENSION: &str = ".j2";
 
 #[derive(Debug, Clone, Default)]
-pub struct TemplateFolder {
+pub struct TemplateDir {
     /// The directory as written in the spec, if it has one.
-    pub place: Option<At<String>>,
+    pub path: Option<Spanned<String>>,
     /// Sorted by name.
     pub files: Vec<TemplateFile>,
     /// A file was unreadable, so a template that seems to be missing may exist.
-    pub lossy: bool,
+    pub is_partial: bool,
 }
 
 #[derive(Clone)]
@@ -37,7 +37,7 @@ impl fmt::Debug for TemplateFile {
     }
 }
 
-impl TemplateFolder {
+impl TemplateDir {
     pub fn get(&self, name: &str) -> Option<&TemplateFile> {
         let index = self.files.binary_search_by(|file| file.name.as_str().cmp(name)).ok()?;
         self.files.get(index)
@@ -46,17 +46,22 @@ impl TemplateFolder {
 
 /// Reads the template directory into the layers, if the spec has one: all `.j2` files.
 /// The path is relative to the layer that sets it.
-pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, findings: &mut Diagnostics) {
+pub fn read_templates(
+    spec: &Spec,
+    layers: &mut Layers,
+    reader: &dyn ReadText,
+    diagnostics: &mut Diagnostics,
+) {
     let Some(declared) = &spec.templates else { return };
     let layer = Path::new(&layers.sources.get(declared.span.source).name).parent().unwrap_or(Path::new(""));
     let dir = normalize(&layer.join(&declared.value));
-    let mut templates = TemplateFolder { place: Some(declared.clone()), ..TemplateFolder::default() };
+    let mut templates = TemplateDir { path: Some(declared.clone()), ..TemplateDir::default() };
     match reader.list(if dir.as_os_str().is_empty() { Path::new(".") } else { &dir }) {
         Err(reason) => {
-            templates.lossy = true;
+            templates.is_partial = true;
             let title =
                 format!("cannot read the folder of templates `{}`: {reason}", declared.value.escape_debug());
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(builtin::UNREADABLE_TEMPLATE, declared.span, title)
                     .help(unreadable_help(&dir, reader))
                     .note("the path is relative to the file that contains it"),
@@ -66,7 +71,7 @@ pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, f
             names.sort();
             for name in names.into_iter().filter(|name| !is_hidden(name)) {
                 if name.ends_with(EXTENSION) {
-                    templates.add_file(&dir, name, declared.span, layers, reader, findings);
+                    templates.add_file(&dir, name, declared.span, layers, reader, diagnostics);
                 }
             }
         }
@@ -74,7 +79,7 @@ pub fn read_templates(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, f
     layers.templates = templates;
 }
 
-impl TemplateFolder {
+impl TemplateDir {
     fn add_file(
         &mut self,
         dir: &Path,
@@ -82,7 +87,7 @@ impl TemplateFolder {
         span: Span,
         layers: &mut Layers,
         reader: &dyn ReadText,
-        findings: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) {
         let path = dir.join(&name);
         match load::read(&path, reader, &mut layers.sources) {
@@ -91,11 +96,11 @@ impl TemplateFolder {
                 self.files.push(TemplateFile { name, source, text });
             }
             Err(reason) => {
-                self.lossy = true;
+                self.is_partial = true;
                 let title = format!("cannot read the template `{}`: {reason}", name.escape_debug());
-                let mut finding = Diagnostic::new(builtin::UNREADABLE_TEMPLATE, span, title);
-                finding.help.extend(reader.access_help(&path).map(Into::into));
-                findings.push(finding);
+                let mut diagnostic = Diagnostic::new(builtin::UNREADABLE_TEMPLATE, span, title);
+                diagnostic.help.extend(reader.access_help(&path).map(Into::into));
+                diagnostics.push(diagnostic);
             }
         }
     }

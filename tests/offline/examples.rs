@@ -1,7 +1,7 @@
 //! Every example and every starter spec is valid.
 
 use cachewright::pipeline::{Compiled, compile};
-use cachewright::report::{self, Options};
+use cachewright::report::{self, PrintOptions};
 use cachewright::spec::Date;
 
 use crate::support::files::repo_path;
@@ -32,8 +32,8 @@ fn every_example_has_no_finding() {
     ] {
         let mut compiled = compiled(path);
         compiled.try_templates();
-        let text = report::human::render(&compiled.findings, &compiled.sources, &Options::default());
-        assert!(compiled.findings.is_empty(), "{path}:\n{text}");
+        let text = report::human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default());
+        assert!(compiled.diagnostics.is_empty(), "{path}:\n{text}");
         assert!(compiled.checked().is_some());
     }
 }

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use cachewright::diagnostic::{Rule, RuleGroup};
-use cachewright::report::rules::messages;
+use cachewright::report::rules::example_output;
 
 #[test]
 fn every_rule_message() {
@@ -13,7 +13,7 @@ fn every_rule_message() {
     for group in RuleGroup::iter().filter(|group| Rule::offline().any(|rule| rule.group == *group)) {
         writeln!(page, "\n================ {} ================\n", group.name()).unwrap();
         for rule in Rule::offline().filter(|rule| rule.group == group) {
-            let text = messages(&rule.failing());
+            let text = example_output(&rule.failing());
             assert!(text.contains(&format!("[{}]", rule.name)), "{}", rule.name);
             writeln!(page, "{text}").unwrap();
             shown += 1;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cachewright::servers::catalog::{Build, Directive, Engine, Modules, Target, VersionRange, directive};
 use cachewright::servers::text::conf::ConfDoc;
 use cachewright::servers::value::{
-    FileProblem, FileSettings, Stage, Value, file_rules, fold_lines, runtime_value,
+    FailureStage, FileSettings, StartupError, Value, file_rules, fold_lines, runtime_value,
 };
 
 const OBSERVED: &str = include_str!("../data/observed-values.tsv");
@@ -96,7 +96,7 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
     for (_, line) in document.directives() {
         let name = line.key();
         let known = directive(target.engine, &name)
-            .filter(|d| d.at(target.versions.first).is_some_and(|facts| facts.knows(&name)))
+            .filter(|d| d.at(target.versions.first).is_some_and(|facts| facts.has_name(&name)))
             .ok_or_else(|| format!("unknown: {name}"))?;
         let args = line.args.iter().map(|arg| arg.value.clone()).collect();
         lines.entry(known.name).or_insert((known, Vec::new())).1.push(args);
@@ -104,7 +104,7 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
     let mut settings = FileSettings::default();
     for (name, (directive, lines)) in lines {
         let folded = fold_lines(directive, &lines, target);
-        if let Some((_, reason)) = folded.judgements.iter().find_map(|j| j.refusal()) {
+        if let Some((_, reason)) = folded.validations.iter().find_map(|j| j.rejection()) {
             return Err(format!("{name}: {reason:?}"));
         }
         settings.has_user_lines |= name == "user";
@@ -119,7 +119,7 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
 /// What CONFIG GET prints for a name after a start with the values.
 fn printed(name: &str, values: &BTreeMap<&'static str, Value>, target: &Target) -> String {
     let version = target.versions.first;
-    let Some(directive) = directive(target.engine, name).filter(|d| d.at(version).unwrap().knows(name))
+    let Some(directive) = directive(target.engine, name).filter(|d| d.at(version).unwrap().has_name(name))
     else {
         return "(no such)".to_owned();
     };
@@ -168,13 +168,13 @@ fn stages_are_distinguished() {
     let target = target("redis-6.0.20");
     let hz = directive(Engine::Redis, "hz").unwrap();
     let folded = fold_lines(hz, &[vec!["0"]], &target);
-    assert_eq!(folded.judgements[0].refusal().unwrap().1.stage(), Stage::Start);
-    assert!(!folded.judgements[0].stops_the_parser());
+    assert_eq!(folded.validations[0].rejection().unwrap().1.stage(), FailureStage::Start);
+    assert!(!folded.validations[0].fails_to_parse());
 }
 
 #[test]
 fn servers_without_an_address_do_not_start() {
     let target = target("redis-7.2.6");
-    assert_eq!(load("bind \"\"", &target).unwrap_err(), format!("{:?}", FileProblem::ListensNowhere));
+    assert_eq!(load("bind \"\"", &target).unwrap_err(), format!("{:?}", StartupError::ListensNowhere));
     assert!(load("bind \"\"\nunixsocket /run/s", &target).is_ok());
 }

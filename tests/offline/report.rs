@@ -1,7 +1,7 @@
 //! Messages as users see them: each snapshot shows the texts and then the messages about them.
 
-use cachewright::diagnostic::{Diagnostic, Diagnostics, Place, Rule, SourceId, Sources, Span, builtin};
-use cachewright::report::{self, Options, human};
+use cachewright::diagnostic::{Diagnostic, Diagnostics, Location, Rule, SourceId, Sources, Span, builtin};
+use cachewright::report::{self, PrintOptions, human};
 
 const SHOP: &str = r#"format = 1
 name = "shop"
@@ -47,12 +47,12 @@ impl Case {
         Sources::span(id, start..start + needle.len())
     }
 
-    fn options(&self) -> Options<'_> {
-        Options { color: false, redact: &self.redact }
+    fn options(&self) -> PrintOptions<'_> {
+        PrintOptions { color: false, redact: &self.redact }
     }
 
     fn human(&self) -> String {
-        human::render(&self.findings, &self.sources, &self.options())
+        human::render(&self.diagnostics, &self.sources, &self.options())
     }
 
     /// The input, with invisible characters made visible, and the message.
@@ -77,7 +77,7 @@ impl Case {
 #[test]
 fn one_span() {
     let (mut case, shop) = Case::shop();
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(
             builtin::UNAVAILABLE_DIRECTIVE,
             case.at(shop, "maxmemory-clients"),
@@ -92,7 +92,7 @@ fn one_span() {
 #[test]
 fn two_spans() {
     let (mut case, shop) = Case::shop();
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(
             builtin::UNAVAILABLE_DIRECTIVE,
             case.at(shop, "maxmemory-clients"),
@@ -109,7 +109,7 @@ fn two_spans() {
 fn two_files() {
     let (mut case, shop) = Case::shop();
     let base = case.sources.add("base.toml", BASE);
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(
             builtin::PORT_CLASH,
             case.at(shop, "host = \"cache-a1\""),
@@ -119,7 +119,7 @@ fn two_files() {
         .related(case.at(base, "cache-a1"), "the host is declared here")
         .related(case.at(shop, "[redis.sessions]"), "the deployment"),
     );
-    case.findings.push(Diagnostic::new(
+    case.diagnostics.push(Diagnostic::new(
         builtin::UNUSED_HOST,
         case.at(base, "cache-a1"),
         "nothing runs on `cache-a1`",
@@ -131,7 +131,7 @@ fn two_files() {
 fn several_lines() {
     let (mut case, shop) = Case::shop();
     let list = "[\n  \"900 1\",\n  \"300 10\",\n  \"sixty 10000\",\n]";
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(builtin::INVALID_VALUE, case.at(shop, list), "`save` takes pairs of numbers")
             .label("the third is none")
             .related(case.at(shop, "\"sixty 10000\""), "`sixty` is not a number"),
@@ -143,26 +143,26 @@ fn several_lines() {
 fn no_span() {
     let mut case = Case::new();
     let base = case.sources.add("base.toml", BASE);
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::at(
             builtin::UNREADABLE_LAYER,
-            Place::Named("prod/\u{1b}[31mshop.toml".into()),
+            Location::Named("prod/\u{1b}[31mshop.toml".into()),
             "cannot read the spec",
         )
         .note("No such file or directory (os error 2)"),
     );
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::at(
             builtin::UNREPRESENTABLE,
-            Place::Output { path: "cache-a1/redis.conf".into(), line: 17 },
+            Location::Output { path: "cache-a1/redis.conf".into(), line: 17 },
             "the template changed `maxmemory`",
         )
         .related(case.at(base, "address"), "the host of the file")
         .help("remove the line from the template"),
     );
-    case.findings.push(Diagnostic::at(
+    case.diagnostics.push(Diagnostic::at(
         Rule::from_name("unpinned-node").unwrap(),
-        Place::Named("prod/shop.toml".into()),
+        Location::Named("prod/shop.toml".into()),
         "no more to say",
     ));
     insta::assert_snapshot!(case.snapshot());
@@ -174,11 +174,11 @@ fn a_fix() {
     let value = case.at(shop, "\"volatile-lur\"");
     let finding =
         Diagnostic::new(builtin::INVALID_VALUE, value, "`maxmemory-policy` has no choice `volatile-lur`");
-    case.findings.push(finding.clone().fix(value, "\"volatile-lru\""));
-    case.findings.push(finding.clone().fix(case.at(shop, "maxmemory-policy"), "policy"));
-    case.findings.push(finding.clone().fix(case.at(shop, "maxmemory-clients = \"10%\"\n"), ""));
-    case.findings.push(finding.clone().fix(Sources::span(shop, 0..0), "# checked\n"));
-    case.findings.push(finding.fix(value, "[\n  \"a\",\n  \"b\",\n]"));
+    case.diagnostics.push(finding.clone().fix(value, "\"volatile-lru\""));
+    case.diagnostics.push(finding.clone().fix(case.at(shop, "maxmemory-policy"), "policy"));
+    case.diagnostics.push(finding.clone().fix(case.at(shop, "maxmemory-clients = \"10%\"\n"), ""));
+    case.diagnostics.push(finding.clone().fix(Sources::span(shop, 0..0), "# checked\n"));
+    case.diagnostics.push(finding.fix(value, "[\n  \"a\",\n  \"b\",\n]"));
     insta::assert_snapshot!(case.snapshot());
 }
 
@@ -194,7 +194,7 @@ fn many_helps() {
     {
         finding = finding.help(help);
     }
-    case.findings.push(finding.note("one host, one zone").note("measured on 6.2.14"));
+    case.diagnostics.push(finding.note("one host, one zone").note("measured on 6.2.14"));
     insta::assert_snapshot!(case.snapshot());
 }
 
@@ -202,17 +202,17 @@ fn many_helps() {
 fn crlf_tabs_and_wide_characters() {
     let mut case = Case::new();
     let id = case.sources.add("dos.toml", "[hosts]\r\n\t漢字 =\t{ addres = \"größe\" }\t# x\r\n\tb = 1\r\n");
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "addres"), "no key `addres`")
             .label("here")
             .related(case.at(id, "漢字"), "of this host"),
     );
-    case.findings.push(Diagnostic::new(
+    case.diagnostics.push(Diagnostic::new(
         builtin::WRONG_TYPE,
         case.at(id, "b = 1\r\n"),
         "the line break is not marked",
     ));
-    case.findings.push(Diagnostic::new(
+    case.diagnostics.push(Diagnostic::new(
         builtin::WRONG_TYPE,
         case.at(id, "\"größe\""),
         "umlauts are one column wide",
@@ -227,7 +227,7 @@ fn the_end_of_a_text_and_an_empty_one() {
     let open = case.sources.add("open.toml", "a = 1");
     let empty = case.sources.add("empty.toml", "");
     for (id, at) in [(closed, 6..6), (open, 5..5), (empty, 0..0), (open, 90..99), (closed, 5..6)] {
-        case.findings.push(
+        case.diagnostics.push(
             Diagnostic::new(builtin::MISSING_KEY, Sources::span(id, at), "`format` is missing").label("here"),
         );
     }
@@ -241,12 +241,12 @@ fn long_lines() {
     let text: Vec<String> = (0..30).map(entry).collect();
     let id = case.sources.add("hosts.json", format!("[{}]\n", text.join(", ")));
     for needle in ["\"cache-00\"", "\"cache-15\"", "\"cache-29\""] {
-        case.findings.push(
+        case.diagnostics.push(
             Diagnostic::new(builtin::UNUSED_HOST, case.at(id, needle), format!("nothing runs on {needle}"))
                 .label("this one"),
         );
     }
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(builtin::PORT_CLASH, case.at(id, "\"cache-20\""), "far apart")
             .label("this one")
             .related(case.at(id, "\"cache-02\""), "too far to be seen"),
@@ -261,15 +261,15 @@ fn secrets_are_not_shown() {
     let id = case.sources.add("shop.toml", text);
     case.redact = vec![case.at(id, "\"hunter2-geheim\""), case.at(id, "'''\nfirst-part\nsecond-part'''")];
     let (one, many) = (case.redact[0], case.redact[1]);
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(builtin::LITERAL_SECRET, one, "a password stands in the spec").label("this one"),
     );
-    case.findings.push(Diagnostic::new(
+    case.diagnostics.push(Diagnostic::new(
         builtin::UNKNOWN_KEY,
         case.at(id, "# rules"),
         "on the same line, behind it",
     ));
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(
             builtin::UNKNOWN_KEY,
             case.at(id, "password"),
@@ -280,19 +280,20 @@ fn secrets_are_not_shown() {
         .note("not hunter2-geheim")
         .fix(one, "hunter2-geheim + 1"),
     );
-    case.findings.push(Diagnostic::new(
+    case.diagnostics.push(Diagnostic::new(
         builtin::UNKNOWN_KEY,
         Sources::span(id, one.range().start + 3..one.range().end - 3),
         "within it",
     ));
-    case.findings.push(Diagnostic::new(builtin::LITERAL_SECRET, many, "on several lines").label("all of it"));
-    case.findings.push(
+    case.diagnostics
+        .push(Diagnostic::new(builtin::LITERAL_SECRET, many, "on several lines").label("all of it"));
+    case.diagnostics.push(
         Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "# end"), "behind the last line").fix(many, "x"),
     );
-    case.findings
+    case.diagnostics
         .push(Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "rules = "), "the line below").fix(one, "y"));
 
-    let json = report::json::render(&case.findings, &case.sources, &case.options());
+    let json = report::json::render(&case.diagnostics, &case.sources, &case.options());
     for part in ["hunter2", "geheim", "first", "second"] {
         assert!(!case.human().contains(part), "{part}:\n{}", case.human());
         // The label, help and note above contain nothing but the secrets themselves.
@@ -310,12 +311,12 @@ fn secrets_on_long_lines_are_not_shown() {
         let text = format!("\"{padding}\" \"{}\" here {tail}", "s3cr3t".repeat(60));
         let id = case.sources.add("hosts.json", text);
         case.redact = vec![case.at(id, &format!("\"{}\"", "s3cr3t".repeat(60)))];
-        case.findings.push(Diagnostic::new(
+        case.diagnostics.push(Diagnostic::new(
             builtin::UNKNOWN_KEY,
             case.at(id, "here"),
             "behind a long secret",
         ));
-        case.findings.push(Diagnostic::new(builtin::UNKNOWN_KEY, Sources::span(id, 0..1), "before it"));
+        case.diagnostics.push(Diagnostic::new(builtin::UNKNOWN_KEY, Sources::span(id, 0..1), "before it"));
         let text = case.human();
         assert!(!text.contains("s3") && !text.contains("3t"), "{before}:\n{text}");
         assert!(text.contains("•••\" here y"), "{before}:\n{text}");
@@ -325,14 +326,14 @@ fn secrets_on_long_lines_are_not_shown() {
 #[test]
 fn colors() {
     let (mut case, shop) = Case::shop();
-    case.findings.push(
+    case.diagnostics.push(
         Diagnostic::new(builtin::RENAMED_DIRECTIVE, case.at(shop, "maxmemory-policy"), "an old name")
             .label("old")
             .related(case.at(shop, "\"6.2\""), "since this version")
             .help("use the new one"),
     );
-    let options = Options { color: true, redact: &[] };
-    let text = human::render(&case.findings, &case.sources, &options);
+    let options = PrintOptions { color: true, redact: &[] };
+    let text = human::render(&case.diagnostics, &case.sources, &options);
     insta::assert_snapshot!(text.replace('\u{1b}', "␛"));
 }
 
@@ -348,15 +349,15 @@ fn no_findings_print_nothing() {
 fn the_summary_counts_levels_and_files() {
     let (mut case, shop) = Case::shop();
     let base = case.sources.add("base.toml", BASE);
-    case.findings.push(Diagnostic::new(builtin::UNUSED_HOST, Sources::span(base, 0..1), "a"));
+    case.diagnostics.push(Diagnostic::new(builtin::UNUSED_HOST, Sources::span(base, 0..1), "a"));
     assert_eq!(
-        human::summary(&case.findings, &case.sources),
+        human::summary(&case.diagnostics, &case.sources),
         "1 warning in 1 file\nrun `cachewright explain unused-host` for more\n"
     );
-    case.findings.push(Diagnostic::new(builtin::SYNTAX, Sources::span(shop, 0..1), "b"));
-    case.findings.push(Diagnostic::new(builtin::SYNTAX, Sources::span(shop, 1..2), "c"));
+    case.diagnostics.push(Diagnostic::new(builtin::SYNTAX, Sources::span(shop, 0..1), "b"));
+    case.diagnostics.push(Diagnostic::new(builtin::SYNTAX, Sources::span(shop, 1..2), "c"));
     assert_eq!(
-        human::summary(&case.findings, &case.sources),
+        human::summary(&case.diagnostics, &case.sources),
         "2 errors, 1 warning in 2 files\nrun `cachewright explain RULE` for more\n"
     );
 }
@@ -368,7 +369,7 @@ mod json {
     fn example() -> Case {
         let (mut case, shop) = Case::shop();
         let policy = case.at(shop, "\"volatile-lur\"");
-        case.findings.push(
+        case.diagnostics.push(
             Diagnostic::new(
                 builtin::INVALID_VALUE,
                 policy,
@@ -378,12 +379,12 @@ mod json {
             .related(case.at(shop, "\"6.2\""), "the version is set here")
             .help("did you mean `volatile-lru`?")
             .note("a 6.2 server refuses to start with it")
-            .guess(policy, "\"volatile-lru\"")
-            .of("sessions"),
+            .unsafe_fix(policy, "\"volatile-lru\"")
+            .owned_by("sessions"),
         );
-        case.findings.push(Diagnostic::at(
+        case.diagnostics.push(Diagnostic::at(
             builtin::UNEXPANDED_PLACEHOLDER,
-            Place::Output { path: "cache-a1/sessions/redis.conf".into(), line: 12 },
+            Location::Output { path: "cache-a1/sessions/redis.conf".into(), line: 12 },
             "`{{ zone }}` is still there after rendering",
         ));
         case
@@ -393,7 +394,7 @@ mod json {
     fn every_field_is_documented_and_every_documented_field_is_there() {
         let case = example();
         let doc = include_str!("../../docs/json.md");
-        let text = report::json::render(&case.findings, &case.sources, &case.options());
+        let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
         let mut fields = Vec::new();
         collect(&serde_json::from_str(&text).unwrap(), &mut fields);
         fields.sort();
@@ -424,7 +425,7 @@ mod json {
     #[test]
     fn no_findings_are_a_document_too() {
         let (case, _) = Case::shop();
-        let text = report::json::render(&case.findings, &case.sources, &case.options());
+        let text = report::json::render(&case.diagnostics, &case.sources, &case.options());
         let value: serde_json::Value = serde_json::from_str(&text).unwrap();
         assert_eq!(value["findings"], serde_json::json!([]));
         assert_eq!(value["summary"], serde_json::json!({"errors": 0, "warnings": 0}));
@@ -487,14 +488,14 @@ mod any_span {
                 finding = finding.related(span, "related");
             }
             let findings: Diagnostics = [finding].into_iter().collect();
-            let options = Options { color, redact: &redact };
+            let options = PrintOptions { color, redact: &redact };
             let human = human::render(&findings, &sources, &options);
             prop_assert!(human.contains("title"));
             for start in 0..SECRET.len() - 4 {
                 prop_assert!(!human.contains(&SECRET[start..start + 4]), "{}", human);
             }
             // Colours are escapes around the same text, so width and safety are the same as without them.
-            let plain = human::render(&findings, &sources, &Options { color: false, ..options });
+            let plain = human::render(&findings, &sources, &PrintOptions { color: false, ..options });
             prop_assert_eq!(anstream::adapter::strip_str(&human).to_string(), plain.as_str());
             prop_assert!(!plain.contains(['\u{1b}', '\u{1}', '\u{2}', '\0', '\r']), "{:?}", plain);
             let excerpts = plain.lines().filter(|line| line.contains("| "));

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers};
-use cachewright::model::users::judge;
+use cachewright::model::users::validate_rules;
 use cachewright::servers::catalog::{self, acl};
-use cachewright::servers::text::Problem;
+use cachewright::servers::text::SyntaxErrorKind;
 use cachewright::servers::text::acl::{AclFile, write_acl_line};
 
 /// Up to this length of a file, servers send the complete error text.
@@ -258,21 +258,23 @@ struct Case {
 
 fn case(rules: String, target: (catalog::Engine, catalog::Version), open: bool) -> Case {
     let file = AclFile::parse(format!("user u {rules}"));
-    let mut reason: Vec<String> = file.errors().map(|error| format!("{:?}", error.problem)).collect();
+    let mut reason: Vec<String> = file.errors().map(|error| format!("{:?}", error.kind)).collect();
     let strict = file.errors().count() > 0
-        && file
-            .errors()
-            .all(|error| matches!(error.problem, Problem::AclKeyPermission | Problem::AclSelectorQuotes));
+        && file.errors().all(|error| {
+            matches!(error.kind, SyntaxErrorKind::AclKeyPermission | SyntaxErrorKind::AclSelectorQuotes)
+        });
     for (_, user) in file.users() {
         reason.extend(
-            judge(&user.rules.rules, target.0, target.1, open).iter().map(|one| format!("{:?}", one.problem)),
+            validate_rules(&user.rules.rules, target.0, target.1, open)
+                .iter()
+                .map(|one| format!("{:?}", one.problem)),
         );
     }
     // 6.x does not know `%RW~a`, but it is written as `~a`.
     let mut rules = rules;
     if target.1 < catalog::Version::new(7, 0, 0) && rules.contains('%') && reason.is_empty() {
         for (_, user) in file.users() {
-            let line = String::from_utf8(write_acl_line("u", &user.rules.plain()).unwrap()).unwrap();
+            let line = String::from_utf8(write_acl_line("u", &user.rules.without_spans()).unwrap()).unwrap();
             line.trim_start_matches("user u").trim_start().clone_into(&mut rules);
         }
     }

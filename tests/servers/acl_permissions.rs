@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::support::running::RunningServer;
 use crate::support::servers::{Server, Servers};
-use cachewright::model::users::rights;
+use cachewright::model::users::evaluate_rules;
 use cachewright::servers::catalog::{self, acl};
 use cachewright::servers::text::acl::read_rules;
 
@@ -84,13 +84,13 @@ fn check(server: &Server) {
         let mut set = vec!["ACL", "SETUSER", "u", "reset", "on", "nopass", "~*", "&*"];
         set.extend(rules.split(' '));
         running.command(&set);
-        let read = read_rules(rules).plain();
-        let ours = rights(&read, engine, version, false);
+        let read = read_rules(rules).without_spans();
+        let ours = evaluate_rules(&read, engine, version, false);
         for (name, reply) in calls.keys().zip(dry_run(&running, "u", &list)) {
             let (command, sub) =
                 name.split_once('|').map_or((*name, None), |(command, sub)| (command, Some(sub)));
             let allowed = !reply.contains("no permissions to run");
-            assert_eq!(ours.may(command, sub), allowed, "{server}: {rules}: {name}: {reply}");
+            assert_eq!(ours.allows(command, sub), allowed, "{server}: {rules}: {name}: {reply}");
         }
     }
     eprintln!("{server}: {} commands under {} lists of rules", calls.len(), RULES.len());

@@ -16,9 +16,10 @@ use crate::support::spec_files::SpecFiles;
 use cachewright::check::Checked;
 use cachewright::diagnostic::{Diagnostics, Span};
 use cachewright::model::{
-    self, Assigned, Derivation, Model, Origin, Setting, Settings, Shard, ShardId, SlotRange, Slots, Topology,
+    self, Derivation, Model, Origin, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots,
+    Topology,
 };
-use cachewright::render::{Install, RenderOptions, emit};
+use cachewright::render::{InstallPolicy, RenderOptions, render_all};
 use cachewright::servers::catalog::{self, Engine};
 use cachewright::servers::value::Value;
 use cachewright::spec::{self, SecretRef};
@@ -29,14 +30,14 @@ const PASSWORD: &str = "it's a \"secret\" $HOME";
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
-fn set(settings: &mut Settings, engine: Engine, name: &str, value: Assigned) {
+fn set(settings: &mut Settings, engine: Engine, name: &str, value: SettingValue) {
     settings.set(Setting {
         name: name.to_owned(),
         directive: catalog::directive(engine, name),
         value,
         origin: Origin::Derived(Derivation::Topology, Span::default()),
         value_span: None,
-        overrode: Vec::new(),
+        overridden: Vec::new(),
     });
 }
 
@@ -74,19 +75,24 @@ impl<'s> FleetBuilder<'s> {
         for (node, start) in fleet.nodes.iter_mut().zip(&launches) {
             node.port = start.port_number();
             let dir = start.dir().display().to_string();
-            set(&mut node.own, engine, "port", Assigned::Value(Value::Integer(start.port_number().into())));
-            set(&mut node.own, engine, "dir", Assigned::Value(Value::Text(dir.into())));
+            set(
+                &mut node.overrides,
+                engine,
+                "port",
+                SettingValue::Value(Value::Integer(start.port_number().into())),
+            );
+            set(&mut node.overrides, engine, "dir", SettingValue::Value(Value::Text(dir.into())));
         }
         let mut plan = FleetBuilder { server, engine, password, launches, model };
         if password.is_some() {
-            let secret = || Assigned::Secret(SecretRef::Env("PASSWORD".into()));
+            let secret = || SettingValue::Secret(SecretRef::Env("PASSWORD".into()));
             plan.set_shared("requirepass", secret());
             plan.set_shared(if engine == Engine::Valkey { "primaryauth" } else { "masterauth" }, secret());
         }
         plan
     }
 
-    fn set_shared(&mut self, name: &str, value: Assigned) {
+    fn set_shared(&mut self, name: &str, value: SettingValue) {
         let fleet = &mut self.model.deployments[0];
         let mut shared = Settings::clone(&fleet.shared);
         set(&mut shared, self.engine, name, value);
@@ -98,7 +104,7 @@ impl<'s> FleetBuilder<'s> {
         let FleetBuilder { server, password, launches, model, .. } = self;
         let names: Vec<String> = model.deployments[0].nodes.iter().map(|node| node.id.0.clone()).collect();
         let checked = Checked::new(model, &Diagnostics::default()).expect("nothing was found");
-        let artifacts = emit(
+        let artifacts = render_all(
             &checked,
             &RenderOptions {
                 secrets: Some(&Passwords { all: password.map(str::to_owned) }),
@@ -110,7 +116,7 @@ impl<'s> FleetBuilder<'s> {
             let start = format!("fleet/{name}/");
             artifacts
                 .iter()
-                .find(|file| file.path.starts_with(&start) && file.install == Install::Merge)
+                .find(|file| file.path.starts_with(&start) && file.install == InstallPolicy::Merge)
                 .expect("the node's file")
         };
         let nodes = launches
@@ -190,7 +196,7 @@ impl Fleet {
 /// to test ranges and single slots.
 fn cluster(server: &'static Server, password: Option<&'static str>) -> Fleet {
     let mut plan = FleetBuilder::new(server, password, NODES, "cluster-node-timeout = 5000");
-    plan.set_shared("cluster-enabled", Assigned::Value(Value::Bool(true)));
+    plan.set_shared("cluster-enabled", SettingValue::Value(Value::Bool(true)));
     let slots = |list: &[(u16, u16)]| {
         Slots(list.iter().map(|(first, last)| SlotRange { first: *first, last: *last }).collect())
     };

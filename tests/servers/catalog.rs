@@ -5,9 +5,10 @@ use std::path::Path;
 use crate::support::cli::cachewright;
 use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
-use cachewright::learn::{facts_file, learn_program};
+use cachewright::learn::{facts_file, learn_from_binary};
 use cachewright::servers::catalog::{
-    Catalog, Changes, Facts, Kind, Learned, Numeric, Shown, Version, acl, directive, directives,
+    Catalog, DirectiveFacts, FactChanges, LearnedFacts, NumericRange, ValueKind, Version, Visibility, acl,
+    directive, directives,
 };
 use redis::Value;
 
@@ -21,13 +22,13 @@ fn fresh(server: &Server) -> RunningServer {
 
 /// The facts about a version that are removed from the catalog.
 struct RemovedFacts {
-    settings: Changes,
-    commands: Changes,
+    settings: FactChanges,
+    commands: FactChanges,
 }
 
 /// Whether error messages reveal everything about values of this kind.
-fn can_be_learned(kind: Kind) -> bool {
-    !matches!(kind, Kind::Text { .. } | Kind::Special(_) | Kind::Ignored)
+fn can_be_learned(kind: ValueKind) -> bool {
+    !matches!(kind, ValueKind::Text { .. } | ValueKind::Special(_) | ValueKind::Ignored)
 }
 
 impl RemovedFacts {
@@ -36,11 +37,11 @@ impl RemovedFacts {
         let known = directives(engine).iter().filter_map(|directive| directive.at(version));
         let known = known.filter(|facts| {
             can_be_learned(facts.kind)
-                && facts.shown == Shown::Listed
+                && facts.shown == Visibility::Listed
                 && facts.needs.is_none()
                 && facts.aliases.is_empty()
         });
-        let wrong = |facts: &Facts| {
+        let wrong = |facts: &DirectiveFacts| {
             let fields = [("default", "forgotten".into()), ("runtime", (!facts.runtime).into())];
             fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect()
         };
@@ -54,15 +55,15 @@ impl RemovedFacts {
 }
 
 /// The bounds or words of a kind; units are not learned.
-fn values(kind: Kind) -> String {
-    let bounds = |what, numeric: Numeric| format!("{what} {}..{}", numeric.min, numeric.max);
+fn values(kind: ValueKind) -> String {
+    let bounds = |what, numeric: NumericRange| format!("{what} {}..{}", numeric.min, numeric.max);
     match kind {
-        Kind::Integer(numeric) => bounds("integer", numeric),
-        Kind::Memory(numeric) => bounds("memory", numeric),
-        Kind::Octal(numeric) => bounds("octal", numeric),
-        Kind::MemoryOrPercent { numeric, max_percent } => bounds(&format!("{max_percent}%"), numeric),
-        Kind::Enum(words) | Kind::Flags(words) => {
-            let several = matches!(kind, Kind::Flags(_));
+        ValueKind::Integer(numeric) => bounds("integer", numeric),
+        ValueKind::Memory(numeric) => bounds("memory", numeric),
+        ValueKind::Octal(numeric) => bounds("octal", numeric),
+        ValueKind::MemoryOrPercent { numeric, max_percent } => bounds(&format!("{max_percent}%"), numeric),
+        ValueKind::Enum(words) | ValueKind::Flags(words) => {
+            let several = matches!(kind, ValueKind::Flags(_));
             format!("{several} {:?}", words.iter().map(|word| word.word).collect::<Vec<_>>())
         }
         other => format!("{other:?}"),
@@ -77,14 +78,15 @@ fn removed_facts_are_learned_again() {
         let engine = server.catalog_engine();
         let version = server.version.to_string().parse().unwrap();
         let RemovedFacts { settings, commands } = RemovedFacts::new(engine, version);
-        let older = Learned { engine, version, settings: settings.clone(), commands: commands.clone() };
-        let (learned, _) = learn_program(&server.binary, &[], Some(Catalog::with(&older).unwrap())).unwrap();
+        let older = LearnedFacts { engine, version, settings: settings.clone(), commands: commands.clone() };
+        let (learned, _) =
+            learn_from_binary(&server.binary, &[], Some(Catalog::with_learned(&older).unwrap())).unwrap();
         println!("{server}\n{}", facts_file(&learned));
 
         assert_eq!(learned.version, version);
         assert!(learned.settings.keys().eq(settings.keys()), "{server}");
         assert!(learned.commands.keys().eq(commands.keys()), "{server}");
-        let again = Catalog::with(&learned).unwrap();
+        let again = Catalog::with_learned(&learned).unwrap();
         for name in settings.keys() {
             let [ours, learned] = [Catalog::from(engine), again].map(|catalog| {
                 let facts = directive(catalog, name).unwrap().at(version).unwrap();

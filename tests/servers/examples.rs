@@ -17,7 +17,7 @@ use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
 use crate::support::site::{ADMIN, Site, SiteError, log_in, loopback};
 use crate::support::spec_files::SpecFiles;
-use cachewright::model::{Assigned, Deployment, Memcached, Model, SentinelSet, Topology, User};
+use cachewright::model::{Deployment, Memcached, Model, SentinelSet, SettingValue, Topology, User};
 use cachewright::servers::catalog;
 use cachewright::servers::text::acl::{AclRule, write_rule};
 
@@ -169,7 +169,7 @@ fn the_newest_versions_start_on_the_nearest_server() {
         [(Engine::Redis, catalog::Engine::Redis), (Engine::Valkey, catalog::Engine::Valkey)]
     {
         let server = Servers::by_engine(engine).last().unwrap();
-        let version = catalog::supported(known).last().unwrap().range;
+        let version = catalog::supported_minors(known).last().unwrap().range;
         let port = Port::reserve();
         let spec = format!(
             "format = 1\nname = \"newest\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{known}.s]\n\
@@ -219,7 +219,7 @@ fn start_site(site: &Site, server: &Server, stats: &mut Stats) {
             let launch = site.launch_sentinel(server, set, node);
             let password = set.setting(node, "requirepass").map(|setting| &setting.value);
             let launch = match (password, &site.passwords) {
-                (Some(Assigned::Secret(secret)), Some(all)) => launch.login(None, &all.value(secret)),
+                (Some(SettingValue::Secret(secret)), Some(all)) => launch.login(None, &all.value(secret)),
                 _ => launch,
             };
             let sentinel = launch.start();
@@ -355,7 +355,7 @@ fn start_memcached(site: &Site, server: &Server, deployment: &Memcached, stats: 
         let lines = running.memcached("stats settings");
         let shown: BTreeMap<&str, &str> =
             lines.iter().filter_map(|line| line.strip_prefix("STAT ")?.split_once(' ')).collect();
-        for (name, value) in node.own.given() {
+        for (name, value) in node.overrides.arguments() {
             let facts = catalog::memcached::option(name).and_then(|known| known.at(version));
             let Some(stat) = facts.and_then(|facts| facts.stat) else { continue };
             let Some(expected) = as_stat(name, value) else { continue };

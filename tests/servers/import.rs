@@ -12,10 +12,10 @@ use crate::support::port::Port;
 use crate::support::running::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::spec_files::SpecFiles;
-use cachewright::import::{Files, Kind};
+use cachewright::import::{ConfigKind, ServerFiles};
 use cachewright::pipeline::example::compile_example;
 use cachewright::pipeline::import::import;
-use cachewright::render::{RenderOptions, Secret, SecretSource, emit, sha256_hex};
+use cachewright::render::{RenderOptions, Secret, SecretSource, render_all, sha256_hex};
 use cachewright::servers::text::conf::{ConfDoc, write_directive};
 use cachewright::spec::{Date, SecretRef};
 
@@ -129,18 +129,18 @@ fn accepted(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
 /// spec.
 fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
     let text = std::fs::read_to_string(path).unwrap();
-    let kind = Kind::of(path, &text).ok_or("not the configuration of a server")?;
-    let files = [Files::read(kind, path, text, &SpecFiles::default())];
+    let kind = ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
+    let files = [ServerFiles::read(kind, path, text, &SpecFiles::default())];
     let imported = import("corpus", &files, Some(version.parse().unwrap()), TODAY)?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked() else {
-        let titles: Vec<_> = compiled.findings.iter().map(|finding| &finding.title).collect();
+        let titles: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();
         return Err(format!("the spec has errors: {titles:?}\n{}", imported.text));
     };
     let secrets = imported.secrets.variables().map(|(name, value)| (name.to_owned(), value.to_vec()));
     let secrets = ImportedSecrets(secrets.collect());
     let options = RenderOptions { secrets: Some(&secrets), ..RenderOptions::default() };
-    let rendered = emit(&checked, &options).map_err(|errors| format!("{errors:?}"))?;
+    let rendered = render_all(&checked, &options).map_err(|errors| format!("{errors:?}"))?;
     let file = rendered.iter().rfind(|file| file.path.ends_with(name));
     let file = file.ok_or_else(|| format!("no {name}\n{}", imported.text))?;
     Ok((file.bytes.to_vec(), imported.text))
@@ -274,7 +274,7 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
         .filter(|path| {
             let text = std::fs::read_to_string(path).unwrap();
             // Units and templates have no values.
-            Kind::of(path, &text) == Some(Kind::Memcached) && !text.contains("${")
+            ConfigKind::detect(path, &text) == Some(ConfigKind::Memcached) && !text.contains("${")
         })
         .collect();
     assert_lossless(&files, corpus.minimum(3, 10), |path| {

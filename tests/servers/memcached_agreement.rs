@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use crate::support::servers::{Engine as Product, Server, Servers};
 use cachewright::servers::catalog::memcached::{
-    MemcachedFeature, MemcachedOption, OptionFacts, OptionValue, Spelling, StatFormat, option, options,
+    MemcachedFeature, MemcachedOption, OptionFacts, OptionSyntax, OptionValue, StatFormat, option, options,
 };
 use cachewright::servers::catalog::{Build, Engine, Modules, Target, VersionRange};
-use cachewright::servers::value::{judge_option, option_rules};
+use cachewright::servers::value::{option_conflicts, validate_option};
 
 /// Options that depend on the machine, that the harness needs itself, or that are not settings.
 const EXCLUDED: [&str; 14] = [
@@ -243,15 +243,15 @@ fn needs_too_much(command_line: &CommandLine) -> bool {
 fn our_verdict(command_line: &CommandLine, target: &Target) -> Result<Vec<(&'static str, String)>, String> {
     let mut canonical = Vec::new();
     for (name, value) in command_line {
-        let judgement = judge_option(option(name).unwrap(), value.as_deref(), target);
-        match (judgement.refusal(), judgement.value()) {
+        let judgement = validate_option(option(name).unwrap(), value.as_deref(), target);
+        match (judgement.rejection(), judgement.value()) {
             (Some((_, reason)), _) => return Err(reason.to_string()),
             (None, Some(value)) => canonical.push((*name, value.to_string())),
             (None, None) => return Err("no value".to_owned()),
         }
     }
     let pairs: Vec<(&str, &str)> = canonical.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    match option_rules(&pairs, target.versions.first).first() {
+    match option_conflicts(&pairs, target.versions.first).first() {
         Some(problem) => Err(problem.to_string()),
         None => Ok(canonical),
     }
@@ -259,16 +259,16 @@ fn our_verdict(command_line: &CommandLine, target: &Target) -> Result<Vec<(&'sta
 
 fn arguments(known: &MemcachedOption, value: Option<&str>) -> Vec<String> {
     match (known.spelling, value) {
-        (Spelling::Flag { short, .. }, Some(times)) if known.name == "verbose" => {
+        (OptionSyntax::Flag { short, .. }, Some(times)) if known.name == "verbose" => {
             vec![format!("-{short}"); times.parse().unwrap()]
         }
-        (Spelling::Flag { long: Some(long), .. }, Some(value)) => vec![format!("--{long}={value}")],
-        (Spelling::Flag { long: Some(long), .. }, None) => vec![format!("--{long}")],
-        (Spelling::Flag { short, long: None }, value) => {
+        (OptionSyntax::Flag { long: Some(long), .. }, Some(value)) => vec![format!("--{long}={value}")],
+        (OptionSyntax::Flag { long: Some(long), .. }, None) => vec![format!("--{long}")],
+        (OptionSyntax::Flag { short, long: None }, value) => {
             std::iter::once(format!("-{short}")).chain(value.map(str::to_owned)).collect()
         }
-        (Spelling::Extended, Some(value)) => vec!["-o".to_owned(), format!("{}={value}", known.name)],
-        (Spelling::Extended, None) => vec!["-o".to_owned(), known.name.to_owned()],
+        (OptionSyntax::Extended, Some(value)) => vec!["-o".to_owned(), format!("{}={value}", known.name)],
+        (OptionSyntax::Extended, None) => vec!["-o".to_owned(), known.name.to_owned()],
     }
 }
 

@@ -10,11 +10,11 @@ use crate::support::sampling::is_sampled;
 use crate::support::servers::{Engine as Product, Server, Servers};
 use crate::support::target::target;
 use cachewright::servers::catalog::sentinel::{
-    Scope, SentinelArg, SentinelArgKind, SentinelFacts, behaviour, directive, directives,
+    SentinelArg, SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directive, directives,
 };
 use cachewright::servers::catalog::{Build, Engine, Modules, Target, Version, VersionRange};
 use cachewright::servers::text::conf::{split_args, write_directive};
-use cachewright::servers::value::{HostNames, Verdict, judge_sentinel, sentinel_rewrite};
+use cachewright::servers::value::{HostNames, Verdict, check_sentinel_rewrite, validate_sentinel};
 
 /// A script that exists and is executable.
 const SCRIPT: &str = "/bin/sh";
@@ -53,8 +53,8 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
     let known = facts.name.eq_ignore_ascii_case(name)
         || facts.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(name));
     let args = match (directive.scope, args.split_first()) {
-        (Scope::Global, _) => args,
-        (Scope::Primary, Some((primary, rest))) => {
+        (SentinelScope::Global, _) => args,
+        (SentinelScope::Primary, Some((primary, rest))) => {
             // Without an ID, the line is skipped before the name is resolved.
             let skipped = directive.name == "known-sentinel" && rest.len() == 2;
             let is_monitored = primaries.contains(primary);
@@ -63,7 +63,7 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
             }
             rest
         }
-        (Scope::Primary, None) => return Prediction::Refused,
+        (SentinelScope::Primary, None) => return Prediction::Refused,
     };
     if !known {
         return Prediction::Refused;
@@ -72,9 +72,9 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
     if (min_count..=max_count).contains(&args.len()) && depends_on_host(facts, args, names, target) {
         return Prediction::Skipped;
     }
-    match judge_sentinel(directive, args, names, target).verdict {
+    match validate_sentinel(directive, args, names, target).verdict {
         Verdict::Accepted | Verdict::Reinterpreted => Prediction::Accepted,
-        Verdict::Refused | Verdict::DependsOnBuild => Prediction::Refused,
+        Verdict::Rejected | Verdict::DependsOnBuild => Prediction::Refused,
     }
 }
 
@@ -99,7 +99,8 @@ fn is_address(text: &str) -> bool {
     let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
     let target = Target::new(Engine::Redis, VersionRange::minor(7, 0), build);
     let monitor = directive(Engine::Redis, "monitor").unwrap();
-    judge_sentinel(monitor, &[text, "1", "1"], HostNames::AddressesOnly, &target).verdict == Verdict::Accepted
+    validate_sentinel(monitor, &[text, "1", "1"], HostNames::AddressesOnly, &target).verdict
+        == Verdict::Accepted
 }
 
 /// A valid argument.
@@ -248,7 +249,7 @@ fn cases(target: &Target) -> Vec<Case> {
         let facts = directive.at(target.versions.first).unwrap_or(directive.revisions.last().unwrap());
         let mut with = |name: &str, args: &[String]| {
             let mut all = vec![name.to_owned()];
-            if directive.scope == Scope::Primary {
+            if directive.scope == SentinelScope::Primary {
                 all.push("PRIMARY".to_owned());
             }
             all.extend(args.iter().cloned());
@@ -453,7 +454,7 @@ fn numbers_are_read_as_expected() {
             ("parallel-syncs", "parallel-syncs"),
         ] {
             for (number, text) in TEXTS.iter().enumerate() {
-                let judgement = judge_sentinel(
+                let judgement = validate_sentinel(
                     directive(target.engine, option).unwrap(),
                     &[text],
                     HostNames::AddressesOnly,
@@ -499,10 +500,10 @@ fn rewrites_lose_what_we_expect() {
                 let directive = directive(target.engine, name).unwrap();
                 let Some(facts) = directive.at(version) else { continue };
                 let mut all = vec![name];
-                if directive.scope == Scope::Primary {
+                if directive.scope == SentinelScope::Primary {
                     all.push("main");
                 }
-                let kept = sentinel_rewrite(facts, &args, &target).is_ok();
+                let kept = check_sentinel_rewrite(facts, &args, &target).is_ok();
                 all.extend(args);
                 lines.push(write_directive("sentinel", &all).unwrap());
                 claims.push((all.into_iter().map(str::to_owned).collect::<Vec<_>>(), kept));

@@ -15,7 +15,7 @@ use crate::support::spec_files::{SpecFiles, findings};
 use crate::support::tools::{tool, tool_path};
 use cachewright::check::Checked;
 use cachewright::model::Model;
-use cachewright::render::{Artifact, RenderOptions, emit};
+use cachewright::render::{Artifact, RenderOptions, render_all};
 use tempfile::TempDir;
 
 /// The assignments of a unit.
@@ -74,7 +74,7 @@ impl Installed {
         let text = spec(&root.path().canonicalize().unwrap(), port.number());
         let compiled = SpecFiles::default().with(path, text).compile(path);
         let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
-        let artifacts = emit(&model, &RenderOptions::default()).unwrap();
+        let artifacts = render_all(&model, &RenderOptions::default()).unwrap();
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
             write(&path, &artifact.bytes, artifact.mode);

@@ -8,9 +8,9 @@ use crate::support::port::Port;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::site::{Site, text_setting};
 use crate::support::spec_files::SpecFiles;
-use cachewright::change::{Rendered, Subject, diff};
-use cachewright::model::hidden;
-use cachewright::servers::catalog::{self, Minor, directive, minor};
+use cachewright::change::{DiffSide, Subject, diff};
+use cachewright::model::hidden_directives;
+use cachewright::servers::catalog::{self, MinorVersion, directive, minor};
 
 /// A server that ran on the files of the same spec, declared for its version.
 struct ServerRun {
@@ -40,7 +40,7 @@ impl ServerRun {
         let data = PathBuf::from(text_setting(deployment, &deployment.nodes[0], "dir").unwrap());
         let running = site.launch(server, deployment, &deployment.nodes[0]).start();
         let mut config = running.config_get_all();
-        for name in hidden(&deployment.target) {
+        for name in hidden_directives(&deployment.target) {
             let values =
                 redis::from_redis_value::<Vec<String>>(running.command(&["CONFIG", "GET", name])).unwrap();
             config.extend(values.chunks(2).map(|pair| (pair[0].clone(), pair[1].clone())));
@@ -51,7 +51,7 @@ impl ServerRun {
         ServerRun { server, engine, site, config, data }
     }
 
-    fn minor(&self) -> &'static Minor {
+    fn minor(&self) -> &'static MinorVersion {
         minor(self.engine, self.server.catalog_version()).unwrap()
     }
 
@@ -68,7 +68,7 @@ impl ServerRun {
 
     fn reported(&self, new: &ServerRun) -> BTreeSet<String> {
         let [old, new] =
-            [self, new].map(|run| Rendered { model: &run.site.model, files: &run.site.artifacts });
+            [self, new].map(|run| DiffSide { model: &run.site.model, files: &run.site.artifacts });
         let changes = diff(old, new).nodes.into_iter().flat_map(|node| node.changes);
         let names = changes.filter_map(|change| match change.subject {
             Subject::Setting(name) | Subject::Default(name) => Some(name),
@@ -109,7 +109,7 @@ fn upgrades_go_as_reported() {
         for (old, new) in [(old, new), (new, old)] {
             let what = format!("{} to {}", old.server, new.server);
             assert_eq!(old.differing(new), old.reported(new), "{what}");
-            assert_eq!(new.loads(old), new.minor().loads(old.minor()), "{what}");
+            assert_eq!(new.loads(old), new.minor().can_load_data_from(old.minor()), "{what}");
             differing += old.differing(new).len();
             pairs += 1;
         }

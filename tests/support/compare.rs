@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright::model::{Deployment, Expected, Node, Row, Surroundings, effective};
+use cachewright::model::{ConfigRow, Deployment, ExpectedValue, Node, RuntimeFactor, listed_config};
 use cachewright::servers::catalog::Version;
 use cachewright::servers::value::Value;
 
@@ -30,7 +30,7 @@ pub(crate) fn config(
     let printed: BTreeMap<String, Vec<u8>> =
         redis::cmd("CONFIG").arg("GET").arg("*").query(&mut connection).expect("CONFIG GET *");
     let version = running.server().catalog_version();
-    let rows = effective(deployment, node, version);
+    let rows = listed_config(deployment, node, version);
     let mut compared = ConfigComparison::default();
     for (name, row) in &rows {
         compared.rows += 1;
@@ -52,7 +52,7 @@ pub(crate) fn config(
 
 /// The expected value if it differs.
 fn difference(
-    row: &Row<'_>,
+    row: &ConfigRow<'_>,
     version: Version,
     printed: &[u8],
     passwords: Option<&Passwords>,
@@ -60,28 +60,30 @@ fn difference(
     let text = |value: &Value| value.printed(row.directive, version);
     let quoted = |expected: Vec<u8>| format!("{:?}", String::from_utf8_lossy(&expected));
     match &row.expected {
-        Expected::Value(value) => {
+        ExpectedValue::Value(value) => {
             let expected = text(value);
             (expected != printed).then(|| quoted(expected))
         }
-        Expected::Secret(reference) => {
+        ExpectedValue::Secret(reference) => {
             let expected = passwords.map(|known| known.value(reference).into_bytes()).unwrap_or_default();
             (expected != printed).then(|| quoted(expected))
         }
-        Expected::Local(Surroundings::Folder, Some(value)) => {
+        ExpectedValue::RuntimeDependent(RuntimeFactor::ResolvedDir, Some(value)) => {
             let declared = String::from_utf8(text(value)).unwrap();
             let real = Path::new(&declared).canonicalize().unwrap().into_os_string().into_encoded_bytes();
             (real != printed).then(|| quoted(real))
         }
-        Expected::Local(Surroundings::OpenFiles, Some(Value::Integer(max))) => {
+        ExpectedValue::RuntimeDependent(RuntimeFactor::OpenFiles, Some(Value::Integer(max))) => {
             let number: Option<i128> = std::str::from_utf8(printed).ok()?.parse().ok();
             number.is_none_or(|number| number > *max).then(|| format!("at most {max}"))
         }
-        Expected::Local(Surroundings::PidFile, _) => printed.is_empty().then(|| "a file".to_owned()),
-        Expected::Local(Surroundings::Role, Some(value)) => {
+        ExpectedValue::RuntimeDependent(RuntimeFactor::PidFile, _) => {
+            printed.is_empty().then(|| "a file".to_owned())
+        }
+        ExpectedValue::RuntimeDependent(RuntimeFactor::Role, Some(value)) => {
             let expected = text(value);
             (expected != printed).then(|| quoted(expected))
         }
-        Expected::Local(..) => None,
+        ExpectedValue::RuntimeDependent(..) => None,
     }
 }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cachewright::check::Checked;
-use cachewright::model::{Assigned, Deployment, Model, Node, SentinelSet, Tls};
-use cachewright::render::{Artifact, RenderOptions, emit};
+use cachewright::model::{Deployment, Model, Node, SentinelSet, SettingValue, Tls};
+use cachewright::render::{Artifact, RenderOptions, render_all};
 use cachewright::servers::value::Value;
 use tempfile::TempDir;
 
@@ -69,7 +69,7 @@ impl Site {
             secrets: passwords.as_ref().map(|source| source as _),
             ..RenderOptions::default()
         };
-        let artifacts = emit(&model, &options).map_err(|errors| {
+        let artifacts = render_all(&model, &options).map_err(|errors| {
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
             SiteError::Render(lines.join("\n"))
         })?;
@@ -103,15 +103,16 @@ impl Site {
         }
         for set in &self.model.sentinels {
             for node in &set.nodes {
-                let dir_path = node.own.get("dir").or_else(|| set.shared.get("dir"));
-                if let Some(Assigned::Value(Value::Text(dir_path))) = dir_path.map(|dir_path| &dir_path.value)
+                let dir_path = node.overrides.get("dir").or_else(|| set.shared.get("dir"));
+                if let Some(SettingValue::Value(Value::Text(dir_path))) =
+                    dir_path.map(|dir_path| &dir_path.value)
                 {
                     std::fs::create_dir_all(String::from_utf8(dir_path.clone()).unwrap()).unwrap();
                 }
                 if !set.users.is_empty() {
-                    let users = self.artifact(&SentinelSet::folder(&set.name), &node.id.0, "users.acl");
+                    let users = self.artifact(&SentinelSet::dir_name(&set.name), &node.id.0, "users.acl");
                     let path = set.setting(node, "aclfile").map(|setting| setting.value.clone());
-                    let Some(Assigned::Value(Value::Text(path))) = path else { panic!("no aclfile") };
+                    let Some(SettingValue::Value(Value::Text(path))) = path else { panic!("no aclfile") };
                     write(Path::new(&String::from_utf8(path).unwrap()), &users.bytes, users.mode);
                 }
             }
@@ -146,7 +147,9 @@ impl Site {
     /// Uses TLS for the client if no plain port is open.
     fn with_tls_if_required<'s>(&self, launch: Launch<'s>, tls: Option<Tls>) -> Launch<'s> {
         match &self.certificates {
-            Some(certificates) if tls.is_some_and(|tls| !tls.plain_too) => launch.tls(certificates.client()),
+            Some(certificates) if tls.is_some_and(|tls| !tls.has_plain_port) => {
+                launch.tls(certificates.client())
+            }
             _ => launch,
         }
     }
@@ -199,7 +202,7 @@ pub(crate) fn loopback(address: &str) -> Ipv4Addr {
 /// A text setting of a node.
 pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
     match &deployment.setting(node, name)?.value {
-        Assigned::Value(Value::Text(text)) => Some(String::from_utf8(text.clone()).unwrap()),
+        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8(text.clone()).unwrap()),
         _ => None,
     }
 }

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use cachewright::pipeline::{Compiled, compile};
-use cachewright::render::{Artifact, RenderOptions, emit};
-use cachewright::report::{self, Options};
+use cachewright::render::{Artifact, RenderOptions, render_all};
+use cachewright::report::{self, PrintOptions};
 use cachewright::spec::{Date, ReadText};
 
 /// Decides which lint levels have expired: none.
@@ -49,7 +49,7 @@ impl SpecFiles {
     pub(crate) fn render(&self, path: &Path) -> Vec<Artifact> {
         let compiled = self.compile(path);
         let model = compiled.checked().unwrap_or_else(|| panic!("{}", findings(&compiled)));
-        emit(&model, &RenderOptions::default()).unwrap()
+        render_all(&model, &RenderOptions::default()).unwrap()
     }
 
     /// Adds a text in memory.
@@ -61,7 +61,7 @@ impl SpecFiles {
 
 /// The findings in readable form.
 pub(crate) fn findings(compiled: &Compiled) -> String {
-    report::human::render(&compiled.findings, &compiled.sources, &Options::default())
+    report::human::render(&compiled.diagnostics, &compiled.sources, &PrintOptions::default())
 }
 
 /// Changes the engine and version of every deployment and set of sentinels in a TOML text, or only those of

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use cachewright::learn::{facts_file, learn_program};
-use cachewright::servers::catalog::{Learned, Version, acl, directive, minor};
+use cachewright::learn::{facts_file, learn_from_binary};
+use cachewright::servers::catalog::{LearnedFacts, Version, acl, directive, minor};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, Value, value};
 
 use crate::{read, write};
@@ -13,7 +13,7 @@ use crate::{read, write};
 const PATHS: [&str; 3] = ["schemas/directives.toml", "schemas/commands.toml", "schemas/versions.toml"];
 
 pub(crate) fn run(binary: &Path) -> Result<()> {
-    let (learned, _) = learn_program(binary, &[], None).with_context(|| binary.display().to_string())?;
+    let (learned, _) = learn_from_binary(binary, &[], None).with_context(|| binary.display().to_string())?;
     for (path, text) in PATHS.into_iter().zip(updated_files(&learned)?) {
         if text == read(path)? {
             eprintln!("{path} is up to date");
@@ -25,11 +25,11 @@ pub(crate) fn run(binary: &Path) -> Result<()> {
 }
 
 /// The new contents of [`PATHS`].
-fn updated_files(learned: &Learned) -> Result<[String; 3]> {
+fn updated_files(learned: &LearnedFacts) -> Result<[String; 3]> {
     let [directives, commands, versions] = PATHS.map(|path| read(path)?.parse::<DocumentMut>().context(path));
     let (mut directives, mut commands, mut versions) = (directives?, commands?, versions?);
 
-    let Learned { engine, version, .. } = *learned;
+    let LearnedFacts { engine, version, .. } = *learned;
     let previous = minor(engine, version).context("the release is older than all supported versions")?.range;
     let since = if previous.contains(version) {
         format!("{engine} {version}")
@@ -52,7 +52,13 @@ fn updated_files(learned: &Learned) -> Result<[String; 3]> {
 }
 
 /// `fields` is `None` if the release removed the setting.
-fn update_setting(directives: &mut Table, learned: &Learned, name: &str, fields: Option<Table>, since: &str) {
+fn update_setting(
+    directives: &mut Table,
+    learned: &LearnedFacts,
+    name: &str,
+    fields: Option<Table>,
+    since: &str,
+) {
     let known = directive(learned.engine, name);
     // Tables are named after the newest Redis. Valkey may have renamed the setting since.
     let key =
@@ -85,7 +91,7 @@ fn update_setting(directives: &mut Table, learned: &Learned, name: &str, fields:
 /// `categories` is `None` if the release removed the command.
 fn update_command(
     commands: &mut Table,
-    learned: &Learned,
+    learned: &LearnedFacts,
     name: &str,
     categories: Option<&str>,
     since: &str,
@@ -144,7 +150,7 @@ fn add_version(field: &mut Item, version: &str) {
 
 #[cfg(test)]
 mod tests {
-    use cachewright::servers::catalog::{Changes, Engine};
+    use cachewright::servers::catalog::{Engine, FactChanges};
     use serde_json::json;
     use similar::{ChangeTag, TextDiff};
 
@@ -152,8 +158,8 @@ mod tests {
 
     #[test]
     fn a_new_release_produces_a_minimal_diff() {
-        let changes = |value| serde_json::from_value::<Changes>(value).unwrap();
-        let learned = Learned {
+        let changes = |value| serde_json::from_value::<FactChanges>(value).unwrap();
+        let learned = LearnedFacts {
             engine: Engine::Redis,
             version: "99.2.5".parse().unwrap(),
             settings: changes(json!({

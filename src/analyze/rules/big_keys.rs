@@ -1,22 +1,22 @@
 //! Detects sampled keys that are large enough to delay other clients.
 
 use super::{MB, rule};
-use crate::analyze::{Node, size};
-use crate::diagnostic::{Diagnostic, counted};
+use crate::analyze::{MeasuredNode, format_bytes};
+use crate::diagnostic::{Diagnostic, pluralize};
 
 rule!("big-keys", group: Tuning, level: Info, category: "keys");
 
 /// Sending a value of this size takes about 8 ms on a gigabit link.
 const BIG_KEY_BYTES: f64 = MB;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let big = || node.sampled_keys().iter().filter(|key| key.bytes >= BIG_KEY_BYTES);
     let largest = big().max_by(|a, b| a.bytes.total_cmp(&b.bytes))?;
     let title = format!(
         "{} of 1MB or more among {} sampled, up to {} (`{}`): other clients wait while one is read or freed",
-        counted(big().count(), "key"),
+        pluralize(big().count(), "key"),
         node.sampled_keys().len(),
-        size(largest.bytes),
+        format_bytes(largest.bytes),
         largest.name
     );
     Some(node.diagnostic(RULE, title).help("split them, or read them in parts"))

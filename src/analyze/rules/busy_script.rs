@@ -1,12 +1,12 @@
 //! Detects a script or function that has run for so long that the server replies `BUSY`.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("busy-script", group: Health, level: Error, category: "availability");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "`SCRIPT KILL` or `FUNCTION KILL` stops it, unless it has written data; \
                   see `cachewright explain BUSY`";
     (node.error()?.code()? == "BUSY").then(|| node.diagnostic(RULE, "a script blocks all clients").help(help))

@@ -1,7 +1,7 @@
 //! Detects a nearly full primary whose eviction policy cannot free memory.
 
 use super::{megabytes, rule};
-use crate::analyze::{Node, Role};
+use crate::analyze::{LiveRole, MeasuredNode};
 use crate::diagnostic::Diagnostic;
 
 rule!("cannot-evict", group: Tuning, level: Warning, category: "memory");
@@ -11,9 +11,9 @@ const NEARLY_FULL: f64 = 0.8;
 /// The suggested limit, as a multiple of the memory in use.
 const HEADROOM: f64 = 1.5;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (used, limit) = node.memory()?;
-    if node.role() != Role::Primary || used < NEARLY_FULL * limit || node.can_evict() {
+    if node.role() != LiveRole::Primary || used < NEARLY_FULL * limit || node.can_evict() {
         return None;
     }
     let title = format!(

@@ -1,15 +1,15 @@
 //! Detects a TLS certificate that expires soon, with the same threshold as `drift`.
 
 use super::rule;
-use crate::analyze::Node;
-use crate::change::certificate::{SOON, valid_until};
+use crate::analyze::MeasuredNode;
+use crate::change::certificate::{EXPIRY_WARNING_DAYS, valid_until};
 use crate::diagnostic::Diagnostic;
 
 rule!("certificate-expiring", group: Health, level: Warning, category: "security");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
-    let until = valid_until(&node.last.state.served()?.der)?;
-    ((until - node.now).whole_days() < SOON).then(|| {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let until = valid_until(&node.last.state.certificate()?.der)?;
+    ((until - node.now).whole_days() < EXPIRY_WARNING_DAYS).then(|| {
         let title =
             format!("its certificate is valid until {}: after that, clients cannot connect", until.date());
         node.diagnostic_at(RULE, "tls-cert-file", title).help("renew it, and make the server reload it")

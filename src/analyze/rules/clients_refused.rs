@@ -1,12 +1,12 @@
 //! Detects a server that rejected our own connection because of its connection limit.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("clients-refused", group: Health, level: Error, category: "connections");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     (node.error()?.code()? == "max-clients").then(|| {
         let title = "all connections are in use, and new clients are refused";
         let help = "`ss -tn` on its host shows who holds them; see `cachewright explain max-clients`";

@@ -1,7 +1,7 @@
 //! Detects a cluster that is down or has slots without a working primary.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 use crate::live::cluster_nodes;
 
@@ -9,8 +9,8 @@ rule!("cluster-down", group: Health, level: Error, category: "availability");
 
 const SLOT_COUNT: u32 = 16_384;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
-    let cluster = node.server()?.cluster_state.as_ref()?.as_ref().ok()?;
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let cluster = node.server()?.cluster_info.as_ref()?.as_ref().ok()?;
     let lost = SLOT_COUNT.saturating_sub(cluster.get("cluster_slots_ok")?.parse().ok()?);
     let title = match (cluster.get("cluster_state")?.as_str(), lost) {
         ("ok", 0) => return None,
@@ -20,7 +20,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     };
     let nodes =
         node.server()?.cluster_nodes.iter().flatten().filter_map(|text| cluster_nodes(text)).flatten();
-    let failed = nodes.filter(|other| other.is("fail") || other.is("fail?"));
+    let failed = nodes.filter(|other| other.has_flag("fail") || other.has_flag("fail?"));
     let mut failed: Vec<String> = failed.map(|other| format!("{}:{}", other.host, other.port)).collect();
     failed.sort();
     let start = if failed.is_empty() { String::new() } else { format!("bring back {}; ", failed.join(", ")) };

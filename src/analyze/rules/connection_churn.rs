@@ -1,7 +1,7 @@
 //! Detects clients that open a new connection for every few commands.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::analyze::node::operations;
 use crate::diagnostic::Diagnostic;
 
@@ -12,9 +12,9 @@ const MIN_CONNECTIONS_PER_SECOND: f64 = 50.0;
 /// With at least this many, clients probably reuse their connections.
 const POOLED_COMMANDS_PER_CONNECTION: f64 = 20.0;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let opened = node.rate("total_connections_received").or(node.rate("total_connections"))?;
-    let commands = node.growth(operations)? / node.seconds();
+    let commands = node.counter_delta(operations)? / node.elapsed_seconds();
     (opened >= MIN_CONNECTIONS_PER_SECOND && commands < POOLED_COMMANDS_PER_CONNECTION * opened).then(|| {
         let title =
             format!("clients open {opened:.0} connections per second, which costs more than their commands");

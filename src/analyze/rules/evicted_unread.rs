@@ -1,7 +1,7 @@
 //! Detects a memcached that evicts most items before anyone reads them.
 
 use super::{megabytes, rule};
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("evicted-unread", group: Tuning, level: Info, category: "memory");
@@ -12,7 +12,7 @@ const MAX_UNREAD_FRACTION: f64 = 0.5;
 /// The suggested limit, as a multiple of the current one.
 const GROWTH: f64 = 1.5;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (evicted, unread) = (node.number("evictions")?, node.number("evicted_unfetched")?);
     let new_limit = megabytes(GROWTH * node.number("limit_maxbytes")?);
     (evicted >= MIN_EVICTIONS && unread > MAX_UNREAD_FRACTION * evicted).then(|| {

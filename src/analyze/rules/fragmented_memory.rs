@@ -1,7 +1,7 @@
 //! Detects a resident set much larger than the data, unless active defragmentation is already on.
 
 use super::{MB, rule};
-use crate::analyze::{Node, size};
+use crate::analyze::{MeasuredNode, format_bytes};
 use crate::diagnostic::Diagnostic;
 
 rule!("fragmented-memory", group: Tuning, level: Info, category: "memory");
@@ -11,7 +11,7 @@ const MIN_RATIO: f64 = 1.5;
 /// The default of `active-defrag-ignore-bytes`. Nearly empty servers always have a high ratio.
 const MIN_WASTED_BYTES: f64 = 100.0 * MB;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (resident, used) = (node.number("used_memory_rss")?, node.number("used_memory")?);
     if resident < MIN_RATIO * used
         || resident - used < MIN_WASTED_BYTES
@@ -19,7 +19,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     {
         return None;
     }
-    let title = format!("the process holds {} for {} of data", size(resident), size(used));
+    let title = format!("the process holds {} for {} of data", format_bytes(resident), format_bytes(used));
     // INFO does not show whether a build supports defragmentation, and one that does not fails to start with it.
     let help = "try `CONFIG SET activedefrag yes`; only if the server accepts it, make it permanent";
     Some(node.diagnostic_at(RULE, "activedefrag", title).suggest(help, "activedefrag", true))

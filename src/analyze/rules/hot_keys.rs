@@ -1,7 +1,7 @@
 //! Detects a key that gets a large share of the traffic, from HOTKEYS or from sampled LFU counters.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::analyze::node::operations;
 use crate::diagnostic::Diagnostic;
 
@@ -15,11 +15,11 @@ const HOT_LFU_COUNTER: f64 = 100.0;
 /// Excludes servers on which all keys are busy.
 const HOT_MEDIAN_MULTIPLE: f64 = 4.0;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let help = "keep it in the application's memory for a moment, or read it from replicas";
-    let is_busy = node.growth(operations).is_some_and(|commands| commands >= MIN_COMMANDS);
+    let is_busy = node.counter_delta(operations).is_some_and(|commands| commands >= MIN_COMMANDS);
     if let Some((name, share)) =
-        node.tracked.iter().flatten().find(|(_, share)| is_busy && *share >= HOT_CPU_SHARE)
+        node.hot_keys.iter().flatten().find(|(_, share)| is_busy && *share >= HOT_CPU_SHARE)
     {
         let title = format!("`{name}` takes {:.0}% of the time of all commands", 100.0 * share);
         return Some(node.diagnostic(RULE, title).help(help));

@@ -1,7 +1,7 @@
 //! Detects a cache in which many keys never expire.
 
 use super::rule;
-use crate::analyze::{Node, Role};
+use crate::analyze::{LiveRole, MeasuredNode};
 use crate::diagnostic::Diagnostic;
 
 rule!("keys-without-ttl", group: Tuning, level: Hint, category: "keys");
@@ -10,10 +10,13 @@ rule!("keys-without-ttl", group: Tuning, level: Hint, category: "keys");
 const MIN_KEYS: f64 = 1000.0;
 const EXPECTED_TTL_FRACTION: f64 = 0.75;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
-    let (keys, expiring) = node.keys();
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let (keys, expiring) = node.key_counts();
     let is_cache = node.is_cache() || node.policy().starts_with("allkeys");
-    (node.role() == Role::Primary && is_cache && keys >= MIN_KEYS && expiring <= EXPECTED_TTL_FRACTION * keys)
+    (node.role() == LiveRole::Primary
+        && is_cache
+        && keys >= MIN_KEYS
+        && expiring <= EXPECTED_TTL_FRACTION * keys)
         .then(|| {
             let title = format!(
                 "{:.0}% of its keys have no TTL: a stale value can stay forever",

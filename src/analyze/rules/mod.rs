@@ -27,7 +27,7 @@ mod unused_memory;
 mod wasted_slabs;
 mod writes_refused;
 
-use super::Node;
+use super::MeasuredNode;
 use crate::diagnostic::{Diagnostic, Level, Rule, RuleGroup};
 
 const MB: f64 = 1024.0 * 1024.0;
@@ -37,7 +37,7 @@ pub(super) struct NodeCheck {
     pub(super) rule: &'static Rule,
     category: &'static str,
     /// Takes a node, and all measured nodes of its deployment.
-    pub(super) run: fn(&Node<'_>, &[Node<'_>]) -> Option<Diagnostic>,
+    pub(super) run: fn(&MeasuredNode<'_>, &[MeasuredNode<'_>]) -> Option<Diagnostic>,
 }
 
 inventory::collect!(NodeCheck);

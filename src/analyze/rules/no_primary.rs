@@ -1,15 +1,15 @@
 //! Detects a deployment in which every node is either down or a disconnected replica.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("no-primary", group: Health, level: Error, category: "availability", check: check_with_peers);
 
-fn check_with_peers(node: &Node<'_>, peers: &[Node<'_>]) -> Option<Diagnostic> {
+fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
     let all_nodes_measured =
         node.deployment().is_some_and(|set| set.primaries() == 1 && set.nodes.len() == peers.len());
-    let is_disconnected = |peer: &Node<'_>| peer.field_is("master_link_status", "down");
+    let is_disconnected = |peer: &MeasuredNode<'_>| peer.field_is("master_link_status", "down");
     let primary = format!("{}:{}", node.field("master_host")?, node.field("master_port")?);
     (all_nodes_measured && peers.iter().all(|peer| is_disconnected(peer) || peer.is_down())).then(|| {
         let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");

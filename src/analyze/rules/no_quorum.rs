@@ -1,16 +1,16 @@
 //! Detects a sentinel that reaches too few other sentinels to authorize a failover.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
-use crate::live::State;
+use crate::live::NodeState;
 
 rule!("no-quorum", group: Health, level: Warning, category: "availability");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
-    let State::Sentinel(state) = &node.last.state else { return None };
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let NodeState::Sentinel(state) = &node.last.state else { return None };
     let (name, _) = state
-        .around
+        .peers
         .iter()
         .find(|(_, peers)| peers.quorum.as_ref().is_err_and(|reason| reason.has_code("NOQUORUM")))?;
     let title =

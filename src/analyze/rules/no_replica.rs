@@ -1,20 +1,20 @@
 //! Detects a primary without an online replica, if the spec declares replicas or other shards have them.
 
 use super::rule;
-use crate::analyze::{Node, Role};
+use crate::analyze::{LiveRole, MeasuredNode};
 use crate::diagnostic::Diagnostic;
 use crate::live::cluster_nodes;
 use crate::model::Deployment;
 
 rule!("no-replica", group: Health, level: Warning, category: "replication");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
-    if node.role() != Role::Primary || node.replicas().next().is_some() {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    if node.role() != LiveRole::Primary || node.replicas().next().is_some() {
         return None;
     }
     let expects_replicas = node.deployment().map(Deployment::has_replicas).or_else(|| {
         let cluster = cluster_nodes(node.server()?.cluster_nodes.as_ref()?.as_ref().ok()?)?;
-        Some(cluster.iter().any(|other| other.follows.is_some()))
+        Some(cluster.iter().any(|other| other.primary_id.is_some()))
     })?;
     expects_replicas.then(|| {
         let title = "it has no working replica: if it fails, nothing takes over";

@@ -1,7 +1,7 @@
 //! Detects hashes and sorted sets that are slightly too large for the compact listpack encoding.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("outgrown-encoding", group: Tuning, level: Hint, category: "memory");
@@ -14,7 +14,7 @@ const MAX_COMPACT_PER_OUTGROWN: usize = 20;
 /// Listpacks are searched linearly, so higher limits cost CPU time.
 const MAX_LIMIT_TO_DOUBLE: u32 = 512;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let kinds =
         [("hash", "hashes", "hash-max-ziplist-entries"), ("zset", "sorted sets", "zset-max-ziplist-entries")];
     kinds.into_iter().find_map(|(kind, plural, old_name)| {
@@ -23,7 +23,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
                 move |form: &(String, String)| form.0 == kind && encodings.contains(&form.1.as_str());
             node.sampled_keys()
                 .iter()
-                .filter(move |key| key.form.as_ref().is_some_and(matches))
+                .filter(move |key| key.type_and_encoding.as_ref().is_some_and(matches))
                 .map(|key| key.bytes)
         };
         let compact = || sizes(["listpack", "ziplist"]);

@@ -1,14 +1,14 @@
 //! Detects a primary that a sentinel has marked as down (`s_down`).
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
-use crate::live::State;
+use crate::live::NodeState;
 
 rule!("primary-down", group: Health, level: Error, category: "availability");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
-    let State::Sentinel(state) = &node.last.state else { return None };
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+    let NodeState::Sentinel(state) = &node.last.state else { return None };
     let mut watched = state.watched.iter().flatten();
     let (name, fields) =
         watched.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;

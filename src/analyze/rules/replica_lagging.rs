@@ -1,7 +1,7 @@
 //! Detects a primary whose slowest replica is several seconds behind.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("replica-lagging", group: Health, level: Warning, category: "replication");
@@ -9,7 +9,7 @@ rule!("replica-lagging", group: Health, level: Warning, category: "replication")
 /// Replicas acknowledge once per second, so a second or two is normal.
 const MIN_LAG_SECONDS: f64 = 5.0;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (host, port, lag) = node.replicas().max_by(|a, b| a.2.total_cmp(&b.2))?;
     (lag >= MIN_LAG_SECONDS).then(|| {
         let title = format!("its replica {host}:{port} is {lag}s behind: a failover would lose these writes");

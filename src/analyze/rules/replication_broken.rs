@@ -1,13 +1,13 @@
 //! Detects a replica that is disconnected from its primary or in a full sync.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 use crate::live::Error;
 
 rule!("replication-broken", group: Health, level: Warning, category: "replication");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if node.field_is("master_sync_in_progress", "1") {
         let title = "it is copying all data from its primary, and is out of date until then";
         let help = "wait; if this repeats, look for `output buffer limits` in the primary's log";

@@ -1,12 +1,12 @@
 //! Detects a failed snapshot, AOF write or AOF rewrite.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 
 rule!("save-failed", group: Health, level: Warning, category: "persistence");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let statuses = [
         ("aof_last_write_status", "write to its append-only file"),
         ("rdb_last_bgsave_status", "snapshot"),

@@ -1,14 +1,14 @@
 //! Detects split brain: several primaries in a deployment that should have one.
 
 use super::rule;
-use crate::analyze::{Node, Role};
+use crate::analyze::{LiveRole, MeasuredNode};
 use crate::diagnostic::Diagnostic;
 
 rule!("several-primaries", group: Health, level: Error, category: "availability", check: check_with_peers);
 
-fn check_with_peers(node: &Node<'_>, peers: &[Node<'_>]) -> Option<Diagnostic> {
-    let primaries = peers.iter().filter(|peer| peer.role() == Role::Primary).count();
-    (node.role() == Role::Primary && primaries > 1 && node.deployment()?.primaries() == 1).then(|| {
+fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
+    let primaries = peers.iter().filter(|peer| peer.role() == LiveRole::Primary).count();
+    (node.role() == LiveRole::Primary && primaries > 1 && node.deployment()?.primaries() == 1).then(|| {
         let title =
             format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost");
         let help =

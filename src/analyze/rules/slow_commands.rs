@@ -1,7 +1,7 @@
 //! Detects slow commands in `INFO commandstats`, and reports the one with the most total time.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::analyze::node::subfield;
 use crate::diagnostic::Diagnostic;
 
@@ -12,7 +12,7 @@ const MIN_CALLS: f64 = 5.0;
 /// The default of `slowlog-log-slower-than`.
 const SLOW_MICROSECONDS: f64 = 10_000.0;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     // Operators and replicas send these, not applications.
     const ADMIN_COMMANDS: [&str; 9] =
         ["bgrewriteaof", "bgsave", "cluster", "config", "info", "migrate", "psync", "save", "sync"];

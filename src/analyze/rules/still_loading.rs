@@ -1,13 +1,13 @@
 //! Detects a server that rejects commands because it is loading its data.
 
 use super::rule;
-use crate::analyze::Node;
+use crate::analyze::MeasuredNode;
 use crate::diagnostic::Diagnostic;
 use crate::live::Error;
 
 rule!("still-loading", group: Health, level: Error, category: "availability");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let is_loading = node.field_is("loading", "1") || node.error().and_then(Error::code) == Some("LOADING");
     let done =
         node.number("loading_loaded_perc").map(|done| format!(" ({done:.0}% done)")).unwrap_or_default();

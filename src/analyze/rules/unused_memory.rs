@@ -1,7 +1,7 @@
 //! Detects a primary whose peak memory use is far below `maxmemory`.
 
 use super::{MB, megabytes, rule};
-use crate::analyze::{Node, Role, size};
+use crate::analyze::{LiveRole, MeasuredNode, format_bytes};
 use crate::diagnostic::Diagnostic;
 
 rule!("unused-memory", group: Tuning, level: Hint, category: "memory");
@@ -15,15 +15,16 @@ const MAX_PEAK_FRACTION: f64 = 0.25;
 const HEADROOM: f64 = 2.0;
 const MIN_SUGGESTION: f64 = 256.0 * MB;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (peak, days, (_, limit)) =
         (node.number("used_memory_peak")?, node.number("uptime_in_days")?, node.memory()?);
-    (node.role() == Role::Primary
+    (node.role() == LiveRole::Primary
         && days >= MIN_UPTIME_DAYS
         && limit >= MIN_LIMIT
         && peak < MAX_PEAK_FRACTION * limit)
         .then(|| {
-            let title = format!("in {days} days, it used at most {} of {}", size(peak), size(limit));
+            let title =
+                format!("in {days} days, it used at most {} of {}", format_bytes(peak), format_bytes(limit));
             let help =
                 "lower the limit, unless you expect growth or another node with this setting needs more";
             node.diagnostic_at(RULE, "maxmemory", title).suggest(

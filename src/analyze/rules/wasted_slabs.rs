@@ -1,7 +1,7 @@
 //! Detects memcached memory that is lost to chunk rounding, or stuck in slab classes that do not need it.
 
 use super::rule;
-use crate::analyze::{Node, size};
+use crate::analyze::{MeasuredNode, format_bytes};
 use crate::diagnostic::Diagnostic;
 
 rule!("wasted-slabs", group: Tuning, level: Info, category: "memory");
@@ -9,7 +9,7 @@ rule!("wasted-slabs", group: Tuning, level: Info, category: "memory");
 /// Fraction of the memory limit. The default growth factor of 1.25 wastes about a tenth.
 const MIN_WASTED_FRACTION: f64 = 0.15;
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let bytes = |chunks: &str| -> f64 {
         let classes = node.fields().filter_map(|(name, _)| name.strip_suffix(":chunk_size"));
         classes
@@ -24,7 +24,8 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
     let (rounding, free) = (bytes("used_chunks") - node.number("bytes")?, bytes("free_chunks"));
     let threshold = MIN_WASTED_FRACTION * node.number("limit_maxbytes")?;
     if rounding >= threshold {
-        let title = format!("{} are lost because items are smaller than their chunks", size(rounding));
+        let title =
+            format!("{} are lost because items are smaller than their chunks", format_bytes(rounding));
         return Some(node.diagnostic_at(RULE, "slab-growth-factor", title).suggest(
             "use finer chunk sizes from the next restart, which empties the cache",
             "slab-growth-factor",
@@ -32,7 +33,7 @@ fn check(node: &Node<'_>) -> Option<Diagnostic> {
         ));
     }
     (free >= threshold && node.rate("evictions")? > 0.0).then(|| {
-        let title = format!("it evicts items while {} are free in slabs for other sizes", size(free));
+        let title = format!("it evicts items while {} are free in slabs for other sizes", format_bytes(free));
         node.diagnostic_at(RULE, "slab_automove", title).suggest(
             "if this lasts, let it move pages between slabs",
             "slab_automove",

@@ -2,7 +2,7 @@
 
 use super::rule;
 use crate::analyze::node::subfield;
-use crate::analyze::{Node, Role};
+use crate::analyze::{LiveRole, MeasuredNode};
 use crate::change::refused_writes;
 use crate::diagnostic::Diagnostic;
 use crate::live::Reading;
@@ -10,16 +10,18 @@ use crate::servers::errors::see_page;
 
 rule!("writes-refused", group: Health, level: Error, category: "availability");
 
-fn check(node: &Node<'_>) -> Option<Diagnostic> {
+fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let (error, reason, fix) = refused_writes(node.server()?).into_iter().next().or_else(|| {
         // Memory can be just below the limit between two refused writes.
         let errors = |reading: &Reading| {
             reading.state.fields()?.get("errorstat_OOM").map_or(Some(0.0), |line| subfield(line, "count"))
         };
         let (used, limit) = node.memory()?;
-        let is_stuck =
-            used > limit && node.keys().1 < 1.0 && !node.can_evict() && node.role() == Role::Primary;
-        (is_stuck || node.growth(errors)? > 0.0).then(|| {
+        let is_stuck = used > limit
+            && node.key_counts().1 < 1.0
+            && !node.can_evict()
+            && node.role() == LiveRole::Primary;
+        (is_stuck || node.counter_delta(errors)? > 0.0).then(|| {
             let reason = format!("memory is full, and {} finds nothing to evict", node.policy());
             ("OOM", reason, "raise `maxmemory` if the host has the memory".to_owned())
         })

@@ -5,8 +5,8 @@ mod write;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rules::{BASELINE_EXPIRED, BASELINE_STALE, BASELINE_UNKNOWN_NODE};
-use super::{Change, Class, NodeReport};
-use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, nearest};
+use super::{Change, ChangeClass, NodeReport};
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, closest_match};
 use crate::model::{AnyNode, Model};
 use crate::spec::{AcceptSpec, BaselineSpec, Date, read_baseline};
 
@@ -28,7 +28,7 @@ struct BaselineEntry {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Accepted {
+pub struct AcceptedChange {
     pub difference: Change,
     pub reason: String,
     /// The last day on which it is accepted.
@@ -38,14 +38,14 @@ pub struct Accepted {
 impl Baseline {
     /// Parses a baseline, or returns all errors in it.
     pub fn read(name: &str, text: &str) -> Result<Self, (Sources, Diagnostics)> {
-        let (mut sources, mut findings) = (Sources::default(), Diagnostics::default());
+        let (mut sources, mut diagnostics) = (Sources::default(), Diagnostics::default());
         let id = sources.add(name, text);
-        let spec = read_baseline(id, text, &mut findings);
+        let spec = read_baseline(id, text, &mut diagnostics);
         match spec {
-            Some(spec) if findings.is_empty() => Ok(Baseline { sources, entries: entries(&spec) }),
+            Some(spec) if diagnostics.is_empty() => Ok(Baseline { sources, entries: entries(&spec) }),
             _ => {
-                findings.sort();
-                Err((sources, findings))
+                diagnostics.sort();
+                Err((sources, diagnostics))
             }
         }
     }
@@ -68,7 +68,7 @@ impl Baseline {
                 used.extend(matching.iter().map(|index| (*index, name.clone())));
                 let entry =
                     matching.iter().map(|index| &self.entries[*index]).find(|entry| entry.until >= today);
-                report.accepted.extend(entry.map(|entry| Accepted {
+                report.accepted.extend(entry.map(|entry| AcceptedChange {
                     difference: change.clone(),
                     reason: entry.reason.clone(),
                     until: entry.until,
@@ -100,7 +100,7 @@ impl Baseline {
             }
             for (node, span) in &entry.nodes {
                 let (rule, text) = if !declared.contains(node) {
-                    let similar = nearest(node, declared.iter().map(String::as_str));
+                    let similar = closest_match(node, declared.iter().map(String::as_str));
                     let hint =
                         similar.map_or_else(String::new, |similar| format!("; did you mean `{similar}`?"));
                     (BASELINE_UNKNOWN_NODE, format!("the spec has no node `{node}`{hint}"))
@@ -123,7 +123,7 @@ impl Baseline {
 impl BaselineEntry {
     /// Whether it is for this difference and this value. What could not be read has no value.
     fn accepts(&self, difference: &Change) -> bool {
-        difference.class != Class::Unreadable
+        difference.class != ChangeClass::Unreadable
             && difference.subject.to_string() == self.subject
             && difference.live.to_string() == self.live
     }

@@ -1,5 +1,5 @@
 use super::*;
-use crate::change::{Action, Side, Subject};
+use crate::change::{Action, ComparedValue, Subject};
 use crate::live::Error;
 use crate::pipeline::example::compile_example;
 
@@ -7,13 +7,14 @@ const SPEC: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.
                     [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n";
 const TODAY: Date = Date { year: 2027, month: 1, day: 1 };
 
-fn changed(name: &str, live: Side) -> Change {
+fn changed(name: &str, live: ComparedValue) -> Change {
     let subject = Subject::Setting(name.to_owned());
-    Change::new(subject, Class::Changed, Side::Text("w".to_owned()), live).action(Action::Restart)
+    Change::new(subject, ChangeClass::Changed, ComparedValue::Text("w".to_owned()), live)
+        .action(Action::Restart)
 }
 
-fn text(text: &str) -> Side {
-    Side::Text(text.to_owned())
+fn text(text: &str) -> ComparedValue {
+    ComparedValue::Text(text.to_owned())
 }
 
 /// The remaining drift, the number of accepted differences, and the remarks.
@@ -36,7 +37,7 @@ fn apply_baseline(
     let line = |warning: &Diagnostic| {
         format!(
             "{} {}",
-            baseline.sources.locate(warning.span().unwrap()).at.line,
+            baseline.sources.locate(warning.span().unwrap()).start.line,
             warning.rule.name.trim_start_matches("baseline-")
         )
     };
@@ -76,7 +77,7 @@ fn expired_entries_accept_nothing() {
 #[test]
 fn entries_of_unchecked_nodes_are_not_reported() {
     let baseline = format!("format = 1\n{}", entry("\"s/a\", \"s/b\", \"s/bb\"", "hz", "20", "2027-01-01"));
-    let (_, accepted, warnings) = apply_baseline(&baseline, vec![Err(Error::NoAnswer)]);
+    let (_, accepted, warnings) = apply_baseline(&baseline, vec![Err(Error::Timeout)]);
     assert_eq!(accepted, 0);
     assert_eq!(warnings, ["3 unknown-node"]);
 }
@@ -93,10 +94,12 @@ fn unreadable_settings_are_never_accepted() {
 fn all_errors_in_a_baseline_are_found_in_one_run() {
     let text = "format = 1\n[[accept]]\nnodes = \"s/a\"\nsubjct = \"hz\"\nlive = \"20\"\nreason = \"\"\nuntil = \"soon\"\n\
                 [[accept]]\nnodes = [\"s/a\"]\nsubject = \"hz\"\n";
-    let (sources, findings) = Baseline::read("b.toml", text).unwrap_err();
-    let list: Vec<String> = findings
+    let (sources, diagnostics) = Baseline::read("b.toml", text).unwrap_err();
+    let list: Vec<String> = diagnostics
         .iter()
-        .map(|finding| format!("{} {}", sources.locate(finding.span().unwrap()).at.line, finding.rule.name))
+        .map(|diagnostic| {
+            format!("{} {}", sources.locate(diagnostic.span().unwrap()).start.line, diagnostic.rule.name)
+        })
         .collect();
     assert_eq!(
         list,
@@ -107,27 +110,28 @@ fn all_errors_in_a_baseline_are_found_in_one_run() {
 #[test]
 fn written_baseline_accepts_current_drift_and_keeps_reasons() {
     let model = compile_example(SPEC, &[]).model.unwrap();
-    let outcome = |live: Side| Ok(vec![changed("hz", live), changed("requirepass", Side::Secret)]);
+    let outcome =
+        |live: ComparedValue| Ok(vec![changed("hz", live), changed("requirepass", ComparedValue::Secret)]);
     let reports = |outcomes: [Result<Vec<Change>, Error>; 2]| -> Vec<NodeReport<'_>> {
         let nodes = AnyNode::all(&model).zip(outcomes);
         nodes.map(|(node, outcome)| NodeReport { node, outcome, accepted: Vec::new() }).collect()
     };
     let mut current = reports([outcome(text("a \"b\"")), outcome(text(""))]);
-    let (written, count) = Baseline::text(None, &model, &current, false, TODAY);
+    let (written, count) = Baseline::generate(None, &model, &current, false, TODAY);
     assert_eq!(count, 4);
     insta::assert_snapshot!(written);
-    assert!(Baseline::is_ours(written.as_bytes()));
+    assert!(Baseline::is_generated(written.as_bytes()));
     let filled = written.replace("reason = \"\"", "reason = \"known\"");
     let baseline = Baseline::read("b.toml", &filled).unwrap();
     assert_eq!(baseline.apply(&model, &mut current, TODAY), []);
     assert!(current.iter().all(|report| report.differences().is_empty() && report.accepted.len() == 2));
     assert_eq!(
-        Baseline::text(Some(&baseline), &model, &current, false, Date { year: 2030, ..TODAY }),
+        Baseline::generate(Some(&baseline), &model, &current, false, Date { year: 2030, ..TODAY }),
         (filled.clone(), 4)
     );
     // Entries of nodes that could not be checked are kept.
-    current[1].outcome = Err(Error::NoAnswer);
+    current[1].outcome = Err(Error::Timeout);
     current[1].accepted.clear();
-    let (again, count) = Baseline::text(Some(&baseline), &model, &current, false, TODAY);
+    let (again, count) = Baseline::generate(Some(&baseline), &model, &current, false, TODAY);
     assert_eq!((count, again.matches("\"s/b\"").count()), (4, 2), "{again}");
 }

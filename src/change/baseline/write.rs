@@ -18,14 +18,14 @@ const HEADER_REST: &str = "; written by `--write-baseline`, which keeps the\n\
 
 impl Baseline {
     /// Whether `drift --write-baseline` wrote a text.
-    pub fn is_ours(text: &[u8]) -> bool {
+    pub fn is_generated(text: &[u8]) -> bool {
         text.starts_with(HEADER_PREFIX.as_bytes())
     }
 
     /// The text of a baseline that accepts all current drift, and the number of differences in it. Differences that
     /// `previous` accepted keep their reasons and dates, the others get an empty reason and the date `until`. Entries in
     /// `previous` for nodes that could not be checked are kept.
-    pub fn text(
+    pub fn generate(
         previous: Option<&Baseline>,
         model: &Model,
         reports: &[NodeReport<'_>],
@@ -49,7 +49,7 @@ impl Baseline {
             let node = report.node.name();
             let accepted =
                 report.accepted.iter().map(|entry| (&entry.difference, entry.reason.as_str(), entry.until));
-            let drift = report.differences().iter().filter(|change| change.class.counts(deny_moved));
+            let drift = report.differences().iter().filter(|change| change.class.counts_as_drift(deny_moved));
             for (difference, reason, until) in accepted.chain(drift.map(|change| (change, "", until))) {
                 let entry = BaselineEntry {
                     nodes: Vec::new(),

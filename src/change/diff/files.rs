@@ -7,7 +7,7 @@ use crate::render::{Artifact, MANIFEST};
 use crate::servers::catalog::{Engine, Target, directive};
 use crate::servers::text::conf::ConfDoc;
 
-use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// A deployment, and the node unless the file is for the whole deployment.
 type FileOwner<'m> = (String, Option<&'m NodeId>);
@@ -38,7 +38,7 @@ pub(super) fn for_node<'m>(
     files: &BTreeMap<FileOwner<'m>, FilesByName<'m>>,
     node: &AnyNode<'m>,
 ) -> FilesByName<'m> {
-    files.get(&(node.group(), Some(node.id()))).cloned().unwrap_or_default()
+    files.get(&(node.group_dir(), Some(node.id()))).cloned().unwrap_or_default()
 }
 
 /// Adds what changes in the files of a node and is not among the changes yet, and the names of these files.
@@ -49,14 +49,14 @@ pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target,
             // The options of memcached are compared elsewhere.
             let ignored = if target.engine == Engine::Memcached { "ExecStart=" } else { "\n" };
             let [live, wanted] = changed_lines(&old_file.bytes, &file.bytes, ignored);
-            let change = Change::new(Subject::File((*name).to_owned()), Class::Changed, wanted, live);
+            let change = Change::new(Subject::File((*name).to_owned()), ChangeClass::Changed, wanted, live);
             Some(change).filter(|change| change.wanted != change.live)
         };
         match *name {
             // Without its line, a kernel setting keeps its value.
             SYSCTL => {
-                let changed = by_lines().filter(|change| change.wanted != Side::Absent);
-                let action = Action::ByHand("install it, then run `sysctl --system`".to_owned());
+                let changed = by_lines().filter(|change| change.wanted != ComparedValue::Absent);
+                let action = Action::Manual("install it, then run `sysctl --system`".to_owned());
                 changes.extend(changed.map(|change| change.action(action)));
             }
             UNIT => changes.extend(by_lines()),
@@ -91,15 +91,17 @@ fn changed_names(old: &FilesByName<'_>, new: &FilesByName<'_>) -> Option<Change>
     let changed =
         new.iter().filter(|(name, file)| old.get(*name).is_none_or(|old_file| old_file.bytes != file.bytes));
     let removed = old.keys().filter(|name| !new.contains_key(*name));
-    let side = |names: Vec<&str>| if names.is_empty() { Side::Absent } else { Side::Text(names.join(", ")) };
+    let side = |names: Vec<&str>| {
+        if names.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(names.join(", ")) }
+    };
     let (wanted, live) = (side(changed.map(|(name, _)| *name).collect()), side(removed.copied().collect()));
-    let change = Change::new(Subject::Files, Class::Changed, wanted, live);
+    let change = Change::new(Subject::Files, ChangeClass::Changed, wanted, live);
     (change.wanted != change.live).then_some(change)
 }
 
 /// The removed and the added lines, without comments and lines that start with `ignored`. If there are many, only
 /// their keys.
-fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [Side; 2] {
+fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [ComparedValue; 2] {
     let (old, new) = (String::from_utf8_lossy(old), String::from_utf8_lossy(new));
     let is_relevant = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with(ignored);
     let [old, new] = [&old, &new].map(|text| text.lines().filter(is_relevant).collect::<Vec<&str>>());
@@ -110,9 +112,14 @@ fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [Side; 2] {
     if removed.len().max(added.len()) > MAX_QUOTED_LINES {
         let names = removed.iter().chain(&added).filter_map(|line| line.split('=').next());
         let names: BTreeSet<&str> = names.collect();
-        return [Side::Unknown, Side::Text(names.into_iter().collect::<Vec<_>>().join(", "))];
+        return [
+            ComparedValue::Unknown,
+            ComparedValue::Text(names.into_iter().collect::<Vec<_>>().join(", ")),
+        ];
     }
-    [removed, added].map(|lines| if lines.is_empty() { Side::Absent } else { Side::Text(lines.join("; ")) })
+    [removed, added].map(|lines| {
+        if lines.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(lines.join("; ")) }
+    })
 }
 
 /// The changed directives of a configuration that are not among the changes yet.
@@ -129,7 +136,9 @@ fn changed_directives(old: &[u8], new: &[u8], target: &Target, known: &[Change])
                 known.iter().any(|change| change.subject == Subject::Watch(master_name.to_owned()))
             })
     };
-    let side = |lines: &[String]| if lines.is_empty() { Side::Absent } else { Side::Text(lines.join("; ")) };
+    let side = |lines: &[String]| {
+        if lines.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(lines.join("; ")) }
+    };
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let mut changes = Vec::new();
     for name in names {
@@ -142,8 +151,12 @@ fn changed_directives(old: &[u8], new: &[u8], target: &Target, known: &[Change])
             .cloned()
             .collect();
         if old_lines != new_lines && name != "monitor" && !is_known(name, &changed) {
-            let change =
-                Change::new(Subject::Setting(name.clone()), Class::Changed, side(new_lines), side(old_lines));
+            let change = Change::new(
+                Subject::Setting(name.clone()),
+                ChangeClass::Changed,
+                side(new_lines),
+                side(old_lines),
+            );
             changes.push(change.action(Action::Restart));
         }
     }

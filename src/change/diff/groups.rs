@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::{Deployment, Model, Shard, ShardId, Topology};
 
-use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
     let mut changes = Vec::new();
@@ -12,7 +12,7 @@ pub(super) fn changes(old: &Model, new: &Model) -> Vec<(String, Change)> {
         let name = &deployment.name.value;
         let Some(previous) = old.deployments.iter().find(|other| other.name.value == *name) else { continue };
         let found = topology_change(previous, deployment).into_iter().chain(slots(previous, deployment));
-        changes.extend(found.map(|change| (name.clone(), change.at(Some(deployment.name.span)))));
+        changes.extend(found.map(|change| (name.clone(), change.with_span(Some(deployment.name.span)))));
     }
     changes
 }
@@ -28,10 +28,10 @@ fn topology_change(previous: &Deployment, deployment: &Deployment) -> Option<Cha
     } else {
         "run `bootstrap.sh` once the servers run with the new files"
     };
-    let [live, wanted] = [live, wanted].map(|name| Side::Text(name.to_owned()));
+    let [live, wanted] = [live, wanted].map(|name| ComparedValue::Text(name.to_owned()));
     Some(
-        Change::new(Subject::Topology, Class::Changed, wanted, live)
-            .action(Action::ByHand(advice.to_owned())),
+        Change::new(Subject::Topology, ChangeClass::Changed, wanted, live)
+            .action(Action::Manual(advice.to_owned())),
     )
 }
 
@@ -48,9 +48,9 @@ fn slots(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
     } else {
         "run `move-slots.sh`"
     };
-    let [live, wanted] = [live, wanted].map(|count| Side::Text(count.to_string()));
-    let change = Change::new(Subject::Slots(moved.to_string()), Class::Changed, wanted, live);
-    (moved > 0).then(|| change.action(Action::ByHand(advice.to_owned())))
+    let [live, wanted] = [live, wanted].map(|count| ComparedValue::Text(count.to_string()));
+    let change = Change::new(Subject::Slots(moved.to_string()), ChangeClass::Changed, wanted, live);
+    (moved > 0).then(|| change.action(Action::Manual(advice.to_owned())))
 }
 
 /// The shard of each slot.

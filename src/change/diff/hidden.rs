@@ -9,7 +9,7 @@ use crate::servers::catalog::memcached::option;
 use crate::servers::catalog::sentinel::directive;
 use crate::spec::SecretRef;
 
-use crate::change::types::{Action, Change, Class, Command, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use crate::change::users::OTHER_PASSWORD;
 
 pub(super) fn add(
@@ -58,8 +58,8 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
         let Some(before) = old.iter().find(|other| other.name.value == *name) else { continue };
         let is_for_user = |change: &Change| change.subject == Subject::User(name.clone());
         let is_hash_change = |change: &Change| {
-            let is_count = matches!(&change.live, Side::Text(text) if text.contains(OTHER_PASSWORD));
-            is_for_user(change) && (change.wanted == Side::Secret || is_count)
+            let is_count = matches!(&change.live, ComparedValue::Text(text) if text.contains(OTHER_PASSWORD));
+            is_for_user(change) && (change.wanted == ComparedValue::Secret || is_count)
         };
         let (hashes, others): (Vec<Change>, Vec<Change>) =
             std::mem::take(changes).into_iter().partition(is_hash_change);
@@ -69,7 +69,7 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
             continue;
         }
         let commands = hashes.iter().chain(changes.iter().filter(|change| is_for_user(change)));
-        let commands: Vec<Command> = commands
+        let commands: Vec<ServerCommand> = commands
             .filter_map(|change| match &change.action {
                 Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) => {
                     Some(commands.clone())
@@ -86,12 +86,16 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
             Action::AfterCheck { risk, user: None, commands }
         };
         let side = |names: &BTreeSet<String>| match names.iter().map(String::as_str).collect::<Vec<_>>() {
-            names if names.is_empty() => Side::Absent,
-            names => Side::Text(names.join(", ")),
+            names if names.is_empty() => ComparedValue::Absent,
+            names => ComparedValue::Text(names.join(", ")),
         };
-        let change =
-            Change::new(Subject::Password(name.clone()), Class::Changed, side(&new_names), side(&old_names));
-        changes.push(change.action(action).at(Some(user.name.span)));
+        let change = Change::new(
+            Subject::Password(name.clone()),
+            ChangeClass::Changed,
+            side(&new_names),
+            side(&old_names),
+        );
+        changes.push(change.action(action).with_span(Some(user.name.span)));
     }
 }
 
@@ -104,11 +108,11 @@ fn credentials(
     let (before, now) = (auth_options(old_set, old), auth_options(set, watch));
     for name in before.keys().chain(now.keys()).collect::<BTreeSet<_>>() {
         let side = |all: &BTreeMap<&str, AuthOption>| {
-            all.get(name).map_or(Side::Absent, |option| Side::Text(option.text.clone()))
+            all.get(name).map_or(ComparedValue::Absent, |option| ComparedValue::Text(option.text.clone()))
         };
         let change = Change::new(
             Subject::Watch(format!("{} {name}", watch.master_name)),
-            Class::Changed,
+            ChangeClass::Changed,
             side(&now),
             side(&before),
         );
@@ -117,17 +121,19 @@ fn credentials(
         }
         let option = now.get(name);
         let command = match option.and_then(|option| option.secret.as_ref()) {
-            Some(secret) => Command::new(["SENTINEL", "SET", &watch.master_name, name]).password("", secret),
+            Some(secret) => {
+                ServerCommand::new(["SENTINEL", "SET", &watch.master_name, name]).password("", secret)
+            }
             // An empty value removes it.
             None => {
                 let value = option.map_or("", |option| &option.text);
-                Command::new(["SENTINEL", "SET", &watch.master_name, name, value])
+                ServerCommand::new(["SENTINEL", "SET", &watch.master_name, name, value])
             }
         };
         let risk = "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords until \
                     all sentinels use the new one";
         let action = Action::AfterCheck { risk: risk.to_owned(), user: None, commands: vec![command] };
-        changes.push(change.action(action).at(option.map(|option| option.span)));
+        changes.push(change.action(action).with_span(option.map(|option| option.span)));
     }
 }
 
@@ -168,18 +174,19 @@ fn auth_options(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, Auth
 /// Options of memcached that it does not report.
 fn options(old: &Node, new: &Node, is_hidden: &dyn Fn(&str) -> bool, changes: &mut Vec<Change>) {
     let hidden_options = |node: &Node| -> BTreeMap<String, (String, Option<Span>)> {
-        let hidden = node.own.list().filter(|option| is_hidden(&option.name));
+        let hidden = node.overrides.list().filter(|option| is_hidden(&option.name));
         hidden.map(|option| (option.name.clone(), (option.value.to_string(), option.origin.span()))).collect()
     };
     let (old, new) = (hidden_options(old), hidden_options(new));
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     for name in names {
         let side = |all: &BTreeMap<String, (String, Option<Span>)>| {
-            all.get(name).map_or(Side::Absent, |(value, _)| Side::Text(value.clone()))
+            all.get(name).map_or(ComparedValue::Absent, |(value, _)| ComparedValue::Text(value.clone()))
         };
-        let change = Change::new(Subject::Setting(name.clone()), Class::Changed, side(&new), side(&old));
+        let change =
+            Change::new(Subject::Setting(name.clone()), ChangeClass::Changed, side(&new), side(&old));
         if change.wanted != change.live {
-            changes.push(change.action(Action::Restart).at(new.get(name).and_then(|(_, span)| *span)));
+            changes.push(change.action(Action::Restart).with_span(new.get(name).and_then(|(_, span)| *span)));
         }
     }
 }

@@ -9,21 +9,21 @@ mod upgrade;
 
 use crate::check::Checked;
 use crate::diagnostic::{Diagnostics, Level, Sources, Span};
-use crate::live::State;
-use crate::model::{AnyNode, Assigned, Model};
+use crate::live::NodeState;
+use crate::model::{AnyNode, Model, SettingValue};
 use crate::render::{Artifact, Secret, SecretSource};
 use crate::servers::catalog::Target;
 use crate::spec::SecretRef;
 
 use super::expected::expected;
 use super::group::watch;
-use super::secrets::Secrets;
-use super::types::{Action, Change, Class, Side, Subject};
+use super::secrets::SecretCache;
+use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use super::{NodeReport, compare_node, plan};
 
 /// A checked spec with its rendered files.
 #[derive(Clone, Copy)]
-pub struct Rendered<'m> {
+pub struct DiffSide<'m> {
     pub model: &'m Checked<Model>,
     pub files: &'m [Artifact],
 }
@@ -59,7 +59,7 @@ pub struct NodeDiff<'m> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Summary {
+pub struct DiffSummary {
     /// Errors that `check` finds only in the new spec.
     pub errors: usize,
     /// Nodes that only need commands.
@@ -81,16 +81,18 @@ impl Diff<'_> {
         self.nodes.is_empty() && self.deployments.is_empty() && self.diagnostics.is_empty()
     }
 
-    pub fn summary(&self) -> Summary {
-        let mut summary = Summary::default();
+    pub fn summary(&self) -> DiffSummary {
+        let mut summary = DiffSummary::default();
         let cannot_load = |change: &Change| {
             change.subject == Subject::Version
                 && matches!(change.action, Some(super::Action::AfterCheck { .. }))
         };
         for node in &self.nodes {
             let count = match node.changes.as_slice() {
-                [Change { subject: Subject::Server, live: Side::Absent, .. }] => &mut summary.added,
-                [Change { subject: Subject::Server, wanted: Side::Absent, .. }] => &mut summary.removed,
+                [Change { subject: Subject::Server, live: ComparedValue::Absent, .. }] => &mut summary.added,
+                [Change { subject: Subject::Server, wanted: ComparedValue::Absent, .. }] => {
+                    &mut summary.removed
+                }
                 changes if changes.iter().any(cannot_load) => &mut summary.migrated,
                 changes if changes.iter().any(Change::needs_restart) => &mut summary.restarted,
                 changes if changes.iter().any(|change| change.action.is_some()) => &mut summary.live,
@@ -110,15 +112,15 @@ impl Diff<'_> {
 }
 
 /// Compares two specs.
-pub fn diff<'m>(old: Rendered<'m>, new: Rendered<'m>) -> Diff<'m> {
-    let secrets = Secrets::new(&NamesAsSecrets);
+pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
+    let secrets = SecretCache::new(&NamesAsSecrets);
     let pairs = nodes::NodePairs::new(old.model, new.model);
     let states = pairs
         .kept
         .iter()
         .map(|(old_node, new_node)| (*new_node, expected(old.model, old_node, new_node, &secrets)));
-    let states: Vec<(AnyNode<'m>, State)> = states.collect();
-    let report = |(node, state): &(AnyNode<'m>, State)| NodeReport {
+    let states: Vec<(AnyNode<'m>, NodeState)> = states.collect();
+    let report = |(node, state): &(AnyNode<'m>, NodeState)| NodeReport {
         node: *node,
         outcome: compare_node(new.model, node, state, &secrets),
         accepted: Vec::new(),
@@ -130,8 +132,9 @@ pub fn diff<'m>(old: Rendered<'m>, new: Rendered<'m>) -> Diff<'m> {
     for (((old_node, new_node), (_, state)), report) in pairs.kept.iter().zip(&states).zip(reports) {
         let mut changes = report.outcome.unwrap_or_default();
         // Failovers and other expected changes are not caused by the edit.
-        changes
-            .retain(|change| change.class != Class::Moved || matches!(change.subject, Subject::Setting(_)));
+        changes.retain(|change| {
+            change.class != ChangeClass::Expected || matches!(change.subject, Subject::Setting(_))
+        });
         let upgrade = upgrade::version_change(old_node, new_node, state);
         let mut changes: Vec<Change> = changes
             .into_iter()
@@ -164,7 +167,7 @@ pub fn diff<'m>(old: Rendered<'m>, new: Rendered<'m>) -> Diff<'m> {
     }
     diff.nodes.extend(pairs.added.into_iter().map(|node| nodes::added(old.model, node)));
     diff.nodes.extend(pairs.removed.into_iter().map(nodes::removed));
-    diff.nodes.sort_by_key(|entry| (entry.node.group(), entry.node.id().clone()));
+    diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
     diff.deployments = groups::changes(old.model, new.model);
     diff.deployments.extend(files::deployment_changes(&old_files, &new_files));
     diff.deployments.sort_by(|a, b| (&a.0, &a.1.subject).cmp(&(&b.0, &b.1.subject)));
@@ -198,13 +201,13 @@ const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth",
 
 /// A difference between the spec and a running server, as a change from one spec to another.
 fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
-    let is_new = change.class == Class::Unreadable;
+    let is_new = change.class == ChangeClass::Unreadable;
     // Notes are about running servers, and do not apply here.
-    let mut change = Change { class: Class::Changed, note: None, ..change };
+    let mut change = Change { class: ChangeClass::Changed, note: None, ..change };
     match &change.subject {
         // The default directory depends on the engine, so the user may not know that it changes.
         Subject::Setting(name) if name == "dir" && matches!(new_node, AnyNode::Server(..)) => {
-            change.action = Some(Action::restart_after(
+            change.action = Some(Action::restart_after_check(
                 "the server begins empty if the new folder has no data: stop it, and move the old folder there, or keep the old \
                  one with `data-dir`",
             ));
@@ -212,11 +215,11 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         // The old version does not have this setting.
         Subject::Setting(_) if is_new => change.action = Some(Action::Restart),
         Subject::Setting(name) if PORT_SETTINGS.contains(&name.as_str()) => {
-            let opens = change.live == Side::Text("0".to_owned());
+            let opens = change.live == ComparedValue::Text("0".to_owned());
             change.action = Some(if opens {
                 Action::Restart
             } else {
-                Action::restart_after(
+                Action::restart_after_check(
                     "clients, replicas and sentinels that use the old port can no longer connect; follow \"Changing \
                          addresses or ports\" in docs/rollout.md",
                 )
@@ -225,10 +228,10 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         Subject::Setting(name) if LINK_SETTINGS.contains(&name.as_str()) => {
             let risk =
                 "links break until all servers have changed; follow \"Moving to TLS\" in docs/rollout.md";
-            change.action = Some(Action::restart_after(risk));
+            change.action = Some(Action::restart_after_check(risk));
         }
         Subject::Setting(name)
-            if REPLICATION_LOGIN.contains(&name.as_str()) && change.wanted != Side::Absent =>
+            if REPLICATION_LOGIN.contains(&name.as_str()) && change.wanted != ComparedValue::Absent =>
         {
             if let Some(Action::Commands(commands)) = &mut change.action {
                 let commands = std::mem::take(commands);
@@ -240,11 +243,11 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         // The default user in the ACL file overrides `requirepass`.
         Subject::Setting(name) if name == "requirepass" && has_users(new_node) => change.action = None,
         // `drift` looks for the primary among running servers.
-        Subject::Watch(_) if matches!(change.action, Some(Action::ByHand(_))) => {
+        Subject::Watch(_) if matches!(change.action, Some(Action::Manual(_))) => {
             let advice = "run the commands that `drift` suggests once the servers run with the new files";
-            change.action = Some(Action::ByHand(advice.to_owned()));
+            change.action = Some(Action::Manual(advice.to_owned()));
         }
-        Subject::User(_) if change.wanted == Side::Absent => {
+        Subject::User(_) if change.wanted == ComparedValue::Absent => {
             if let Some(Action::AfterCheck { risk, .. }) = &mut change.action {
                 *risk = String::from("this disconnects its clients; check CLIENT LIST");
             }
@@ -253,8 +256,8 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
     }
     if let Subject::Setting(name) = &change.subject {
         for (side, node) in [(&mut change.live, old_node), (&mut change.wanted, new_node)] {
-            if let (Side::Secret, Some(reference)) = (&*side, secret_name(node, name)) {
-                *side = Side::Text(reference);
+            if let (ComparedValue::Secret, Some(reference)) = (&*side, secret_name(node, name)) {
+                *side = ComparedValue::Text(reference);
             }
         }
     }
@@ -272,7 +275,7 @@ fn has_users(node: &AnyNode<'_>) -> bool {
 /// The name of the secret that a setting refers to.
 fn secret_name(node: &AnyNode<'_>, setting: &str) -> Option<String> {
     match &node.setting(setting)?.value {
-        Assigned::Secret(reference) => Some(reference.to_string()),
+        SettingValue::Secret(reference) => Some(reference.to_string()),
         _ => None,
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::model::{AnyNode, Model, Topology};
 
 use super::NodeDiff;
-use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 pub(super) struct NodePairs<'m> {
     pub(super) kept: Vec<(AnyNode<'m>, AnyNode<'m>)>,
@@ -24,7 +24,7 @@ impl<'m> NodePairs<'m> {
         let by_name = |_: &Model, node: &AnyNode<'m>| node.name();
         let by_port = |model: &Model, node: &AnyNode<'m>| format!("{}:{}", address(model, node), port(node));
         let by_host =
-            |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group(), address(model, node));
+            |model: &Model, node: &AnyNode<'m>| format!("{} {}", node.group_dir(), address(model, node));
         let keys: [&MatchKey<'_, 'm>; 3] = [&by_name, &by_port, &by_host];
         let mut pairs = NodePairs {
             kept: Vec::new(),
@@ -34,7 +34,7 @@ impl<'m> NodePairs<'m> {
         for key in keys {
             pairs.match_by(key, old, new);
         }
-        pairs.kept.sort_by_key(|(_, new_node)| (new_node.group(), new_node.id().clone()));
+        pairs.kept.sort_by_key(|(_, new_node)| (new_node.group_dir(), new_node.id().clone()));
         pairs
     }
 
@@ -72,18 +72,23 @@ fn port(node: &AnyNode<'_>) -> u16 {
 }
 
 pub(super) fn renamed(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
-    let side = |node: &AnyNode<'_>| Side::Text(node.name());
-    let change = Change::new(Subject::Server, Class::Changed, side(new_node), side(old_node));
+    let side = |node: &AnyNode<'_>| ComparedValue::Text(node.name());
+    let change = Change::new(Subject::Server, ChangeClass::Changed, side(new_node), side(old_node));
     (old_node.name() != new_node.name()).then_some(change)
 }
 
 pub(super) fn added<'m>(old: &Model, node: AnyNode<'m>) -> NodeDiff<'m> {
-    let change = Change::new(Subject::Server, Class::Changed, Side::Text(node.name()), Side::Absent);
-    let change = change.at(Some(node.declared().span));
-    let joins = AnyNode::all(old).any(|other| other.group() == node.group());
+    let change = Change::new(
+        Subject::Server,
+        ChangeClass::Changed,
+        ComparedValue::Text(node.name()),
+        ComparedValue::Absent,
+    );
+    let change = change.with_span(Some(node.group_name().span));
+    let joins = AnyNode::all(old).any(|other| other.group_dir() == node.group_dir());
     let change = match node {
         AnyNode::Server(deployment, _) if joins && !matches!(deployment.topology, Topology::Standalone) => {
-            change.action(Action::ByHand("start it, then run `bootstrap.sh`".to_owned()))
+            change.action(Action::Manual("start it, then run `bootstrap.sh`".to_owned()))
         }
         _ => change,
     };
@@ -105,7 +110,12 @@ pub(super) fn removed(node: AnyNode<'_>) -> NodeDiff<'_> {
         }
         AnyNode::Memcached(..) => "its items are lost; remove it from the clients first",
     };
-    let action = Action::restart_after(risk);
-    let change = Change::new(Subject::Server, Class::Changed, Side::Absent, Side::Text(node.name()));
+    let action = Action::restart_after_check(risk);
+    let change = Change::new(
+        Subject::Server,
+        ChangeClass::Changed,
+        ComparedValue::Absent,
+        ComparedValue::Text(node.name()),
+    );
     NodeDiff { node, changes: vec![change.action(action)] }
 }

@@ -1,55 +1,55 @@
 //! Changes that come with another engine or version: defaults, ACL categories, and compatibility of data files.
 
 use crate::diagnostic::{Help, Literal, Suggestion, Syntax};
-use crate::live::State;
+use crate::live::NodeState;
 use crate::model::{AnyNode, User, users};
 use crate::servers::catalog::{
-    Engine, Minor, Target, Version, VersionCommands, acl, directive, minor, supported,
+    Engine, MinorVersion, Target, Version, VersionCommands, acl, directive, minor, supported_minors,
 };
 use crate::servers::value::{Defaults, Value};
 
 use super::target;
 use crate::change::hazards::hazard;
-use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::change::users::listed;
 
 /// The change to another engine or version.
 pub(super) fn version_change(
     old_node: &AnyNode<'_>,
     new_node: &AnyNode<'_>,
-    state: &State,
+    state: &NodeState,
 ) -> Option<Change> {
     let (old, new) = (target(old_node), target(new_node));
     if (old.engine, old.versions) == (new.engine, new.versions) {
         return None;
     }
-    let side = |target: &Target| Side::Text(format!("{} {}", target.engine, target.versions));
+    let side = |target: &Target| ComparedValue::Text(format!("{} {}", target.engine, target.versions));
     let span = match new_node {
         AnyNode::Server(deployment, _) => deployment.version_span,
         AnyNode::Sentinel(set, _) => set.version_span,
         AnyNode::Memcached(deployment, _) => deployment.version_span,
     };
-    let change = Change::new(Subject::Version, Class::Changed, side(new), side(old))
+    let change = Change::new(Subject::Version, ChangeClass::Changed, side(new), side(old))
         .action(Action::Restart)
-        .at(Some(span));
+        .with_span(Some(span));
     let facts = |target: &Target| minor(target, target.versions.first);
     let (Some(before), Some(after)) = (facts(old), facts(new)) else { return Some(change) };
     if (old.engine, before.range) == (new.engine, after.range) || !matches!(new_node, AnyNode::Server(..)) {
         return Some(change);
     }
     let (old_name, new_name) = (name(old), name(new));
-    if persists(state) && !after.loads(before) {
+    if persists(state) && !after.can_load_data_from(before) {
         let outcome = if has_appendonlydir(old) && !has_appendonlydir(new) {
             "starts empty (with `appendonly yes`) or not at all"
         } else {
             "does not start"
         };
-        return Some(change.action(Action::restart_after(&format!(
+        return Some(change.action(Action::restart_after_check(&format!(
             "{new_name} {outcome} with the data files of {old_name}. Set up new servers beside these, and copy the keys with a \
              migration tool"
         ))));
     }
-    let rollback = if before.loads(after) {
+    let rollback = if before.can_load_data_from(after) {
         format!(
             "{old_name} can load what {new_name} writes, but not if there are types of data that it lacks"
         )
@@ -66,8 +66,8 @@ pub(super) fn version_change(
 }
 
 /// Whether the server has data files.
-fn persists(state: &State) -> bool {
-    let State::Server(server) = state else { return false };
+fn persists(state: &NodeState) -> bool {
+    let NodeState::Server(server) = state else { return false };
     let Ok(settings) = &server.settings else { return true };
     settings.get("appendonly") == Some(b"yes") || settings.get("save").is_none_or(|save| !save.is_empty())
 }
@@ -78,11 +78,11 @@ fn has_appendonlydir(target: &Target) -> bool {
 }
 
 /// The versions that load the data files of a minor: `redis 8.10 and later`.
-fn compatible_versions(writer: &Minor) -> String {
+fn compatible_versions(writer: &MinorVersion) -> String {
     let version_range = |engine: Engine| {
-        let minors = supported(engine);
-        let first = minors.iter().position(|minor| minor.loads(writer))?;
-        let last = minors.iter().rposition(|minor| minor.loads(writer))?;
+        let minors = supported_minors(engine);
+        let first = minors.iter().position(|minor| minor.can_load_data_from(writer))?;
+        let last = minors.iter().rposition(|minor| minor.can_load_data_from(writer))?;
         let first = &minors[first].range;
         Some(match minors.get(last + 1) {
             None => format!("{engine} {first} and later"),
@@ -100,7 +100,7 @@ fn name(target: &Target) -> String {
 
 /// Whether a setting changes only because its default does.
 pub(super) fn is_default(change: &Change) -> bool {
-    change.class == Class::NotInSpec && matches!(change.subject, Subject::Setting(_))
+    change.class == ChangeClass::NotInSpec && matches!(change.subject, Subject::Setting(_))
 }
 
 /// A new default, with the line that keeps the old one.
@@ -110,7 +110,7 @@ pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &
     // Some old values are not safe.
     let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
     let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
-    Change { subject: Subject::Default(name), class: Class::Changed, action, note: None, ..change }
+    Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
 }
 
 /// The line for `config` that sets the old default. There is none for values that follow from others, and for settings that
@@ -119,7 +119,7 @@ fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
     let value = |target: &Target| {
         let directive = directive(target, name)?;
         directive.at(target.versions.first)?;
-        Defaults::of(*target, target.versions).get(directive)
+        Defaults::for_versions(*target, target.versions).get(directive)
     };
     let old = value(old).filter(|old| value(new).is_some_and(|new| *old != new))?;
     let decode =
@@ -149,10 +149,10 @@ pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: 
 /// A user whose channels follow from the default of the version.
 pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
     let has_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
-    let had_all = matches!(&change.live, Side::Text(rules) if !rules.contains("resetchannels"));
+    let had_all = matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
     let rule = if had_all { "allchannels" } else { "resetchannels" };
-    let action = has_rules.then(|| Action::ByHand(format!("to prevent this, add `{rule}` to its rules")));
-    Change { class: Class::Changed, action, note: None, ..change }
+    let action = has_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
+    Change { class: ChangeClass::Changed, action, note: None, ..change }
 }
 
 /// Users with the same rules that allow other commands than before: categories differ between versions.
@@ -172,15 +172,15 @@ fn declared_users<'m>(node: &AnyNode<'m>) -> &'m [User] {
 
 fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator<Item = Change> {
     let permissions_on = |target: &Target| {
-        users::rights(user.rules.iter().map(|rule| &rule.value), target, target.versions.last, false)
+        users::evaluate_rules(user.rules.iter().map(|rule| &rule.value), target, target.versions.last, false)
     };
     let (before, after) = (permissions_on(old), permissions_on(new));
-    let old_commands = VersionCommands::of(old.catalog, old.versions.last);
+    let old_commands = VersionCommands::for_version(old.catalog, old.versions.last);
     let (mut gained, mut lost) = (Vec::new(), Vec::new());
     for command in acl::commands(new).iter().filter(|command| command.at(new.versions.last).is_some()) {
         let (name, sub) =
             command.name.split_once('|').map_or((command.name, None), |(name, sub)| (name, Some(sub)));
-        let known = if old_commands.known_only { sub } else { None };
+        let known = if old_commands.has_subcommands { sub } else { None };
         let existed =
             acl::command(old, name, known).is_some_and(|command| command.at(old.versions.last).is_some());
         // A command with subcommands is compared through them.
@@ -190,13 +190,13 @@ fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator
             acl::subcommands(old, command.name, old.versions.last).map(|command| command.name).collect();
         let is_lost = |full: &&str| {
             let sub = full.split('|').nth(1);
-            sub != Some("help") && before.may(name, sub) && !after.may(name, sub)
+            sub != Some("help") && before.allows(name, sub) && !after.allows(name, sub)
         };
-        if !has_subcommands && !old_subcommands.is_empty() && !after.may(name, None) {
+        if !has_subcommands && !old_subcommands.is_empty() && !after.allows(name, None) {
             lost.extend(old_subcommands.into_iter().filter(is_lost).map(str::to_owned));
             continue;
         }
-        match (before.may(name, sub), after.may(name, sub)) {
+        match (before.allows(name, sub), after.allows(name, sub)) {
             _ if !existed || has_subcommands || sub == Some("help") => {}
             (true, false) => lost.push(command.name.to_owned()),
             (false, true) => gained.push(command.name.to_owned()),
@@ -205,11 +205,12 @@ fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator
     }
     let change = |verb: &str, names: &[String]| {
         let subject = Subject::User(user.name.value.clone());
-        let text = Side::Text(format!("{verb} {}", listed(names)));
-        let change = Change::new(subject, Class::Changed, text, Side::Unknown).at(Some(user.name.span));
+        let text = ComparedValue::Text(format!("{verb} {}", listed(names)));
+        let change = Change::new(subject, ChangeClass::Changed, text, ComparedValue::Unknown)
+            .with_span(Some(user.name.span));
         (!names.is_empty()).then_some(change)
     };
-    let keep = Action::ByHand(format!("to prevent this, add `+{}` to its rules", lost.join(" +")));
+    let keep = Action::Manual(format!("to prevent this, add `+{}` to its rules", lost.join(" +")));
     let lost = change("loses", &lost).map(|change| change.action(keep));
     lost.into_iter().chain(change("gains", &gained))
 }
@@ -219,10 +220,10 @@ mod tests {
     use std::fmt::Write as _;
 
     use super::*;
-    use crate::change::{Rendered, diff};
+    use crate::change::{DiffSide, diff};
     use crate::pipeline::example::compile_example;
 
-    fn spec(minor: &(Engine, &Minor), config: &str) -> String {
+    fn spec(minor: &(Engine, &MinorVersion), config: &str) -> String {
         let (engine, version) = (minor.0, minor.1.range);
         format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\n[{engine}.s]\nversion = \"{version}\"\n\
@@ -234,9 +235,9 @@ mod tests {
     fn keep_default(old: &str, new: &str) -> String {
         let models = [old, new].map(|text| {
             let compiled = compile_example(text, &[]);
-            compiled.checked().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.findings))
+            compiled.checked().unwrap_or_else(|| panic!("{:#?}\n{text}", compiled.diagnostics))
         });
-        let [old, new] = models.each_ref().map(|model| Rendered { model, files: &[] });
+        let [old, new] = models.each_ref().map(|model| DiffSide { model, files: &[] });
         let mut lines = String::new();
         for change in diff(old, new).nodes.into_iter().flat_map(|node| node.changes) {
             if let Some(Action::Edit(help, _)) = change.action
@@ -250,9 +251,9 @@ mod tests {
 
     #[test]
     fn old_defaults_can_be_kept() {
-        let all: Vec<(Engine, &Minor)> = [Engine::Redis, Engine::Valkey]
+        let all: Vec<(Engine, &MinorVersion)> = [Engine::Redis, Engine::Valkey]
             .into_iter()
-            .flat_map(|engine| supported(engine).iter().map(move |minor| (engine, minor)))
+            .flat_map(|engine| supported_minors(engine).iter().map(move |minor| (engine, minor)))
             .collect();
         // Adjacent versions in both directions, including the last Redis and the first Valkey.
         for pair in all.windows(2) {

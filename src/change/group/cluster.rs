@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use crate::live::{ClusterNode, ServerState, cluster_nodes};
 use crate::model::{Deployment, Model, Node, NodeId, Shard, SlotRange, Slots, Topology};
-use crate::render::{meeting, port_setting};
+use crate::render::{meet_address, port_setting};
 
 use super::roles::{ObservedServer, fix_link, is_syncing, same_host, syncing};
 use crate::change::NodeReport;
-use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// A node that answered, and its view of the cluster.
 struct ObservedMember<'s> {
@@ -51,7 +51,7 @@ fn member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
     };
     let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
     let known = cluster_nodes(answer).ok_or_else(unreadable)?;
-    let myself = known.iter().find(|node| node.is("myself")).cloned().ok_or_else(unreadable)?;
+    let myself = known.iter().find(|node| node.has_flag("myself")).cloned().ok_or_else(unreadable)?;
     Ok(ObservedMember { server, myself, known })
 }
 
@@ -91,18 +91,19 @@ impl<'s> ClusterComparison<'s> {
         // otherwise.
         let is_explained = unserved || joined.len() < self.members.len();
         let states = joined.iter().filter_map(|member| self.state(member));
-        out.extend(states.filter(|(_, change)| !is_explained || change.class == Class::Unreadable));
+        out.extend(states.filter(|(_, change)| !is_explained || change.class == ChangeClass::Unreadable));
         out.extend(joined.iter().filter_map(|member| self.link(member, &joined)));
     }
 
     fn changed(&self, subject: Subject, wanted: &str, live: &str) -> Change {
-        let side = |text: &str| Side::Text(text.to_owned());
-        Change::new(subject, Class::Changed, side(wanted), side(live)).at(Some(self.deployment.name.span))
+        let side = |text: &str| ComparedValue::Text(text.to_owned());
+        Change::new(subject, ChangeClass::Changed, side(wanted), side(live))
+            .with_span(Some(self.deployment.name.span))
     }
 
     /// A rendered script that fixes a difference, and how.
     fn script(&self, file: &str, reason: &str) -> Action {
-        Action::ByHand(format!("run `{}/{file}`, which {reason}", self.deployment.name.value))
+        Action::Manual(format!("run `{}/{file}`, which {reason}", self.deployment.name.value))
     }
 
     /// The IDs of the nodes in the cluster: the largest group of nodes that know each other.
@@ -172,7 +173,7 @@ impl<'s> ClusterComparison<'s> {
             let live =
                 match primaries.iter().position(|other| other.as_deref() == Some(member.myself.shard())) {
                     Some(other) => format!("shard {}", self.shards[other].id.0),
-                    None if member.myself.follows.is_none() && member.myself.slots.is_empty() => {
+                    None if member.myself.primary_id.is_none() && member.myself.slots.is_empty() => {
                         "a primary without slots".to_owned()
                     }
                     None => format!("the shard of {}", self.name_of(member.myself.shard())),
@@ -184,10 +185,10 @@ impl<'s> ClusterComparison<'s> {
             };
             let difference = self.changed(Subject::Cluster, &wanted, &live).action(action);
             // A replica migrates only if its old primary keeps another one.
-            let has_others = member.known.iter().any(|node| node.follows == primaries[index]);
-            let migrated = member.myself.follows.is_some() && allows_migration(member) && has_others;
+            let has_others = member.known.iter().any(|node| node.primary_id == primaries[index]);
+            let migrated = member.myself.primary_id.is_some() && allows_migration(member) && has_others;
             let difference = if migrated {
-                Change { class: Class::Moved, ..difference }.note(
+                Change { class: ChangeClass::Expected, ..difference }.note(
                     "replicas move to a primary that has lost its own (cluster-allow-replica-migration)",
                 )
             } else {
@@ -268,7 +269,7 @@ impl<'s> ClusterComparison<'s> {
         for member in joined {
             for node in &member.known {
                 // Nodes without an address disappear without help.
-                let is_temporary = node.is("handshake") || node.is("noaddr");
+                let is_temporary = node.has_flag("handshake") || node.has_flag("noaddr");
                 if is_temporary
                     || declared_ids.contains(node.id.as_str())
                     || !reported.insert(node.id.as_str())
@@ -279,12 +280,12 @@ impl<'s> ClusterComparison<'s> {
                 let address = format!("{}:{}", node.host, node.port);
                 let mut difference = Change::new(
                     Subject::UnknownNode(address),
-                    Class::NotInSpec,
-                    Side::Absent,
-                    Side::Text(format!("node {}", node.id)),
+                    ChangeClass::NotInSpec,
+                    ComparedValue::Absent,
+                    ComparedValue::Text(format!("node {}", node.id)),
                 )
-                .at(Some(self.deployment.name.span))
-                .action(Action::ByHand(format!(
+                .with_span(Some(self.deployment.name.span))
+                .action(Action::Manual(format!(
                     "declare it, or stop it first and then send `CLUSTER FORGET {}` to all other nodes within 60 seconds",
                     node.id
                 )));
@@ -301,7 +302,7 @@ impl<'s> ClusterComparison<'s> {
     /// Whether a node of the cluster has the address of a declared node. Which of its ports is shown depends on the
     /// connection.
     fn has_address(&self, declared: &Node, node: &ClusterNode) -> bool {
-        let meeting = meeting(self.deployment, declared);
+        let meeting = meet_address(self.deployment, declared);
         let host = meeting.address.unwrap_or_else(|| self.model.host(declared.host).address.value.clone());
         let setting = |name| port_setting(self.deployment, declared, name);
         let other_ports =
@@ -315,7 +316,7 @@ impl<'s> ClusterComparison<'s> {
     fn link(&self, member: &ObservedMember<'s>, joined: &[&ObservedMember<'s>]) -> Option<(usize, Change)> {
         let info = &member.server.reported.info;
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
-        let id = member.myself.follows.as_deref()?;
+        let id = member.myself.primary_id.as_deref()?;
         let primary = joined.iter().find(|other| other.myself.id == id).filter(|_| is_down)?;
         let name = self.name_of(id);
         let difference = self.changed(
@@ -336,10 +337,13 @@ impl<'s> ClusterComparison<'s> {
     /// Reports slots whose move was not finished.
     fn open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
         // From Valkey 8.0, replicas repeat the open slots of their primary.
-        for open in member.myself.open.iter().filter(|_| member.myself.follows.is_none()) {
-            let other = self.name_of(&open.other);
-            let live =
-                if open.leaves { format!("moving to {other}") } else { format!("moving here from {other}") };
+        for open in member.myself.open_slots.iter().filter(|_| member.myself.primary_id.is_none()) {
+            let other = self.name_of(&open.peer_id);
+            let live = if open.is_migrating {
+                format!("moving to {other}")
+            } else {
+                format!("moving here from {other}")
+            };
             let action = self.script("move-slots.sh", "finishes it");
             let subject = Subject::Slots(open.slot.to_string());
             out.push((member.server.index, self.changed(subject, "not moving", &live).action(action)));
@@ -348,7 +352,7 @@ impl<'s> ClusterComparison<'s> {
 
     fn state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
         let index = member.server.index;
-        match member.server.reported.cluster_state.as_ref()? {
+        match member.server.reported.cluster_info.as_ref()? {
             Err(refusal) => {
                 Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {refusal}"))))
             }
@@ -356,7 +360,7 @@ impl<'s> ClusterComparison<'s> {
                 Some("ok") => None,
                 Some(state) => {
                     let action = "run `CLUSTER NODES` on it to see which nodes it cannot reach".to_owned();
-                    Some((index, self.changed(Subject::Cluster, "ok", state).action(Action::ByHand(action))))
+                    Some((index, self.changed(Subject::Cluster, "ok", state).action(Action::Manual(action))))
                 }
                 None => Some((index, Change::unreadable(Subject::Cluster, "CLUSTER INFO has no state"))),
             },

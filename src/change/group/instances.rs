@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::live::Fields;
+use crate::live::InfoFields;
 use crate::model::{Model, Sentinel, SentinelSet, Setting};
 
 use super::roles::same_host;
@@ -19,7 +19,7 @@ pub(in crate::change) struct KnownInstance {
 }
 
 impl KnownInstance {
-    pub(in crate::change) fn from_fields(fields: &Fields) -> Option<Self> {
+    pub(in crate::change) fn from_fields(fields: &InfoFields) -> Option<Self> {
         let text = |name: &str| fields.get(name).cloned().unwrap_or_default();
         let port = fields.get("port")?.parse().ok()?;
         Some(KnownInstance {

@@ -12,18 +12,18 @@ use std::collections::BTreeMap;
 use roles::ObservedServer;
 
 use crate::change::NodeReport;
-use crate::live::State;
+use crate::live::NodeState;
 use crate::model::{AnyNode, Deployment, Model, Topology};
 
 /// Adds differences to the reports that only show when all servers of a deployment are compared.
 pub(in crate::change) fn compare(
     model: &Model,
-    states: &[(AnyNode<'_>, State)],
+    states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
 ) {
     let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
     for (index, (node, state)) in states.iter().enumerate() {
-        if let (AnyNode::Server(deployment, node), State::Server(reported)) = (node, state) {
+        if let (AnyNode::Server(deployment, node), NodeState::Server(reported)) = (node, state) {
             let (_, servers) =
                 groups.entry(&deployment.name.value).or_insert_with(|| (deployment, Vec::new()));
             servers.push(ObservedServer { index, node, reported });

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use crate::live::{Fields, ServerState};
+use crate::live::{InfoFields, ServerState};
 use crate::model::{Deployment, Model, Node, Topology};
 use crate::render::{port_setting, text_setting};
 
 use crate::change::NodeReport;
-use crate::change::types::{Action, Change, Class, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// A server that answered.
 #[derive(Clone, Copy)]
@@ -26,7 +26,7 @@ enum ReportedRole {
 }
 
 impl ReportedRole {
-    fn from_info(fields: &Fields) -> Option<Self> {
+    fn from_info(fields: &InfoFields) -> Option<Self> {
         let field = |name: &str| fields.get(name).map(String::as_str);
         match field("role")? {
             "master" | "primary" => Some(ReportedRole::Primary),
@@ -38,8 +38,8 @@ impl ReportedRole {
         }
     }
 
-    fn side(&self) -> Side {
-        Side::Text(match self {
+    fn side(&self) -> ComparedValue {
+        ComparedValue::Text(match self {
             ReportedRole::Primary => "primary".to_owned(),
             ReportedRole::Replica { host, port, up: true, .. } => format!("replica of {host} {port}"),
             ReportedRole::Replica { host, port, .. } => format!("replica of {host} {port}, link down"),
@@ -66,7 +66,7 @@ pub(in crate::change) fn compare(
         Topology::Standalone => {
             for (server, role) in roles.iter().filter(|(_, role)| *role != ReportedRole::Primary) {
                 let action = "run `REPLICAOF NO ONE` once it has the data that you want".to_owned();
-                out.push((server.index, changed(deployment, "primary", role).action(Action::ByHand(action))));
+                out.push((server.index, changed(deployment, "primary", role).action(Action::Manual(action))));
             }
         }
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
@@ -84,8 +84,9 @@ pub(in crate::change) fn compare(
 }
 
 fn changed(deployment: &Deployment, wanted: &str, role: &ReportedRole) -> Change {
-    let wanted = Side::Text(wanted.to_owned());
-    Change::new(Subject::Role, Class::Changed, wanted, role.side()).at(Some(deployment.name.span))
+    let wanted = ComparedValue::Text(wanted.to_owned());
+    Change::new(Subject::Role, ChangeClass::Changed, wanted, role.side())
+        .with_span(Some(deployment.name.span))
 }
 
 /// A primary and its replicas.
@@ -115,13 +116,16 @@ impl ReplicationComparison<'_> {
                         "the initial primary was {}; a failover or a command has changed it",
                         self.initial_primary.id
                     );
-                    let difference = Change::new(Subject::Role, Class::Moved, wanted, live);
-                    out.push((server.index, difference.note(note).at(Some(self.deployment.name.span))));
+                    let difference = Change::new(Subject::Role, ChangeClass::Expected, wanted, live);
+                    out.push((
+                        server.index,
+                        difference.note(note).with_span(Some(self.deployment.name.span)),
+                    ));
                 }
                 ReportedRole::Primary if is_primary => {}
                 ReportedRole::Primary => {
                     let note = "there are two primaries, or the real one is down and this one is empty: compare their data first";
-                    let action = Action::ByHand(format!(
+                    let action = Action::Manual(format!(
                         "save its writes, then run `REPLICAOF {address}` and `CONFIG REWRITE`"
                     ));
                     out.push((
@@ -137,16 +141,19 @@ impl ReplicationComparison<'_> {
                     } else if *up && failed_over && server.node.id == self.initial_primary.id {
                         let difference = Change::new(
                             Subject::Role,
-                            Class::Moved,
-                            Side::Text("primary".to_owned()),
+                            ChangeClass::Expected,
+                            ComparedValue::Text("primary".to_owned()),
                             role.side(),
                         );
                         let note = format!("{} is the primary now", primary.id);
-                        out.push((server.index, difference.note(note).at(Some(self.deployment.name.span))));
+                        out.push((
+                            server.index,
+                            difference.note(note).with_span(Some(self.deployment.name.span)),
+                        ));
                     }
                 }
                 ReportedRole::Replica { .. } => {
-                    let action = Action::ByHand(format!(
+                    let action = Action::Manual(format!(
                         "make sure that {} has all data, then run `REPLICAOF {address}` and `CONFIG REWRITE`: the replica drops its own data",
                         primary.id
                     ));
@@ -184,7 +191,7 @@ impl ReplicationComparison<'_> {
         for (server, role) in self.roles {
             if all_answered && server.node.id == self.initial_primary.id {
                 let action =
-                    Action::ByHand("make one of them the primary: run `REPLICAOF NO ONE` on it".to_owned());
+                    Action::Manual("make one of them the primary: run `REPLICAOF NO ONE` on it".to_owned());
                 out.push((
                     server.index,
                     changed(self.deployment, "primary", role).action(action).note("there is no primary"),
@@ -219,9 +226,9 @@ impl ReplicationComparison<'_> {
     }
 
     /// The role of a node at the first start.
-    fn initial_role(&self, node: &Node) -> Side {
+    fn initial_role(&self, node: &Node) -> ComparedValue {
         let is_first = node.id == self.initial_primary.id;
-        Side::Text(if is_first {
+        ComparedValue::Text(if is_first {
             "primary".into()
         } else {
             format!("replica of {}", self.address(self.initial_primary))
@@ -277,7 +284,7 @@ pub(in crate::change) fn fix_link(
     };
     // Additional users or passwords do not break a login.
     let is_primary_user = |change: &Change| match &change.subject {
-        Subject::User(name) => change.class == Class::Changed && name == user,
+        Subject::User(name) => change.class == ChangeClass::Changed && name == user,
         Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == "default",
         _ => false,
     };
@@ -287,7 +294,7 @@ pub(in crate::change) fn fix_link(
     };
     let mut causes = [differ(replica, &is_replica_login), differ(primary, &is_primary_user)].concat();
     causes.dedup();
-    Action::ByHand(if causes.is_empty() {
+    Action::Manual(if causes.is_empty() {
         "check the logs of both servers: an address, a password or a certificate may be wrong".to_owned()
     } else {
         format!("the primary probably refuses its login: first fix {}", causes.join(" and "))
@@ -302,16 +309,16 @@ const STARTUP_GRACE_SECONDS: i64 = 10;
 
 /// A link that is down because the replica is getting its first copy of the data. This is an expected change.
 pub(in crate::change) fn syncing(difference: Change) -> Change {
-    let live = Side::Text(format!("{}, sync in progress", difference.wanted));
-    let action = Action::ByHand("nothing to do: wait until the replica has all data".to_owned());
-    Change { class: Class::Moved, live, ..difference }.action(action).note(SYNC_NOTE)
+    let live = ComparedValue::Text(format!("{}, sync in progress", difference.wanted));
+    let action = Action::Manual("nothing to do: wait until the replica has all data".to_owned());
+    Change { class: ChangeClass::Expected, live, ..difference }.action(action).note(SYNC_NOTE)
 }
 
 /// Whether a replica is getting its first copy of the data. It reports this only once data arrives. Before that, the
 /// primary lists it as waiting, but only if its login succeeded.
 pub(in crate::change) fn is_syncing(
-    replica: &Fields,
-    primary: &Fields,
+    replica: &InfoFields,
+    primary: &InfoFields,
     is_replica: impl Fn(&str, u16) -> bool,
 ) -> bool {
     let receives = replica.get("master_sync_in_progress").is_some_and(|state| state == "1");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::live::{SentinelState, ServerState, State};
+use crate::live::{NodeState, SentinelState, ServerState};
 use crate::model::{AnyNode, Deployment, Node, Sentinel, SentinelSet};
 
 /// What is known about a node.
@@ -39,16 +39,16 @@ pub(in crate::change) struct StateIndex<'s> {
 type ByName<'s, T> = BTreeMap<(&'s str, &'s str), Option<&'s T>>;
 
 impl<'s> StateIndex<'s> {
-    pub(in crate::change) fn new(states: &'s [(AnyNode<'_>, State)]) -> Self {
+    pub(in crate::change) fn new(states: &'s [(AnyNode<'_>, NodeState)]) -> Self {
         let (mut servers, mut sentinels) = (BTreeMap::new(), BTreeMap::new());
         for (node, state) in states {
             match node {
                 AnyNode::Server(deployment, node) => {
-                    let state = if let State::Server(state) = state { Some(&**state) } else { None };
+                    let state = if let NodeState::Server(state) = state { Some(&**state) } else { None };
                     servers.insert((deployment.name.value.as_str(), node.id.0.as_str()), state);
                 }
                 AnyNode::Sentinel(set, node) => {
-                    let state = if let State::Sentinel(state) = state { Some(&**state) } else { None };
+                    let state = if let NodeState::Sentinel(state) = state { Some(&**state) } else { None };
                     sentinels.insert((set.name.value.as_str(), node.id.0.as_str()), state);
                 }
                 AnyNode::Memcached(..) => {}

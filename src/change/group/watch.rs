@@ -4,27 +4,29 @@
 //! No version shows `auth-user`, `auth-pass`, `rename-command` and `master-reboot-down-after-period`
 //! (`addReplySentinelRedisInstance`, sentinel.c), so these cannot be compared.
 
-use crate::live::{Around, Fields, Refusal, SentinelState, ServerState, State};
+use crate::live::{InfoFields, NodeState, PrimaryPeers, RequestError, SentinelState, ServerState};
 use crate::model::{AnyNode, Deployment, Model, Node, Sentinel, SentinelSet, Watch};
-use crate::servers::catalog::sentinel::{Scope, directive, directives};
+use crate::servers::catalog::sentinel::{SentinelScope, directive, directives};
 
 use super::instances::{InstanceMatches, KnownInstance, NodeAddresses, match_instances};
 use super::roles::{self, monitored_address};
 use super::states::{Observation, StateIndex};
 use crate::change::NodeReport;
 use crate::change::sentinel::{has_name, value_or_default};
-use crate::change::types::{Action, Change, Class, Command, Side, Subject};
+use crate::change::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use crate::change::users::quote_arg;
 
 /// Adds the differences for each deployment that a sentinel should watch.
 pub(in crate::change) fn compare(
     model: &Model,
-    states: &[(AnyNode<'_>, State)],
+    states: &[(AnyNode<'_>, NodeState)],
     reports: &mut [NodeReport<'_>],
 ) {
     let by_name = StateIndex::new(states);
     for (report, (node, state)) in reports.iter_mut().zip(states) {
-        let (AnyNode::Sentinel(set, sentinel), State::Sentinel(reported)) = (node, state) else { continue };
+        let (AnyNode::Sentinel(set, sentinel), NodeState::Sentinel(reported)) = (node, state) else {
+            continue;
+        };
         let (Ok(differences), Ok(watched)) = (&mut report.outcome, &reported.watched) else { continue };
         for (deployment, primary, watch) in model.watches(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
@@ -65,7 +67,7 @@ enum PrimaryMatch<'s> {
 }
 
 impl<'s> WatchComparison<'s> {
-    fn compare(&self, fields: Option<&Fields>, out: &mut Vec<Change>) {
+    fn compare(&self, fields: Option<&InfoFields>, out: &mut Vec<Change>) {
         let Some(fields) = fields else {
             out.push(self.not_watched());
             return;
@@ -74,7 +76,7 @@ impl<'s> WatchComparison<'s> {
         let primary = self.known_primary(fields);
         out.extend(self.address(fields, &primary));
         out.extend(self.state(fields));
-        let Some(peers) = self.reported.around.get(&self.watch.master_name) else { return };
+        let Some(peers) = self.reported.peers.get(&self.watch.master_name) else { return };
         if let PrimaryMatch::Node(primary) = primary {
             self.replicas(primary, peers, out);
         }
@@ -88,37 +90,38 @@ impl<'s> WatchComparison<'s> {
     }
 
     fn changed(&self, part: &str, wanted: impl Into<String>, live: impl Into<String>) -> Change {
-        let (wanted, live) = (Side::Text(wanted.into()), Side::Text(live.into()));
-        Change::new(self.subject(part), Class::Changed, wanted, live).at(Some(self.watch.set.span))
+        let (wanted, live) = (ComparedValue::Text(wanted.into()), ComparedValue::Text(live.into()));
+        Change::new(self.subject(part), ChangeClass::Changed, wanted, live)
+            .with_span(Some(self.watch.set.span))
     }
 
     fn not_watched(&self) -> Change {
-        let (wanted, live) = (Side::Text("watched".to_owned()), Side::Absent);
-        Change::new(Subject::Watch(self.watch.master_name.clone()), Class::Changed, wanted, live)
+        let (wanted, live) = (ComparedValue::Text("watched".to_owned()), ComparedValue::Absent);
+        Change::new(Subject::Watch(self.watch.master_name.clone()), ChangeClass::Changed, wanted, live)
             .action(self.monitor(&[]))
-            .at(Some(self.watch.set.span))
+            .with_span(Some(self.watch.set.span))
     }
 
     /// Commands that make the sentinel watch the current primary with the options in the spec, after those in `preceding`.
-    fn monitor(&self, preceding: &[Command]) -> Action {
+    fn monitor(&self, preceding: &[ServerCommand]) -> Action {
         let Some(primary) = self.only_primary() else {
             let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
             reachable. Then run this again";
-            return Action::ByHand(advice.to_owned());
+            return Action::Manual(advice.to_owned());
         };
         let (host, port) = monitored_address(self.model, self.deployment, primary);
         let port = port.to_string();
         let name = self.watch.master_name.as_str();
         let quorum = self.watch.quorum.value.to_string();
         let mut commands = preceding.to_vec();
-        commands.push(Command::new(["SENTINEL", "MONITOR", name, &host, &port, &quorum]));
-        let set = |option: &str| Command::new(["SENTINEL", "SET", name, option]);
+        commands.push(ServerCommand::new(["SENTINEL", "MONITOR", name, &host, &port, &quorum]));
+        let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
         // Settings of the deployment take precedence over the credentials of the set.
         let is_overridden = |option: &str| self.watch.settings.get(option).is_some();
         let auth = self.set.auth.as_ref();
         if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user"))
         {
-            commands.push(Command::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
+            commands.push(ServerCommand::new(["SENTINEL", "SET", name, "auth-user", &user.value]));
         }
         if let Some(login) = auth.filter(|_| !is_overridden("auth-pass")) {
             commands.push(set("auth-pass").password("", &login.password.value));
@@ -132,7 +135,7 @@ impl<'s> WatchComparison<'s> {
             } else if self.scripts_allowed() || !facts.is_some_and(|facts| facts.scripts_must_be_allowed) {
                 commands.extend(setting.lines().iter().map(|arguments| {
                     let words = [set(option).words, arguments.clone()].concat();
-                    Command { words, ..Command::default() }
+                    ServerCommand { words, ..ServerCommand::default() }
                 }));
             }
         }
@@ -151,14 +154,14 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Compares the quorum and all options in `SENTINEL MASTERS`.
-    fn options(&self, fields: &Fields, out: &mut Vec<Change>) {
+    fn options(&self, fields: &InfoFields, out: &mut Vec<Change>) {
         let name = self.watch.master_name.as_str();
         let set = |option: &str, value: &str| Action::command(["SENTINEL", "SET", name, option, value]);
         let live = |name: &str| fields.get(name).map_or("", String::as_str);
         let quorum = self.watch.quorum.value.to_string();
         if live("quorum") != quorum {
             let difference = self.changed("quorum", &quorum, live("quorum"));
-            out.push(difference.action(set("quorum", &quorum)).at(Some(self.watch.quorum.span)));
+            out.push(difference.action(set("quorum", &quorum)).with_span(Some(self.watch.quorum.span)));
         }
         // The facts about the directives are for another engine.
         let identity = &self.reported.identity;
@@ -168,7 +171,7 @@ impl<'s> WatchComparison<'s> {
         for directive in directives(identity.engine) {
             let Some(facts) = directive.at(identity.version).filter(|facts| facts.shown) else { continue };
             let Some(option) = facts.sentinel_set.filter(|option| *option != "quorum") else { continue };
-            if directive.scope != Scope::Primary {
+            if directive.scope != SentinelScope::Primary {
                 continue;
             }
             let declared = self.watch.settings.list().find(|setting| has_name(directive, &setting.name));
@@ -183,8 +186,8 @@ impl<'s> WatchComparison<'s> {
             };
             let difference = self.changed(facts.name, wanted, live(facts.name)).action(action);
             out.push(match declared {
-                Some(setting) => difference.at(setting.origin.span()),
-                None => Change { class: Class::NotInSpec, ..difference },
+                Some(setting) => difference.with_span(setting.origin.span()),
+                None => Change { class: ChangeClass::NotInSpec, ..difference },
             });
         }
     }
@@ -194,7 +197,7 @@ impl<'s> WatchComparison<'s> {
         settings.iter().any(|setting| setting.name == "deny-scripts-reconfig" && setting.text() == Some("no"))
     }
 
-    fn known_primary(&self, fields: &Fields) -> PrimaryMatch<'s> {
+    fn known_primary(&self, fields: &InfoFields) -> PrimaryMatch<'s> {
         let Some(primary) = KnownInstance::from_fields(fields) else { return PrimaryMatch::NotInSpec };
         let nodes: Vec<&Node> = self.deployment.nodes.iter().collect();
         let declared: Vec<NodeAddresses> = nodes.iter().map(|node| self.node_addresses(node)).collect();
@@ -225,12 +228,12 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Compares the address of the primary. Another primary than the initial one is an expected change.
-    fn address(&self, fields: &Fields, primary: &PrimaryMatch<'_>) -> Option<Change> {
+    fn address(&self, fields: &InfoFields, primary: &PrimaryMatch<'_>) -> Option<Change> {
         let address_of = |node: &Node| {
             let (host, port) = monitored_address(self.model, self.deployment, node);
             format!("{host} {port}")
         };
-        let remove = Command::new(["SENTINEL", "REMOVE", &self.watch.master_name]);
+        let remove = ServerCommand::new(["SENTINEL", "REMOVE", &self.watch.master_name]);
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
         let live = format!("{} {}", field("ip"), field("port"));
         match primary {
@@ -260,7 +263,7 @@ impl<'s> WatchComparison<'s> {
                         );
                         let difference =
                             self.changed("address", address_of(self.initial_primary), live).note(note);
-                        Some(Change { class: Class::Moved, ..difference })
+                        Some(Change { class: ChangeClass::Expected, ..difference })
                     }
                 }
             }
@@ -268,20 +271,20 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Whether the sentinel reaches the primary.
-    fn state(&self, fields: &Fields) -> Option<Change> {
+    fn state(&self, fields: &InfoFields) -> Option<Change> {
         let flags = fields.get("flags").map_or("", String::as_str);
         if let Some(down) = down_flags(flags) {
             let action =
                 "check the logs of both: an address, a password or a certificate may be wrong".to_owned();
-            return Some(self.changed("state", "up", down).action(Action::ByHand(action)));
+            return Some(self.changed("state", "up", down).action(Action::Manual(action)));
         }
         is_failing_over(fields).then(|| {
             let difference = self.changed("state", "up", "failing over");
-            Change { class: Class::Moved, ..difference }
+            Change { class: ChangeClass::Expected, ..difference }
         })
     }
 
-    fn replicas(&self, primary: &Node, peers: &Around, out: &mut Vec<Change>) {
+    fn replicas(&self, primary: &Node, peers: &PrimaryPeers, out: &mut Vec<Change>) {
         let known = match instances(&peers.replicas) {
             Ok(known) => known,
             Err(refusal) => {
@@ -329,7 +332,7 @@ impl<'s> WatchComparison<'s> {
         }
     }
 
-    fn sentinels(&self, peers: &Around, out: &mut Vec<Change>) {
+    fn sentinels(&self, peers: &PrimaryPeers, out: &mut Vec<Change>) {
         let known = match instances(&peers.sentinels) {
             Ok(known) => known,
             Err(refusal) => {
@@ -368,16 +371,16 @@ impl<'s> WatchComparison<'s> {
 
     /// A replica or a sentinel that this sentinel does not know.
     fn missing(&self, part: &str) -> Change {
-        let wanted = Side::Text("known".to_owned());
+        let wanted = ComparedValue::Text("known".to_owned());
         let action = format!(
             "wait a minute. If that does not help, `SENTINEL RESET {}` makes this sentinel search again. Run it only while the \
             primary is up, and on one sentinel at a time",
             quote_arg(&self.watch.master_name)
         );
-        Change::new(self.subject(part), Class::Changed, wanted, Side::Absent)
-            .action(Action::ByHand(action))
+        Change::new(self.subject(part), ChangeClass::Changed, wanted, ComparedValue::Absent)
+            .action(Action::Manual(action))
             .note("after its start, a sentinel needs a few seconds to find the others")
-            .at(Some(self.watch.set.span))
+            .with_span(Some(self.watch.set.span))
     }
 
     fn unreachable(&self, part: &str, instance: &KnownInstance, unobserved: bool) -> Option<Change> {
@@ -403,16 +406,16 @@ impl<'s> WatchComparison<'s> {
             ),
         };
         let subject = self.subject(&format!("{kind} {}:{}", instance.host, instance.port));
-        Change::new(subject, Class::NotInSpec, Side::Absent, Side::Text(live))
-            .action(Action::ByHand(action))
-            .at(Some(self.watch.set.span))
+        Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, ComparedValue::Text(live))
+            .action(Action::Manual(action))
+            .with_span(Some(self.watch.set.span))
     }
 
     /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
-    fn majority(&self, fields: &Fields, peers: &Around) -> Option<Change> {
+    fn majority(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
         match &peers.quorum {
             Ok(_) => None,
-            Err(Refusal::Said(words)) if words.starts_with("NOQUORUM") => {
+            Err(RequestError::ErrorReply(words)) if words.starts_with("NOQUORUM") => {
                 let declared =
                     fields.get("quorum").is_some_and(|quorum| *quorum == self.watch.quorum.value.to_string());
                 declared.then(|| self.changed("failover", "possible", "impossible").note(words.clone()))
@@ -426,13 +429,16 @@ impl<'s> WatchComparison<'s> {
 }
 
 /// `replica-announced no`.
-const OFF: crate::model::Assigned = crate::model::Assigned::Value(crate::servers::value::Value::Bool(false));
+const OFF: crate::model::SettingValue =
+    crate::model::SettingValue::Value(crate::servers::value::Value::Bool(false));
 
-fn instances(observation: &Result<Vec<Fields>, Refusal>) -> Result<Vec<KnownInstance>, &Refusal> {
+fn instances(
+    observation: &Result<Vec<InfoFields>, RequestError>,
+) -> Result<Vec<KnownInstance>, &RequestError> {
     Ok(observation.as_ref()?.iter().filter_map(KnownInstance::from_fields).collect())
 }
 
-fn is_failing_over(fields: &Fields) -> bool {
+fn is_failing_over(fields: &InfoFields) -> bool {
     fields.get("flags").is_some_and(|flags| flags.split(',').any(|flag| flag == "failover_in_progress"))
 }
 

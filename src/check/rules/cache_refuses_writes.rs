@@ -1,25 +1,25 @@
 //! Detects a cache with `noeviction`, which rejects writes when it is full.
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
-use crate::model::{Model, Node, Origin, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use crate::model::{Model, Node, NodeGroup, Origin};
 use crate::spec::Purpose;
 
 rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
         };
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         let refusing: Vec<&Node> =
             deployment.nodes.iter().filter(|node| never_evicts(&servers, node)).collect();
         let Some(first) = refusing.first() else { continue };
         let name = &deployment.name.value;
         let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
-        let origin = servers.on(first).setting("maxmemory-policy").map(|setting| setting.origin);
-        let mut finding = match origin.and_then(Origin::span) {
+        let origin = servers.config_for(first).setting("maxmemory-policy").map(|setting| setting.origin);
+        let mut diagnostic = match origin.and_then(Origin::span) {
             Some(policy) => {
                 Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
             }
@@ -28,22 +28,22 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         };
         if refusing.len() < deployment.nodes.len() {
             let names: Vec<&str> = refusing.iter().map(|node| node.id.0.as_str()).collect();
-            finding = finding.note(format!("this affects {}", listed(&names)));
+            diagnostic = diagnostic.note(format!("this affects {}", quoted_list(&names)));
         }
-        findings.push(
-            finding
+        diagnostics.push(
+            diagnostic
                 .suggest("evict the least recently used keys", "maxmemory-policy", "allkeys-lru")
                 .suggest("or, if a few keys stay popular", "maxmemory-policy", "allkeys-lfu")
                 .note("clients then get \"OOM command not allowed when used memory > 'maxmemory'\"")
-                .of(name),
+                .owned_by(name),
         );
     }
 }
 
 /// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
-fn never_evicts<'m>(servers: &Servers<'m>, node: &'m Node) -> bool {
-    let limited = servers.on(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
-    limited && servers.on(node).word("maxmemory-policy") == Some("noeviction")
+fn never_evicts<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
+    let limited = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
+    limited && servers.config_for(node).enum_value("maxmemory-policy") == Some("noeviction")
 }
 
 #[cfg(test)]

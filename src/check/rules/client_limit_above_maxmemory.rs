@@ -3,45 +3,45 @@
 use crate::check::nodes::group_by_span;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
-use crate::servers::value::{Value, rounded};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
+use crate::servers::value::{Value, format_size_rounded};
 
 rule!("client-limit-above-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let span = |running: &Running<'_>| Some(excessive_client_limit(running)?.2);
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), span) {
-            let Some((running, (clients, memory, _))) =
-                nodes.first().and_then(|running| Some((running, excessive_client_limit(running)?)))
+        let span = |server: &EffectiveConfig<'_>| Some(excessive_client_limit(server)?.2);
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), span) {
+            let Some((server, (clients, memory, _))) =
+                nodes.first().and_then(|server| Some((server, excessive_client_limit(server)?)))
             else {
                 continue;
             };
             let name = &deployment.name.value;
             let title = format!(
                 "`{name}` is full before it disconnects a client: `maxmemory-clients` is {clients}, `maxmemory` is {}",
-                rounded(memory)
+                format_size_rounded(memory)
             );
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
-                    .related(running.place_or_node("maxmemory"), "client buffers count towards this limit")
+                    .related(server.span_or_node("maxmemory"), "client buffers count towards this limit")
                     .help("write the share of it that clients may use, such as `\"5%\"`")
                     .note("when client buffers grow, the server evicts keys or refuses writes")
-                    .of(name),
+                    .owned_by(name),
             );
         }
     }
 }
 
 /// `maxmemory-clients` if it is not lower than `maxmemory`, then `maxmemory`, and where the former is set.
-fn excessive_client_limit(running: &Running<'_>) -> Option<(String, u64, Span)> {
-    let memory = running.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    let clients = match running.value("maxmemory-clients")? {
-        Value::Bytes(clients) if *clients >= memory => rounded(*clients),
+fn excessive_client_limit(server: &EffectiveConfig<'_>) -> Option<(String, u64, Span)> {
+    let memory = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    let clients = match server.value("maxmemory-clients")? {
+        Value::Bytes(clients) if *clients >= memory => format_size_rounded(*clients),
         Value::Percent(100) => "100%".to_owned(),
         _ => return None,
     };
-    Some((clients, memory, running.place_or_node("maxmemory-clients")))
+    Some((clients, memory, server.span_or_node("maxmemory-clients")))
 }
 
 #[cfg(test)]

@@ -8,9 +8,9 @@ use crate::model::{Model, identifier};
 
 rule!("client-name-clash", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut objects = Vec::new();
-    for (keyspace, deployment) in model.stored() {
+    for (keyspace, deployment) in model.keyspaces_with_deployments() {
         objects.push((
             identifier(&keyspace.name),
             format!("the keyspace `{}`", keyspace.name.value),
@@ -28,14 +28,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             .key
             .parameters()
             .map(|(name, _)| (name.to_owned(), "a parameter".to_owned(), keyspace.key.span));
-        report(parameters, "", findings);
+        report(parameters, "", diagnostics);
     }
-    report(objects, RUNTIME_NAMES, findings);
+    report(objects, RUNTIME_NAMES, diagnostics);
     let users = model
         .applications()
         .into_iter()
         .map(|(name, all)| (identifier(name), format!("the user `{name}`"), all[0].user.name.span));
-    report(users, IMPORTED_MODULES, findings);
+    report(users, IMPORTED_MODULES, diagnostics);
 }
 
 const KEYWORDS: &str = "False None True and as assert async await break class continue def del elif else except finally \
@@ -52,20 +52,21 @@ const IMPORTED_MODULES: &str = "asyncio collections contextlib email http inspec
 fn report(
     names: impl IntoIterator<Item = (String, String, Span)>,
     reserved: &str,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) {
     let mut seen = BTreeMap::new();
     for (name, description, span) in names {
         let (first, first_span) = seen.entry(name.clone()).or_insert((description.clone(), span));
-        let finding = |title| Diagnostic::new(RULE, span, title);
+        let diagnostic = |title| Diagnostic::new(RULE, span, title);
         if *first != description {
             let title = format!("{description} and {first} are both called `{name}` in clients");
-            findings.push(finding(title).related(*first_span, "the other one").help("rename one of them"));
+            diagnostics
+                .push(diagnostic(title).related(*first_span, "the other one").help("rename one of them"));
         } else if !name.starts_with(char::is_alphabetic)
             || KEYWORDS.split(' ').chain(reserved.split(' ')).any(|word| word == name)
         {
-            findings.push(
-                finding(format!("{description} cannot be called `{name}` in a Python client"))
+            diagnostics.push(
+                diagnostic(format!("{description} cannot be called `{name}` in a Python client"))
                     .help("rename it"),
             );
         }

@@ -9,11 +9,11 @@ use super::peers_locked_out;
 
 rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         // The servers are clients of each other: one cause, one finding.
         if peers_locked_out::first_protected_node(model, deployment).is_none() {
-            findings.extend(check_deployment(model, deployment));
+            diagnostics.extend(check_deployment(model, deployment));
         }
     }
 }
@@ -44,19 +44,19 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         is_explicit.then(|| setting.origin.span()).flatten()
     });
     let span = explicit_span.unwrap_or(name.span);
-    let mut finding = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
         .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
         .help(help);
     // A file does not show who can reach the host, so this could open the server to anyone.
     if model.has_spec {
-        finding = finding
+        diagnostic = diagnostic
             .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it");
     }
     Some(
-        finding
+        diagnostic
             .note("clients on other hosts get \"DENIED …\", clients on the same host get in")
             .note("official container images have protected mode off and let everyone in")
-            .of(name),
+            .owned_by(name),
     )
 }
 

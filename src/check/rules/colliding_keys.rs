@@ -6,7 +6,7 @@ use crate::model::Model;
 
 rule!("colliding-keys", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (index, later) in model.keyspaces.iter().enumerate() {
         for first in
             model.keyspaces[..index].iter().filter(|first| first.deployment.value == later.deployment.value)
@@ -14,10 +14,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             let Some(key) = first.key.common_key(&later.key) else { continue };
             let title =
                 format!("`{}` and `{}` can both make the key `{key}`", first.name.value, later.name.value);
-            let finding =
+            let diagnostic =
                 Diagnostic::new(RULE, later.key.span, title).related(first.key.span, "the other keyspace");
-            findings
-                .push(finding.help("give the one that has no data yet another prefix").of(&later.deployment));
+            diagnostics.push(
+                diagnostic
+                    .help("give the one that has no data yet another prefix")
+                    .owned_by(&later.deployment),
+            );
         }
     }
 }

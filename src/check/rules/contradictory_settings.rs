@@ -3,22 +3,22 @@
 use crate::check::nodes::file_problems;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
-use crate::model::{Model, Node, Servers};
-use crate::servers::value::FileProblem;
+use crate::model::{Model, Node, NodeGroup};
+use crate::servers::value::StartupError;
 
 rule!(builtin::CONTRADICTORY_SETTINGS);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         for (problem, node) in file_problems(servers) {
             // `incomplete-tls` reports a TLS table for such a build.
-            if problem == FileProblem::TlsNotBuilt && servers.tls_spec.is_some() {
+            if problem == StartupError::TlsNotBuilt && servers.tls_spec.is_some() {
                 continue;
             }
             if let Some(problem) = contradiction(problem)
                 && !servers.has_invalid(problem.names)
             {
-                findings.push(diagnose(&servers, node, &problem));
+                diagnostics.push(diagnose(&servers, node, &problem));
             }
         }
     }
@@ -35,7 +35,7 @@ struct Contradiction {
 }
 
 /// `None` if another rule reports the problem.
-fn contradiction(problem: FileProblem) -> Option<Contradiction> {
+fn contradiction(problem: StartupError) -> Option<Contradiction> {
     let simple = |names, what: &str, help: &str, quote| {
         Some(Contradiction {
             names,
@@ -45,28 +45,28 @@ fn contradiction(problem: FileProblem) -> Option<Contradiction> {
         })
     };
     match problem {
-        FileProblem::TlsWithoutCertificate
-        | FileProblem::TlsWithoutAuthority
-        | FileProblem::SamePortTwice { .. } => None,
-        FileProblem::TlsNotBuilt => simple(
+        StartupError::TlsWithoutCertificate
+        | StartupError::TlsWithoutCa
+        | StartupError::DuplicatePort { .. } => None,
+        StartupError::TlsNotBuilt => simple(
             &["tls-port", "tls-replication", "tls-cluster"],
             "uses TLS, but is built without it",
             "declare a build with TLS (`build = { tls = true }`), or remove the directive",
             "Failed finding TLS support.",
         ),
-        FileProblem::ReplicaofInCluster => simple(
+        StartupError::ReplicaofInCluster => simple(
             &["replicaof", "cluster-enabled"],
             "has `replicaof`, which cluster nodes refuse",
             "remove `replicaof`: in a cluster, replicas follow the primary of their shard",
             "replicaof directive not allowed in cluster mode",
         ),
-        FileProblem::UsersAndAclFile => simple(
+        StartupError::UsersAndAclFile => simple(
             &["user", "aclfile"],
             "has users both in its configuration and in an ACL file",
             "declare them under `users`: the ACL file follows from there",
             "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid",
         ),
-        FileProblem::ClusterBusPort { port, max } => Some(Contradiction {
+        StartupError::ClusterBusPort { port, max } => Some(Contradiction {
             names: &["port", "tls-port", "cluster-port"],
             description: format!(
                 "is a cluster node on port {port}, but its bus port, 10000 higher, would exceed 65535"
@@ -76,13 +76,13 @@ fn contradiction(problem: FileProblem) -> Option<Contradiction> {
             ),
             server_error: "Redis port number too high.",
         }),
-        FileProblem::ListensNowhere => simple(
+        StartupError::ListensNowhere => simple(
             &["port", "tls-port", "bind", "unixsocket"],
             "does not listen anywhere: it has no port, TLS port or Unix socket, or no address",
             "give it a port and an address, or a `unixsocket`",
             "Configured to not listen anywhere, exiting.",
         ),
-        FileProblem::ClusterWithoutAddress => simple(
+        StartupError::ClusterWithoutAddress => simple(
             &["bind", "cluster-enabled"],
             "is a cluster node without an address to listen on",
             "remove `bind`: it follows from the host's address",
@@ -91,20 +91,20 @@ fn contradiction(problem: FileProblem) -> Option<Contradiction> {
     }
 }
 
-fn diagnose(servers: &Servers<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
+fn diagnose(servers: &NodeGroup<'_>, node: &Node, problem: &Contradiction) -> Diagnostic {
     let mut spans = problem.names.iter().filter_map(|name| {
-        let setting = node.own.get(name).or_else(|| servers.shared.get(name))?;
+        let setting = node.overrides.get(name).or_else(|| servers.shared.get(name))?;
         Some((*name, setting.origin.span()?))
     });
     let title = format!("{servers} {}", problem.description);
     let (first, primary_span) = spans.next().unwrap_or(("", node.span));
-    let mut finding = Diagnostic::new(RULE, primary_span, title).help(&problem.help);
+    let mut diagnostic = Diagnostic::new(RULE, primary_span, title).help(&problem.help);
     for (name, span) in spans.filter(|(_, span)| *span != primary_span) {
-        finding = finding.related(span, format!("`{name}` is set here"));
+        diagnostic = diagnostic.related(span, format!("`{name}` is set here"));
     }
-    if !first.is_empty() && !finding.related.is_empty() {
-        finding = finding.label(format!("`{first}` is set here"));
+    if !first.is_empty() && !diagnostic.related.is_empty() {
+        diagnostic = diagnostic.label(format!("`{first}` is set here"));
     }
-    finding = finding.note(format!("the server does not start: \"{}\"", problem.server_error));
-    finding.of(servers.owner())
+    diagnostic = diagnostic.note(format!("the server does not start: \"{}\"", problem.server_error));
+    diagnostic.owned_by(servers.owner())
 }

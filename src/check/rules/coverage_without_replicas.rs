@@ -3,21 +3,21 @@
 use crate::check::failover::{FaultTolerance, fault_tolerance, replication_groups};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Deployment, Model, Servers, Topology};
+use crate::model::{Deployment, Model, NodeGroup, Topology};
 use crate::spec::Purpose;
 
 rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(check_deployment(deployment));
+        diagnostics.extend(check_deployment(deployment));
     }
 }
 
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     const SETTING: &str = "cluster-require-full-coverage";
     let Topology::Cluster { shards } = &deployment.topology else { return None };
-    let servers = Servers::of_deployment(deployment);
+    let servers = NodeGroup::from_deployment(deployment);
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let has_no_replicas =
         shards.len() > 1 && replication_groups(deployment).iter().all(|(_, replicas)| replicas.is_empty());
@@ -26,8 +26,8 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     if !is_cache || !has_no_replicas || declared || servers.has_invalid(&[SETTING, "config", "profiles"]) {
         return None;
     }
-    let node = servers.nodes.iter().find(|node| servers.on(node).switch(SETTING) == Some(true))?;
-    let span = match servers.on(node).setting(SETTING).and_then(|setting| setting.origin.span()) {
+    let node = servers.nodes.iter().find(|node| servers.config_for(node).boolean(SETTING) == Some(true))?;
+    let span = match servers.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span()) {
         Some(set) => set,
         None => deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span),
     };
@@ -38,7 +38,7 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
             .suggest("let the other servers keep answering", SETTING, false)
             .help("or give each shard a replica with `replicas = 1`")
             .note("until it is back, the others answer \"CLUSTERDOWN The cluster is down\"")
-            .of(name),
+            .owned_by(name),
     )
 }
 

@@ -11,7 +11,7 @@ rule!("crashing-statistics", group: Memcached, level: Error, enabled: ByDefault,
 /// The first version without the crash.
 const FIXED_IN: Version = Version::new(1, 6, 40);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let versions = server.deployment.target.versions;
         let Some((_, span)) = server.explicit_number("napi-ids").filter(|(ids, _)| *ids > 0) else {
@@ -22,12 +22,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let title =
             format!("with `napi-ids`, `{}` crashes when a client sends `stats settings`", server.name());
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .help("upgrade to 1.6.40 or later, or remove the option")
                 .note("memcached_exporter sends it on every scrape; 1.6.18 and 1.6.38 died with signal 11")
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

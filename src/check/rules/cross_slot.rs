@@ -2,12 +2,14 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Keyspace, Model, Servers};
+use crate::model::{Keyspace, Model, NodeGroup};
 
 rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for (keyspace, deployment) in model.stored().filter(|(_, one)| Servers::of_deployment(one).in_cluster()) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for (keyspace, deployment) in
+        model.keyspaces_with_deployments().filter(|(_, one)| NodeGroup::from_deployment(one).in_cluster())
+    {
         for name in keyspace.spec.atomic_with.iter().flat_map(|names| &names.value) {
             let Some(other) =
                 model.keyspaces_in(&deployment.name).find(|other| other.name.value == name.value)
@@ -21,12 +23,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "`{}` and `{}` have no common hash tag, so using them together fails",
                 keyspace.name.value, name.value
             );
-            let finding = Diagnostic::new(RULE, name.span, title).related(other.key.span, "the other key");
-            findings.push(
-                finding
+            let diagnostic = Diagnostic::new(RULE, name.span, title).related(other.key.span, "the other key");
+            diagnostics.push(
+                diagnostic
                     .help(hash_tag_help(keyspace, other))
                     .note("this renames the keys: copy existing data first")
-                    .of(&deployment.name),
+                    .owned_by(&deployment.name),
             );
         }
     }

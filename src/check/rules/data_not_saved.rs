@@ -3,33 +3,33 @@
 use crate::check::nodes::{describe_nodes, durable_purpose, replica_sets};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Deployment, Model, Running};
+use crate::model::{Deployment, EffectiveConfig, Model};
 
 rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    findings.extend(
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    diagnostics.extend(
         model.deployments.iter().filter(|deployment| deployment.complete).filter_map(check_deployment),
     );
 }
 
 fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let purpose = durable_purpose(deployment)?;
-    let unsaved = |running: &Running<'_>| running.persists() == Some(false);
+    let unsaved = |server: &EffectiveConfig<'_>| server.persists() == Some(false);
     let groups = replica_sets(deployment).into_iter().filter(|group| group.iter().all(unsaved));
-    let nodes: Vec<Running<'_>> = groups.flatten().collect();
+    let nodes: Vec<EffectiveConfig<'_>> = groups.flatten().collect();
     let first = nodes.first()?;
-    let span = first.place("save").or_else(|| first.place("appendonly"));
+    let span = first.span("save").or_else(|| first.span("appendonly"));
     let title =
         format!("{} saves nothing, but is declared as a {}", describe_nodes(&nodes), purpose.value.name());
-    let mut finding = Diagnostic::new(RULE, span.unwrap_or(purpose.span), title)
+    let mut diagnostic = Diagnostic::new(RULE, span.unwrap_or(purpose.span), title)
         .help("write `appendonly = true` under `config`");
     if span.is_some() {
-        finding = finding.related(purpose.span, "the purpose is set here");
+        diagnostic = diagnostic.related(purpose.span, "the purpose is set here");
     } else {
-        finding = finding.note("Redis 6.0 has no default save points when it is started with a file");
+        diagnostic = diagnostic.note("Redis 6.0 has no default save points when it is started with a file");
     }
-    Some(finding.note("it starts empty after every restart").of(&deployment.name))
+    Some(diagnostic.note("it starts empty after every restart").owned_by(&deployment.name))
 }
 
 #[cfg(test)]

@@ -3,32 +3,32 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 use crate::spec::Disk;
 
 rule!("disk-backed-sync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
 
 const SETTING: &str = "repl-diskless-sync";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
-        let through_disk = |running: &Running<'_>| -> Option<Span> {
-            running.is(SETTING, false).then(|| running.place(SETTING).unwrap_or(disk.span))
+        let through_disk = |server: &EffectiveConfig<'_>| -> Option<Span> {
+            server.is(SETTING, false).then(|| server.span(SETTING).unwrap_or(disk.span))
         };
-        for (setting_span, nodes) in group_by_span(Servers::of_deployment(deployment), through_disk) {
+        for (setting_span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), through_disk) {
             let title = format!("full syncs of {} go through a slow disk", describe_nodes(&nodes));
-            let mut finding = Diagnostic::new(RULE, setting_span, title).suggest(
+            let mut diagnostic = Diagnostic::new(RULE, setting_span, title).suggest(
                 "send the data straight to the replicas",
                 SETTING,
                 true,
             );
-            if let Some(span) = nodes.first().and_then(|running| running.value_place(SETTING)) {
-                finding = finding.related(disk.span, "the disk is slow").guess(span, "true");
+            if let Some(span) = nodes.first().and_then(|server| server.value_span(SETTING)) {
+                diagnostic = diagnostic.related(disk.span, "the disk is slow").unsafe_fix(span, "true");
             } else {
-                finding = finding.note(format!("`{SETTING}` is off by default before 7.0"));
+                diagnostic = diagnostic.note(format!("`{SETTING}` is off by default before 7.0"));
             }
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }

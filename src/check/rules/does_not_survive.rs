@@ -9,8 +9,8 @@ use crate::check::failover::{
 };
 use crate::check::nodes::sentinel_set;
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin, counted};
-use crate::model::{Deployment, Model, Node, SentinelSet, Servers, Shard, Topology, Watch};
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, pluralize};
+use crate::model::{Deployment, Model, Node, NodeGroup, SentinelSet, Shard, Topology, Watch};
 use crate::spec::Survives;
 
 rule!(builtin::DOES_NOT_SURVIVE);
@@ -21,9 +21,9 @@ struct Outage {
     help: String,
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(check_deployment(model, deployment));
+        diagnostics.extend(check_deployment(model, deployment));
     }
 }
 
@@ -37,7 +37,11 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     if deployment.complete { simulate_failures(model, deployment, survives) } else { None }
 }
 
-fn simulate_failures(model: &Model, deployment: &Deployment, survives: At<Survives>) -> Option<Diagnostic> {
+fn simulate_failures(
+    model: &Model,
+    deployment: &Deployment,
+    survives: Spanned<Survives>,
+) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let kind = survives.value.name();
     let no_failover = match &deployment.topology {
@@ -49,7 +53,7 @@ fn simulate_failures(model: &Model, deployment: &Deployment, survives: At<Surviv
     if let Some(reason) = no_failover {
         let title = format!("`{name}` does not survive the failure of a {kind}: {reason}");
         let help = "use `topology = \"sentinel\"` or `\"cluster\"`, or write `survives = \"nothing\"`";
-        return Some(Diagnostic::new(RULE, survives.span, title).help(help).of(name));
+        return Some(Diagnostic::new(RULE, survives.span, title).help(help).owned_by(name));
     }
     let groups = GroupsByHost::new(deployment);
     let outages: Vec<(FailureDomain<'_>, Outage)> = failure_domains(model, deployment, survives.value)
@@ -58,13 +62,13 @@ fn simulate_failures(model: &Model, deployment: &Deployment, survives: At<Surviv
         .collect();
     let ((domain, outage), rest) = outages.split_first()?;
     let title = format!("`{name}` does not survive {}: {}", domain.failure(), outage.reason);
-    let mut finding = Diagnostic::new(RULE, survives.span, title).help(&outage.help);
+    let mut diagnostic = Diagnostic::new(RULE, survives.span, title).help(&outage.help);
     for (reason, domains) in group_by_reason(rest) {
         let suffix = if reason == outage.reason { String::new() } else { format!(": {reason}") };
-        finding = finding
+        diagnostic = diagnostic
             .note(format!("it does not survive the failure of {} either{suffix}", domains.join(" or ")));
     }
-    Some(finding.of(name))
+    Some(diagnostic.owned_by(name))
 }
 
 /// Further failures by their reasons, in order.
@@ -143,14 +147,14 @@ fn shard_outage(
             .to_owned(),
         });
     }
-    let servers = Servers::of_deployment(deployment);
-    let required_by = |node: &&Node| replicas_to_write(&servers.on(node));
+    let servers = NodeGroup::from_deployment(deployment);
+    let required_by = |node: &&Node| replicas_to_write(&servers.config_for(node));
     let required = primaries.iter().filter_map(required_by).max()?;
     let replica_count = left.len() - 1;
     (required > i128::try_from(replica_count).unwrap_or(i128::MAX)).then(|| Outage {
         reason: format!(
             "`min-replicas-to-write` is {required}, but {subject} has {} left",
-            counted(replica_count, "replica")
+            pluralize(replica_count, "replica")
         ),
         help: "add replicas elsewhere, or lower `min-replicas-to-write`".to_owned(),
     })
@@ -217,7 +221,7 @@ mod tests {
         let text = format!("format = 1\nname = \"x\"\n{hosts}{rest}");
         diagnose(&text)
             .into_iter()
-            .map(|finding| format!("{}: {}", finding.rule.name, finding.title))
+            .map(|diagnostic| format!("{}: {}", diagnostic.rule.name, diagnostic.title))
             .collect()
     }
 

@@ -9,7 +9,7 @@ use crate::model::{Deployment, Model, Topology, Watch};
 rule!(builtin::DUPLICATE_NAME);
 
 /// Two primaries of one set of sentinels with the same name. Lowering reports deployments with the same name.
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
@@ -17,12 +17,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let Some(other) = seen.insert((&watch.set.value, &watch.master_name), span) else { continue };
         let title =
             format!("the sentinels `{}` watch two primaries called `{}`", watch.set.value, watch.master_name);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(other, "the other one")
                 .help("set a different `master-name` for one of them")
                 .note("Sentinel does not start with it (\"Duplicate master name\")")
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

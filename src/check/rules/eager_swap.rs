@@ -3,7 +3,7 @@
 use crate::check::memcached::MemcachedServer;
 use crate::check::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use crate::model::{HostId, Model};
 
 rule!("eager-swap", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
@@ -12,9 +12,10 @@ const SYSCTL: &str = "vm.swappiness";
 /// The kernel's default.
 const DEFAULT_SWAPPINESS: i64 = 60;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
-    findings.extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
+    diagnostics
+        .extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
 }
 
 fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
@@ -24,7 +25,7 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         Some(declared) => declared.value.trim().parse().ok()?,
         None => DEFAULT_SWAPPINESS,
     };
-    let servers = machines.on(host).iter().filter(|running| running.servers.deployment.is_some());
+    let servers = machines.on(host).iter().filter(|running| running.group.deployment.is_some());
     let mut names = deployment_names(servers);
     let unlocked =
         MemcachedServer::on_machine(model, host).filter(|server| server.option("lock-memory").is_none());
@@ -34,18 +35,20 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
     if swappiness < DEFAULT_SWAPPINESS || names.is_empty() {
         return None;
     }
-    let (name, names) = (&model.host(host).name.value, listed(&names));
+    let (name, names) = (&model.host(host).name.value, quoted_list(&names));
     let title = match declared {
         Some(_) => {
             format!("`{name}` swaps out memory of {names} to make room for files: `{SYSCTL}` is {swappiness}")
         }
         None => format!("`{name}` may swap out memory of {names} to make room for files"),
     };
-    let finding = Diagnostic::new(RULE, declared.map_or(swap.span, |declared| declared.span), title)
+    let diagnostic = Diagnostic::new(RULE, declared.map_or(swap.span, |declared| declared.span), title)
         .help(format!("set `{SYSCTL}` to 1 on the host, and write `sysctl = {{ \"{SYSCTL}\" = 1 }}` here"));
     Some(match declared {
-        Some(declared) => finding.related(swap.span, "swap is declared here").guess(declared.span, "1"),
-        None => finding.note(format!("`{SYSCTL}` is {DEFAULT_SWAPPINESS} by default")),
+        Some(declared) => {
+            diagnostic.related(swap.span, "swap is declared here").unsafe_fix(declared.span, "1")
+        }
+        None => diagnostic.note(format!("`{SYSCTL}` is {DEFAULT_SWAPPINESS} by default")),
     })
 }
 

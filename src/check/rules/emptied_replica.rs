@@ -3,31 +3,31 @@
 use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("emptied-replica", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const SETTING: &str = "repl-diskless-load";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
         let Some(purpose) = durable_purpose(deployment) else { continue };
-        let violation_span = |running: &Running<'_>| -> Option<Span> {
-            running.place(SETTING).filter(|_| running.says(SETTING, "flush-before-load"))
+        let violation_span = |server: &EffectiveConfig<'_>| -> Option<Span> {
+            server.span(SETTING).filter(|_| server.has_flag(SETTING, "flush-before-load"))
         };
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), violation_span) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
             let title =
                 format!("as a replica, {} drops its data before it has new data", describe_nodes(&nodes));
-            let finding = Diagnostic::new(RULE, span, title)
+            let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
                 .suggest_at(
-                    nodes[0].value_place(SETTING),
+                    nodes[0].value_span(SETTING),
                     "load from the network only if there is nothing to lose",
                     SETTING,
                     "on-empty-db",
                 )
                 .note("if the primary dies during a full sync, no server has all the data");
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }

@@ -3,22 +3,22 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("endless-aof", group: Durability, level: Warning, enabled: ByDefault, needs: Settings);
 
 const SETTING: &str = "auto-aof-rewrite-percentage";
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), disabled_rewrite_span) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), disabled_rewrite_span) {
             let title = format!(
                 "the append-only file of {} grows forever: nothing rewrites it",
                 describe_nodes(&nodes)
             );
-            let mut finding = Diagnostic::new(RULE, span, title).suggest_at(
-                nodes[0].value_place(SETTING),
+            let mut diagnostic = Diagnostic::new(RULE, span, title).suggest_at(
+                nodes[0].value_span(SETTING),
                 "unless something else sends BGREWRITEAOF regularly, use the default",
                 SETTING,
                 100,
@@ -28,16 +28,16 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 let gb_per_day = rate.value as f64 * SECONDS_PER_DAY / 1e9;
                 let note =
                     format!("at the declared write rate, it grows by at least {gb_per_day:.0} GB a day");
-                finding = finding.related(rate.span, "the write rate is set here").note(note);
+                diagnostic = diagnostic.related(rate.span, "the write rate is set here").note(note);
             }
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
 /// Where a server with an append-only file turns off its rewrites.
-fn disabled_rewrite_span(running: &Running<'_>) -> Option<Span> {
-    running.place(SETTING).filter(|_| running.is("appendonly", true) && running.number(SETTING) == Some(0))
+fn disabled_rewrite_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    server.span(SETTING).filter(|_| server.is("appendonly", true) && server.number(SETTING) == Some(0))
 }
 
 #[cfg(test)]

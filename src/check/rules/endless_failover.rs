@@ -12,13 +12,13 @@ const MIN_TIMEOUT_MS: i64 = 1000;
 
 const DEFAULT_TIMEOUT_MS: i64 = 180_000;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, _) in monitored_deployments(model) {
         let replicas = deployment.nodes.len().saturating_sub(1);
-        findings.extend(check_timeout(deployment, watch));
+        diagnostics.extend(check_timeout(deployment, watch));
         // A single replica is promoted, so none is left to follow it.
         if deployment.complete && replicas > 1 {
-            findings.extend(check_parallel_syncs(deployment, watch));
+            diagnostics.extend(check_parallel_syncs(deployment, watch));
         }
     }
 }
@@ -36,7 +36,7 @@ fn check_timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
         Diagnostic::new(RULE, span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("Sentinel only sees a promotion in the reply to `INFO`, which it sends once a second")
-            .of(name),
+            .owned_by(name),
     )
 }
 
@@ -57,7 +57,7 @@ fn check_parallel_syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagno
                 sentinel_suggestion(watch, "parallel-syncs", 1),
             ))
             .note("at the end of `failover-timeout`, all of them sync with the new primary at once")
-            .of(name),
+            .owned_by(name),
     )
 }
 

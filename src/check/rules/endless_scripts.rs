@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("endless-scripts", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "busy-reply-threshold",
@@ -17,7 +17,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: 5000.into(),
         note: Some("with 0, the server answers nothing while a script runs, not even SCRIPT KILL"),
     }
-    .check(model, findings);
+    .check(model, diagnostics);
 }
 
 #[cfg(test)]

@@ -4,12 +4,12 @@ use crate::check::failover::{
     MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
 };
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, counted};
+use crate::diagnostic::{Diagnostic, Diagnostics, pluralize};
 use crate::model::Model;
 
 rule!("even-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, _, set) in monitored_deployments(model) {
         let sentinels = sentinel_count(set);
         if sentinels < MIN_SENTINELS || sentinels % 2 == 1 {
@@ -21,14 +21,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             set.name.value,
             sentinels - 1
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, sentinel_hosts_span(set), title)
                 .help(format!(
                     "remove one, or add one so that {} may fail",
-                    counted(may_fail + 1, "sentinel")
+                    pluralize(may_fail + 1, "sentinel")
                 ))
                 .note(format!("a failover needs {} of {sentinels} votes", majority(sentinels)))
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

@@ -7,9 +7,9 @@ use crate::model::{Deployment, Model, User};
 
 rule!("everybody-is-admin", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let is_enabled = |user: &&User| user.derived.is_none() && deployment.rights(user).enabled;
+        let is_enabled = |user: &&User| user.derived.is_none() && deployment.permissions(user).enabled;
         let users: Vec<&User> = deployment.users.iter().filter(is_enabled).collect();
         let Some(first) = users.first() else { continue };
         if !users.iter().all(|user| user.complete && is_admin(deployment, user)) {
@@ -20,16 +20,16 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             1 => format!("the only user of `{name}` has full access"),
             count => format!("all {count} users of `{name}` have full access"),
         };
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, first.name.span, title)
                 .help("give applications only the keys and commands that they use: `~session:* +@read +@write -@dangerous`")
-                .of(name),
+                .owned_by(name),
         );
     }
 }
 
 fn is_admin(deployment: &Deployment, user: &User) -> bool {
-    let permissions = deployment.rights(user);
+    let permissions = deployment.permissions(user);
     permissions.root.all_keys && permissions.root.has_all_commands()
 }
 

@@ -2,21 +2,21 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Node, Servers};
+use crate::model::{Model, Node, NodeGroup};
 use crate::spec::Purpose;
 
 rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache) else {
             continue;
         };
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in &deployment.nodes {
             let Some(policy) = allkeys_policy(&servers, node) else { continue };
-            let span = servers.on(node).place_or_node("maxmemory-policy");
+            let span = servers.config_for(node).span_or_node("maxmemory-policy");
             if reported.contains(&span) {
                 continue;
             }
@@ -24,7 +24,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             let (name, kind) = (&deployment.name.value, purpose.value.name());
             let title =
                 format!("the {kind} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .related(purpose.span, format!("declared as a {kind} here"))
                     .suggest(
@@ -33,16 +33,19 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                         "noeviction",
                     )
                     .note("no client gets an error: only the counter `evicted_keys` grows")
-                    .of(name),
+                    .owned_by(name),
             );
         }
     }
 }
 
 /// The policy of a node that deletes any key when memory is full. `unlimited-memory` reports nodes without a limit.
-fn allkeys_policy<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<&'static str> {
-    let limited = servers.on(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
-    servers.on(node).word("maxmemory-policy").filter(|policy| limited && policy.starts_with("allkeys-"))
+fn allkeys_policy<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<&'static str> {
+    let limited = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
+    servers
+        .config_for(node)
+        .enum_value("maxmemory-policy")
+        .filter(|policy| limited && policy.starts_with("allkeys-"))
 }
 
 #[cfg(test)]

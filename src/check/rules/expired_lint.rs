@@ -7,17 +7,17 @@ use crate::spec::Date;
 
 declare_rule!(RULE, "expired-lint", group: Lints, level: Warning, enabled: ByDefault, needs: Spec);
 
-pub(in crate::check) fn check(model: &Model, today: Date, findings: &mut Diagnostics) {
+pub(in crate::check) fn check(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     for (deployment, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
-            let Some(until) = lint.until.filter(|_| lint.is_over(today)) else { continue };
+            let Some(until) = lint.until.filter(|_| lint.is_expired(today)) else { continue };
             let title = format!("the level set for `{}` ended on {}", name.value, until.value);
-            let finding = Diagnostic::new(RULE, until.span, title)
+            let diagnostic = Diagnostic::new(RULE, until.span, title)
                 .help("fix what the rule reports, or set a later date")
                 .note("the rule has its usual level again");
-            findings.push(match deployment {
-                Some(name) => finding.of(name),
-                None => finding,
+            diagnostics.push(match deployment {
+                Some(name) => diagnostic.owned_by(name),
+                None => diagnostic,
             });
         }
     }

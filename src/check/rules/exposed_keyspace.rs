@@ -7,12 +7,12 @@ use crate::servers::catalog::Version;
 
 rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let applications = model.applications().into_values().flatten();
     for Application { deployment, user, grants, .. } in
         applications.filter(|application| application.spec.rules.is_none() && application.user.complete)
     {
-        let (access, writes) = (&deployment.rights(user).root, grants.iter().any(|grant| grant.writes));
+        let (access, writes) = (&deployment.permissions(user).root, grants.iter().any(|grant| grant.writes));
         for other in model.keyspaces_in(&deployment.name) {
             // Whoever can write a version or a queue can invalidate or change the entries.
             let is_shared =
@@ -22,12 +22,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 .iter()
                 .filter(|tag| !is_shared(&tag.name))
                 .map(|tag| tag.key.example() + &tag.suffix());
-            let reached = grants.iter().filter_map(|grant| grant.keyspace.key.reached_key(&other.key));
-            let mut keys = reached.chain([other.key.example()]).chain(other.queue()).chain(tags);
-            let Some(key) = keys.find(|key| access.reaches(key, false)) else { continue };
+            let reached =
+                grants.iter().filter_map(|grant| grant.keyspace.key.key_matching_pattern(&other.key));
+            let mut keys = reached.chain([other.key.example()]).chain(other.queue_key()).chain(tags);
+            let Some(key) = keys.find(|key| access.allows_key(key, false)) else { continue };
             let verb = match grants.iter().find(|grant| grant.keyspace.name == other.name) {
                 Some(grant) if grant.writes => continue,
-                _ if writes && access.reaches(&key, true) => "write",
+                _ if writes && access.allows_key(&key, true) => "write",
                 None => "read",
                 _ => continue,
             };
@@ -35,13 +36,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "`{}` can also {verb} keys of `{}`, such as `{key}`",
                 user.name.value, other.name.value
             );
-            let mut finding = Diagnostic::new(RULE, other.key.span, title)
+            let mut diagnostic = Diagnostic::new(RULE, other.key.span, title)
                 .related(user.name.span, "its rights are derived")
                 .help("give each keyspace its own prefix or its own ending");
             if deployment.target.versions.first < Version::new(7, 0, 0) {
-                finding = finding.help("before 7.0, `reads` needs a user that writes nothing");
+                diagnostic = diagnostic.help("before 7.0, `reads` needs a user that writes nothing");
             }
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }

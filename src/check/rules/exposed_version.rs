@@ -2,24 +2,25 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Servers};
+use crate::model::{Model, NodeGroup};
 use crate::servers::catalog::Target;
 use crate::servers::catalog::vulnerability::exposure;
 
 rule!("exposed-version", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
-        let is_set = |name: &str| servers.nodes.iter().any(|node| servers.on(node).setting(name).is_some());
-        findings.extend(
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        let is_set =
+            |name: &str| servers.nodes.iter().any(|node| servers.config_for(node).setting(name).is_some());
+        diagnostics.extend(
             check_version(servers.target, servers.version_span, is_set)
-                .map(|finding| finding.of(servers.owner())),
+                .map(|diagnostic| diagnostic.owned_by(servers.owner())),
         );
     }
     for deployment in &model.memcached {
-        let is_set = |name: &str| deployment.nodes.iter().any(|node| node.own.get(name).is_some());
-        let finding = check_version(&deployment.target, deployment.version_span, is_set);
-        findings.extend(finding.map(|finding| finding.of(&deployment.name)));
+        let is_set = |name: &str| deployment.nodes.iter().any(|node| node.overrides.get(name).is_some());
+        let diagnostic = check_version(&deployment.target, deployment.version_span, is_set);
+        diagnostics.extend(diagnostic.map(|diagnostic| diagnostic.owned_by(&deployment.name)));
     }
 }
 
@@ -31,7 +32,7 @@ fn check_version(target: &Target, version: Span, is_set: impl Fn(&str) -> bool) 
     let (engine, running) = (target.engine, target.versions.first);
     let exposure = exposure(engine, running, is_set)?;
     let title = format!("{} {running} has serious known security holes", engine.title());
-    let mut finding = Diagnostic::new(RULE, version, title).help(exposure.advice(engine, running));
-    finding.notes.extend(exposure.holes.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));
-    Some(finding.note(exposure.caveat()))
+    let mut diagnostic = Diagnostic::new(RULE, version, title).help(exposure.advice(engine, running));
+    diagnostic.notes.extend(exposure.vulnerabilities.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));
+    Some(diagnostic.note(exposure.caveat()))
 }

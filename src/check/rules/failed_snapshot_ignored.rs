@@ -3,34 +3,34 @@
 use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const SETTING: &str = "stop-writes-on-bgsave-error";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = durable_purpose(deployment) else { continue };
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), violation_span) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
             let title = format!("{} accepts writes even if it cannot save them", describe_nodes(&nodes));
-            let finding = Diagnostic::new(RULE, span, title)
+            let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
                 .suggest_at(
-                    nodes[0].value_place(SETTING),
+                    nodes[0].value_span(SETTING),
                     "use an append-only file, or stop writes when a snapshot fails",
                     SETTING,
                     true,
                 )
                 .note("a crash then loses everything since the last successful snapshot");
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
 /// Where a server that only saves snapshots ignores failed ones.
-fn violation_span(running: &Running<'_>) -> Option<Span> {
-    running.place(SETTING).filter(|_| running.only_snapshots() && running.is(SETTING, false))
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    server.span(SETTING).filter(|_| server.only_snapshots() && server.is(SETTING, false))
 }
 
 #[cfg(test)]

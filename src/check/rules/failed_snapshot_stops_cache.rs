@@ -3,45 +3,46 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 use crate::spec::Purpose;
 
 rule!("failed-snapshot-stops-cache", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
 const SETTING: &str = "stop-writes-on-bgsave-error";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
             continue;
         };
-        for (span, nodes) in
-            group_by_span(Servers::of_deployment(deployment), |running| violation_span(running, purpose.span))
-        {
-            let by_default = nodes.iter().all(|running| running.place("save").is_none());
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), |server| {
+            violation_span(server, purpose.span)
+        }) {
+            let by_default = nodes.iter().all(|server| server.span("save").is_none());
             let title = format!(
                 "a failed snapshot stops writes to {}, which is only a cache",
                 describe_nodes(&nodes)
             );
-            let mut finding = Diagnostic::new(RULE, span, title)
+            let mut diagnostic = Diagnostic::new(RULE, span, title)
                 .help(format!("write `{SETTING} = false`, or `save = []` if it may start empty"))
                 .note("after a full disk or a refused fork, every write fails with \"MISCONF …\"");
             if span != purpose.span {
-                finding = finding.related(purpose.span, "declared as a cache here");
+                diagnostic = diagnostic.related(purpose.span, "declared as a cache here");
             }
             if by_default {
-                finding = finding.note("`save` is `[\"3600 1\", \"300 100\", \"60 10000\"]` by default");
+                diagnostic =
+                    diagnostic.note("`save` is `[\"3600 1\", \"300 100\", \"60 10000\"]` by default");
             }
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
 /// Where the save points are set, if the server stops writes by default. Setting that in the spec is deliberate.
-fn violation_span(running: &Running<'_>, purpose: Span) -> Option<Span> {
-    let saves = running.save_points().is_some_and(|points| !points.is_empty());
-    let stops = running.setting(SETTING).is_none() && running.is(SETTING, true);
-    (saves && stops).then(|| running.place("save").unwrap_or(purpose))
+fn violation_span(server: &EffectiveConfig<'_>, purpose: Span) -> Option<Span> {
+    let saves = server.save_points().is_some_and(|points| !points.is_empty());
+    let stops = server.setting(SETTING).is_none() && server.is(SETTING, true);
+    (saves && stops).then(|| server.span("save").unwrap_or(purpose))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::model::Model;
 
 rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, set) in monitored_deployments(model) {
         let sentinels = sentinel_count(set);
         let is_intended = fault_tolerance(deployment) == FaultTolerance::Nothing;
@@ -34,12 +34,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "a failover needs a majority of all sentinels, and with two that is both",
             )
         };
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, sentinel_hosts_span(set), title)
                 .help("add hosts here: with three sentinels on three hosts, any one may fail")
                 .help("or write `survives = \"nothing\"` in the deployment if this is intended")
                 .note(note)
-                .of(name),
+                .owned_by(name),
         );
     }
 }

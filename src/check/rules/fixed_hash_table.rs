@@ -12,7 +12,7 @@ const DEFAULT_HASHPOWER: i64 = 16;
 /// Above this many bytes per entry, chains are long: 16 items of 1 kB.
 const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some(option) = server.option("no_hashexpand") else { continue };
         let power = server.number("hashpower").filter(|power| *power > 0).unwrap_or(DEFAULT_HASHPOWER);
@@ -30,11 +30,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             1_i64.checked_shl(u32::try_from(power).unwrap_or(0)).unwrap_or(0),
             bytes_per_bucket >> 10
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, server.span(option), title)
                 .help("remove `no_hashexpand`, or write a larger `hashpower`")
                 .note("measured: chains of 23 items take 36 percent more CPU time")
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

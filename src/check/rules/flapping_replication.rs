@@ -3,28 +3,28 @@
 use crate::check::failover::replication_groups;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
-use crate::model::{Model, Node, Servers};
+use crate::model::{Model, Node, NodeGroup};
 
 rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 const PING: &str = "repl-ping-replica-period";
 const TIMEOUT: &str = "repl-timeout";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         if replicates && deployment.complete && !servers.has_invalid(&[PING, TIMEOUT, "config", "profiles"]) {
-            findings.extend(check_servers(&servers));
+            diagnostics.extend(check_servers(&servers));
         }
     }
 }
 
 /// Any node may become the primary of any other, so this compares the longest ping period with the shortest timeout.
-fn check_servers(servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_servers(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let numbers = |name| {
         let nodes = servers.nodes.iter();
-        nodes.filter_map(move |node| Some((servers.on(node).number(name)?, node)))
+        nodes.filter_map(move |node| Some((servers.config_for(node).number(name)?, node)))
     };
     // With equal numbers, `max_by_key` returns the last node, and `min_by_key` the first.
     let (ping, primary) = numbers(PING).max_by_key(|(number, _)| *number)?;
@@ -41,30 +41,32 @@ fn check_servers(servers: &Servers<'_>) -> Option<Diagnostic> {
             "one late ping breaks replication of {servers}: `{TIMEOUT}` and `{PING}` are both {ping} seconds"
         )
     };
-    let is_set = |node: &Node, name| node.own.get(name).or_else(|| servers.shared.get(name)).is_some();
+    let is_set = |node: &Node, name| node.overrides.get(name).or_else(|| servers.shared.get(name)).is_some();
     let (node, name, other, other_name) = if is_set(primary, PING) {
         (primary, PING, replica, TIMEOUT)
     } else {
         (replica, TIMEOUT, primary, PING)
     };
-    let mut finding = Diagnostic::new(RULE, servers.on(node).place_or_node(name), title);
+    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(node).span_or_node(name), title);
     if is_set(other, other_name) {
-        finding = finding
-            .related(servers.on(other).place_or_node(other_name), format!("`{other_name}` is set here"));
+        diagnostic = diagnostic.related(
+            servers.config_for(other).span_or_node(other_name),
+            format!("`{other_name}` is set here"),
+        );
     } else {
-        finding =
-            finding.note(format!("`{other_name}` is {} by default", servers.on(other).number(other_name)?));
+        diagnostic = diagnostic
+            .note(format!("`{other_name}` is {} by default", servers.config_for(other).number(other_name)?));
     }
     if ping == timeout {
-        finding.level = Level::Warning;
+        diagnostic.level = Level::Warning;
     }
     Some(
-        finding
+        diagnostic
             .help(format!("keep `{PING}` well below `{TIMEOUT}`; the defaults are 10 and 60"))
             .note(
                 "the replica disconnects (\"MASTER timeout: no data nor PING received...\") and syncs again",
             )
-            .of(servers.owner()),
+            .owned_by(servers.owner()),
     )
 }
 
@@ -77,7 +79,7 @@ mod tests {
         let spec = super::RULE.failing().spec.replace("repl-ping-replica-period = 120", config);
         let found = diagnose(&spec);
         assert!(found.len() < 2, "{found:?}");
-        found.first().map(|finding| finding.level)
+        found.first().map(|diagnostic| diagnostic.level)
     }
 
     #[test]

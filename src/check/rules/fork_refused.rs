@@ -2,16 +2,17 @@
 
 use crate::check::nodes::{ServersByMachine, deployment_names, kernel_setting};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use crate::model::{Deployment, HostId, Model};
 
 rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 const SYSCTL: &str = "vm.overcommit_memory";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
-    findings.extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
+    diagnostics
+        .extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
 }
 
 fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
@@ -21,9 +22,9 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         "2" => "with 2, the kernel reserves as much memory again as the server has, or refuses the fork",
         _ => return None,
     };
-    let forks = machines.on(host).iter().filter(|running| {
-        let replicates = running.servers.deployment.is_some_and(Deployment::has_replicas);
-        running.servers.deployment.is_some() && (replicates || running.persists() == Some(true))
+    let forks = machines.on(host).iter().filter(|server| {
+        let replicates = server.group.deployment.is_some_and(Deployment::has_replicas);
+        server.group.deployment.is_some() && (replicates || server.persists() == Some(true))
     });
     let names = deployment_names(forks);
     if names.is_empty() {
@@ -32,13 +33,13 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
     let title = format!(
         "`{}` may refuse the forks that save and copy the data of {}",
         model.host(host).name.value,
-        listed(&names)
+        quoted_list(&names)
     );
     Some(
         Diagnostic::new(RULE, declared.span, title)
             .help(format!("set `{SYSCTL}` to 1 on the host, and write `1` here"))
             .note(note)
-            .guess(declared.span, "1"),
+            .unsafe_fix(declared.span, "1"),
     )
 }
 

@@ -4,28 +4,28 @@ use super::slow_fsync::syncs_each_write;
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Servers};
+use crate::model::{Model, NodeGroup};
 use crate::spec::Disk;
 
 rule!("fsync-every-write", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         // `slow-fsync` reports these.
         if deployment.spec.disk.is_some_and(|disk| disk.value == Disk::Slow) {
             continue;
         }
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), syncs_each_write) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), syncs_each_write) {
             let title = format!("every write to {} waits for the disk", describe_nodes(&nodes));
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .suggest_at(
-                        nodes[0].value_place("appendfsync"),
+                        nodes[0].value_span("appendfsync"),
                         "sync once a second, which loses that much if the machine crashes",
                         "appendfsync",
                         "everysec",
                     )
-                    .of(&deployment.name),
+                    .owned_by(&deployment.name),
             );
         }
     }

@@ -3,15 +3,15 @@
 use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Literal, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("fsync-left-to-kernel", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(purpose) = durable_purpose(deployment) else { continue };
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), disabled_fsync_span) {
-            let never_syncs = nodes.iter().all(|running| running.says("appendfsync", "no"));
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), disabled_fsync_span) {
+            let never_syncs = nodes.iter().all(|server| server.has_flag("appendfsync", "no"));
             let (name, when, default) = if never_syncs {
                 ("appendfsync", "", Literal::from("everysec"))
             } else {
@@ -21,23 +21,23 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "a crash of the machine{when} loses about 30 seconds of writes to {}",
                 describe_nodes(&nodes)
             );
-            let finding = Diagnostic::new(RULE, span, title)
+            let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
-                .suggest_at(nodes[0].value_place(name), "use the default", name, default)
+                .suggest_at(nodes[0].value_span(name), "use the default", name, default)
                 .note("the kernel decides when to write: it looks for pages older than 30 seconds (`vm.dirty_expire_centisecs`)");
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
 /// Where a server with an append-only file turns off its syncs.
-fn disabled_fsync_span(running: &Running<'_>) -> Option<Span> {
-    if !running.is("appendonly", true) {
+fn disabled_fsync_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    if !server.is("appendonly", true) {
         None
-    } else if running.says("appendfsync", "no") {
-        running.place("appendfsync")
-    } else if running.is("no-appendfsync-on-rewrite", true) {
-        running.place("no-appendfsync-on-rewrite")
+    } else if server.has_flag("appendfsync", "no") {
+        server.span("appendfsync")
+    } else if server.is("no-appendfsync-on-rewrite", true) {
+        server.span("no-appendfsync-on-rewrite")
     } else {
         None
     }

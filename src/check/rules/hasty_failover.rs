@@ -3,7 +3,7 @@
 use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
-use crate::model::{Model, Servers, Watch};
+use crate::model::{Model, NodeGroup, Watch};
 
 rule!("hasty-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
@@ -13,18 +13,21 @@ const MIN_DOWN_AFTER_MS: i128 = 1000;
 /// Cluster nodes check each other ten times a second. This leaves room for a lost ping, its retry and a busy server.
 const MIN_NODE_TIMEOUT_MS: i128 = 500;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const DOWN_AFTER: &str = "down-after-milliseconds";
     const NODE_TIMEOUT: &str = "cluster-node-timeout";
     for (deployment, watch, _) in monitored_deployments(model) {
         if let Some((number, span)) = sentinel_number(deployment, watch, DOWN_AFTER) {
             let name = &deployment.name.value;
-            findings.extend(check_timeout(DOWN_AFTER, name, i128::from(number), Some(watch), span));
+            diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(number), Some(watch), span));
         }
     }
-    for servers in Servers::all(model).filter(Servers::in_cluster) {
+    for servers in NodeGroup::all(model).filter(NodeGroup::in_cluster) {
         let timeout = |node| {
-            Some((servers.on(node).integer(NODE_TIMEOUT)?, servers.on(node).place_or_node(NODE_TIMEOUT)))
+            Some((
+                servers.config_for(node).configured_integer(NODE_TIMEOUT)?,
+                servers.config_for(node).span_or_node(NODE_TIMEOUT),
+            ))
         };
         let mut found: Vec<Diagnostic> = servers
             .nodes
@@ -33,7 +36,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             .filter_map(|(number, span)| check_timeout(NODE_TIMEOUT, &servers.name.value, number, None, span))
             .collect();
         found.dedup();
-        findings.extend(found);
+        diagnostics.extend(found);
     }
 }
 
@@ -61,7 +64,7 @@ fn check_timeout(
         Diagnostic::new(RULE, span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("a slow command or the fork for a snapshot can block a healthy server for that long")
-            .of(name),
+            .owned_by(name),
     )
 }
 

@@ -10,7 +10,7 @@ rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Settings
 /// The server's own documentation advises against higher values.
 const MAX_HZ: i128 = 100;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "hz",
@@ -20,5 +20,5 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: 10.into(),
         note: None,
     }
-    .check(model, findings);
+    .check(model, diagnostics);
 }

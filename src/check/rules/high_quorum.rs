@@ -4,12 +4,12 @@ use crate::check::failover::{
     MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
 };
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, counted};
+use crate::diagnostic::{Diagnostic, Diagnostics, pluralize};
 use crate::model::Model;
 
 rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, set) in monitored_deployments(model) {
         let sentinels = sentinel_count(set);
         let suggested = majority(sentinels);
@@ -30,16 +30,16 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             )
         };
         let may_fail = sentinels - suggested;
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(sentinel_hosts_span(set), "the sentinels")
                 .help(format!(
                     "write `{suggested}`, a majority: then {} may be down",
-                    counted(may_fail, "sentinel")
+                    pluralize(may_fail, "sentinel")
                 ))
                 .note("there can only be one majority, so more votes do not make a failover safer")
-                .guess(watch.quorum.span, suggested.to_string())
-                .of(name),
+                .unsafe_fix(watch.quorum.span, suggested.to_string())
+                .owned_by(name),
         );
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::check::nodes::{ServersByMachine, deployment_names};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
 use crate::model::{HostId, Model};
 use crate::spec::HugePages;
 
@@ -11,13 +11,13 @@ rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs
 /// Servers from 6.2 on turn huge pages off for themselves with this.
 const SETTING: &str = "disable-thp";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
     for index in 0..model.hosts.len() {
         let declared = model.hosts[index].spec.transparent_hugepage;
         if let Some(declared) = declared.filter(|declared| declared.value == HugePages::Always) {
-            findings.extend(check_old_versions(model, &machines, HostId(index), declared.span));
-            findings.extend(check_disable_thp(model, &machines, HostId(index), declared.span));
+            diagnostics.extend(check_old_versions(model, &machines, HostId(index), declared.span));
+            diagnostics.extend(check_disable_thp(model, &machines, HostId(index), declared.span));
         }
     }
 }
@@ -29,15 +29,15 @@ fn check_old_versions(
     host: HostId,
     declared: Span,
 ) -> Option<Diagnostic> {
-    let servers = machines.on(host).iter().filter(|running| running.servers.deployment.is_some());
-    let names = deployment_names(servers.filter(|running| !running.knows(SETTING)));
+    let servers = machines.on(host).iter().filter(|server| server.group.deployment.is_some());
+    let names = deployment_names(servers.filter(|server| !server.supports(SETTING)));
     let host = &model.host(host).name.value;
     (!names.is_empty()).then(|| {
-        let title = format!("transparent huge pages are on for {} on `{host}`", listed(&names));
+        let title = format!("transparent huge pages are on for {} on `{host}`", quoted_list(&names));
         Diagnostic::new(RULE, declared, title)
             .help("boot the host with `transparent_hugepage=madvise`, and write `\"madvise\"` here")
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB; Redis 6.2 and later turn them off")
-            .guess(declared, "\"madvise\"")
+            .unsafe_fix(declared, "\"madvise\"")
     })
 }
 
@@ -48,22 +48,22 @@ fn check_disable_thp(
     host: HostId,
     declared: Span,
 ) -> Vec<Diagnostic> {
-    let findings = machines.on(host).iter().filter_map(|running| {
-        let span = running
-            .place(SETTING)
-            .filter(|_| running.is(SETTING, false) && running.servers.deployment.is_some())?;
+    let diagnostics = machines.on(host).iter().filter_map(|server| {
+        let span = server
+            .span(SETTING)
+            .filter(|_| server.is(SETTING, false) && server.group.deployment.is_some())?;
         let title = format!(
             "`{SETTING}` is off, so transparent huge pages stay on for {} on `{}`",
-            running.servers,
+            server.group,
             model.host(host).name.value
         );
-        let finding = Diagnostic::new(RULE, span, title)
+        let diagnostic = Diagnostic::new(RULE, span, title)
             .related(declared, "always on")
-            .suggest_at(running.value_place(SETTING), "use the default", SETTING, true)
+            .suggest_at(server.value_span(SETTING), "use the default", SETTING, true)
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB");
-        Some(finding.of(running.servers.owner()))
+        Some(diagnostic.owned_by(server.group.owner()))
     });
-    findings.collect()
+    diagnostics.collect()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("idle-clients-cut", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "timeout",
@@ -17,5 +17,5 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: 0.into(),
         note: Some("the next command on a pooled connection then fails"),
     }
-    .check(model, findings);
+    .check(model, diagnostics);
 }

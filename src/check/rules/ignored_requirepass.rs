@@ -7,9 +7,9 @@ use crate::model::{Deployment, Model, Node, Origin, Setting};
 
 rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
+        diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(model, deployment, node)));
     }
 }
 
@@ -21,16 +21,16 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
         |setting: &&Setting| !matches!(setting.origin, Origin::Derived(..)) && is_non_empty(setting);
     if let Some(file) = deployment.setting(node, "aclfile").filter(is_explicit) {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
-        let mut finding = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
                 .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
                 .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`");
         if model.has_spec {
-            finding = finding.help("or declare the users under `users`: the file follows from there");
+            diagnostic = diagnostic.help("or declare the users under `users`: the file follows from there");
         }
         return Some(
-            finding
+            diagnostic
                 .note("without that line, clients need no password, though CONFIG GET still prints this one")
-                .of(name),
+                .owned_by(name),
         );
     }
     let user = default_user(deployment)?;
@@ -65,7 +65,7 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
             .related(user.name.span, label)
             .help(help)
             .note("a server with an ACL file takes the default user's password from that file")
-            .of(name),
+            .owned_by(name),
     )
 }
 

@@ -7,7 +7,7 @@ use crate::model::{Model, SentinelSet, Topology, Watch};
 
 rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
         let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value) else {
@@ -18,7 +18,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             continue;
         }
         let (name, quorum) = (&deployment.name.value, watch.quorum.value);
-        let finding = if quorum < 1 {
+        let diagnostic = if quorum < 1 {
             let title = format!("the quorum of `{name}` is {quorum}, but must be 1 or greater");
             Diagnostic::new(RULE, watch.quorum.span, title)
                 .note("Sentinel does not start with it (\"Quorum must be 1 or greater\")")
@@ -33,7 +33,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 .note("no failover would ever start")
         };
         let help = format!("write {}, a majority", majority(sentinels));
-        findings.push(finding.help(help).of(name));
+        diagnostics.push(diagnostic.help(help).owned_by(name));
     }
 }
 

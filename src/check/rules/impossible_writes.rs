@@ -2,26 +2,26 @@
 
 use crate::check::failover::{possible_primaries, replicas_to_write, requires_replicas_to_write};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span, counted};
-use crate::model::{Deployment, Model, Servers, Topology};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, pluralize};
+use crate::model::{Deployment, Model, NodeGroup, Topology};
 
 rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|one| one.complete && requires_replicas_to_write(one)) {
-        findings.append(check_deployment(deployment));
+        diagnostics.append(check_deployment(deployment));
     }
 }
 
 /// One finding for each place where the number is set.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
-    let servers = Servers::of_deployment(deployment);
-    let mut findings = Diagnostics::default();
+    let servers = NodeGroup::from_deployment(deployment);
+    let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replica_count) in possible_primaries(deployment) {
-        let span = servers.on(node).place_or_node(SETTING);
+        let span = servers.config_for(node).span_or_node(SETTING);
         let required =
-            replicas_to_write(&servers.on(node)).and_then(|required| usize::try_from(required).ok());
+            replicas_to_write(&servers.config_for(node)).and_then(|required| usize::try_from(required).ok());
         let Some(required) =
             required.filter(|required| *required > replica_count && !reported.contains(&span))
         else {
@@ -29,7 +29,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         };
         reported.push(span);
         let name = &deployment.name.value;
-        let subject = if node.own.get(SETTING).is_some() {
+        let subject = if node.overrides.get(SETTING).is_some() {
             format!("`{}` of `{name}`", node.id)
         } else {
             format!("`{name}`")
@@ -43,14 +43,14 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
             1 => "add replicas, or remove it".to_owned(),
             _ => format!("write `{SETTING} = {}`, or add replicas", replica_count - 1),
         };
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help(help)
                 .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
-                .of(name),
+                .owned_by(name),
         );
     }
-    findings
+    diagnostics
 }
 
 const SETTING: &str = "min-replicas-to-write";
@@ -58,7 +58,7 @@ const SETTING: &str = "min-replicas-to-write";
 /// How many replicas a primary has, in words.
 pub(super) fn describe_replicas(deployment: &Deployment, replica_count: usize) -> String {
     let replicas =
-        if replica_count == 0 { "no replicas".to_owned() } else { counted(replica_count, "replica") };
+        if replica_count == 0 { "no replicas".to_owned() } else { pluralize(replica_count, "replica") };
     match deployment.topology {
         Topology::Standalone => "standalone servers have no replicas".to_owned(),
         Topology::Cluster { .. } => format!("each primary has {replicas}"),

@@ -3,34 +3,34 @@
 use crate::check::nodes::tls_problems;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, SentinelSet, Servers, Tls, Topology, Watch};
-use crate::servers::value::FileProblem;
+use crate::model::{Deployment, Model, NodeGroup, SentinelSet, Tls, Topology, Watch};
+use crate::servers::value::StartupError;
 use crate::spec::TlsSpec;
 
 rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
-        if let Some(finding) = check_build(&servers) {
-            findings.push(finding);
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        if let Some(diagnostic) = check_build(&servers) {
+            diagnostics.push(diagnostic);
             continue;
         }
-        findings.append(check_certificates(model, &servers));
+        diagnostics.append(check_certificates(model, &servers));
         if let Some(deployment) = servers.deployment {
-            findings.append(check_plaintext_links(deployment));
-            findings.append(check_nodes_agree(&servers));
+            diagnostics.append(check_plaintext_links(deployment));
+            diagnostics.append(check_nodes_agree(&servers));
         }
     }
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
         let set = model.sentinels.iter().find(|set| set.name.value == watch.set.value);
-        findings
+        diagnostics
             .append(set.and_then(|set| check_sentinels_agree(deployment, watch, set)).into_iter().collect());
     }
 }
 
 /// A TLS table for servers that were built without TLS.
-fn check_build(servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_build(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let tls = servers.tls_spec.filter(|_| !servers.target.build.tls)?;
     let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
     let title = format!("{servers} has a TLS table, but is built without TLS");
@@ -38,7 +38,7 @@ fn check_build(servers: &Servers<'_>) -> Option<Diagnostic> {
         Diagnostic::new(RULE, certificate_span(tls.span, &tls.value), title)
             .related(build, "the build is declared here")
             .help("remove the table, or run a build with TLS")
-            .of(servers.owner()),
+            .owned_by(servers.owner()),
     )
 }
 
@@ -48,7 +48,7 @@ fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
 }
 
 /// What the server itself needs to start.
-fn check_certificates(model: &Model, servers: &Servers<'_>) -> Diagnostics {
+fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
     const TLS_SETTINGS: [&str; 8] = [
         "tls-port",
         "tls-replication",
@@ -59,20 +59,20 @@ fn check_certificates(model: &Model, servers: &Servers<'_>) -> Diagnostics {
         "tls-ca-cert-file",
         "tls-ca-cert-dir",
     ];
-    let mut findings = Diagnostics::default();
+    let mut diagnostics = Diagnostics::default();
     if servers.has_invalid(&TLS_SETTINGS) {
-        return findings;
+        return diagnostics;
     }
     // A table without its certificate or key is reported as such.
     if servers.tls_spec.is_some_and(|tls| tls.cert_file.is_none() || tls.key_file.is_none()) {
-        return findings;
+        return diagnostics;
     }
     for (problem, node) in tls_problems(*servers) {
-        let used_by = TLS_SETTINGS[..3].iter().find(|name| servers.on(node).setting(name).is_some());
-        let cause = used_by.map_or(node.span, |name| servers.on(node).place_or_node(name));
+        let used_by = TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
+        let cause = used_by.map_or(node.span, |name| servers.config_for(node).span_or_node(name));
         let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
-        let finding = match problem {
-            FileProblem::TlsWithoutCertificate => {
+        let diagnostic = match problem {
+            StartupError::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
                 Diagnostic::new(RULE, cause, title)
                     .help(if model.has_spec {
@@ -82,7 +82,7 @@ fn check_certificates(model: &Model, servers: &Servers<'_>) -> Diagnostics {
                     })
                     .note("the server does not start: \"No tls-cert-file configured!\"")
             }
-            FileProblem::TlsWithoutAuthority => {
+            StartupError::TlsWithoutCa => {
                 let title = format!("{servers} checks certificates, but has no CA to check them with");
                 let help = if model.has_spec {
                     "add `ca-cert-file` or `ca-cert-dir` to the table"
@@ -95,17 +95,17 @@ fn check_certificates(model: &Model, servers: &Servers<'_>) -> Diagnostics {
             }
             _ => continue,
         };
-        findings.push(finding.of(servers.owner()));
+        diagnostics.push(diagnostic.owned_by(servers.owner()));
     }
-    findings
+    diagnostics
 }
 
 /// Replication or the cluster bus in plain text, though no plain port is open.
 fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
-    let mut findings = Diagnostics::default();
-    let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
-    if tls.plain_too {
-        return findings;
+    let mut diagnostics = Diagnostics::default();
+    let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
+    if tls.has_plain_port {
+        return diagnostics;
     }
     let has_replicas = deployment.nodes.len() > 1 && !matches!(deployment.topology, Topology::Standalone);
     let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
@@ -117,35 +117,35 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
         let Some(flag) = flag else { continue };
         let title =
             format!("`{key}` of `{}` does not use TLS, but no plain port is open", deployment.name.value);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, flag.span, title)
                 .help(format!(
                     "remove `{key} = false`, or add `port = …` to the table for a TLS port next to the plain one"
                 ))
                 .note(format!("{senders} send plain text to a TLS port"))
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
-    findings
+    diagnostics
 }
 
 /// Nodes of one deployment that use TLS among each other, and nodes that do not.
-fn check_nodes_agree(servers: &Servers<'_>) -> Diagnostics {
-    let mut findings = Diagnostics::default();
+fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let switches = ["tls-replication", "tls-cluster"];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
-        let with = servers.nodes.iter().find(|node| servers.on(node).is(name, true));
-        let without = servers.nodes.iter().find(|node| !servers.on(node).is(name, true));
+        let with = servers.nodes.iter().find(|node| servers.config_for(node).is(name, true));
+        let without = servers.nodes.iter().find(|node| !servers.config_for(node).is(name, true));
         let (Some(with), Some(without)) = (with, without) else { continue };
         let title = format!("`{name}` is on for `{}`, but off for `{}`", with.id, without.id);
-        findings.push(
-            Diagnostic::new(RULE, servers.on(without).place_or_node(name), title)
-                .related(servers.on(with).place_or_node(name), "on here")
+        diagnostics.push(
+            Diagnostic::new(RULE, servers.config_for(without).span_or_node(name), title)
+                .related(servers.config_for(with).span_or_node(name), "on here")
                 .help("remove it, and use one TLS table for all nodes")
-                .of(servers.owner()),
+                .owned_by(servers.owner()),
         );
     }
-    findings
+    diagnostics
 }
 
 /// Sentinels that use TLS while the servers do not, or the other way round.
@@ -172,14 +172,14 @@ fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, set: &SentinelS
     let cert = if servers { &deployment.spec.tls } else { &set.spec.tls };
     let tls_span =
         cert.as_ref().map(|tls| certificate_span(tls.span, &tls.value)).or(tls_span.map(|tls| tls.span));
-    let mut finding = Diagnostic::new(RULE, watch.set.span, title).help(help);
+    let mut diagnostic = Diagnostic::new(RULE, watch.set.span, title).help(help);
     if let Some(tls_span) = tls_span {
-        finding = finding.related(tls_span, "TLS is declared here");
+        diagnostic = diagnostic.related(tls_span, "TLS is declared here");
     }
     Some(
-        finding
+        diagnostic
             .note("sentinels use TLS for all servers or for none, and know replicas by the port that replication uses")
-            .of(name),
+            .owned_by(name),
     )
 }
 

@@ -2,39 +2,39 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
-use crate::model::{Assigned, Model, Origin, Servers, Setting};
-use crate::servers::catalog::{Group, Owner, directive};
+use crate::model::{Model, NodeGroup, Origin, Setting, SettingValue};
+use crate::servers::catalog::{DirectiveGroup, SettingOwner, directive};
 use crate::servers::value::Value;
 
 rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         if servers.has_invalid(&["cluster-enabled"]) {
             continue;
         }
-        let per_node = deployment.nodes.iter().flat_map(|node| node.own.list());
+        let per_node = deployment.nodes.iter().flat_map(|node| node.overrides.list());
         for setting in deployment.shared.list().chain(per_node) {
             let (Origin::Deployment(span) | Origin::Node(span)) = setting.origin else { continue };
             // Specs based on a packaged redis.conf are full of lines that only repeat the default.
-            if servers.says_the_default(setting) {
+            if servers.is_default(setting) {
                 continue;
             }
             let Some(no_effect) = check_setting(&servers, setting) else { continue };
             let title = format!("`{}` has no effect in {servers}: {}", setting.name, no_effect.reason);
-            let finding = Diagnostic::new(RULE, span, title);
-            let finding = no_effect.note.into_iter().fold(finding, Diagnostic::note);
-            let finding = match no_effect.help {
-                Some(help) => finding.help(help),
-                None => finding.help("remove it").fix_by_removing(span),
+            let diagnostic = Diagnostic::new(RULE, span, title);
+            let diagnostic = no_effect.note.into_iter().fold(diagnostic, Diagnostic::note);
+            let diagnostic = match no_effect.help {
+                Some(help) => diagnostic.help(help),
+                None => diagnostic.help("remove it").fix_by_removing(span),
             };
-            findings.push(
+            diagnostics.push(
                 match deployment.spec.topology {
-                    Some(topology) => finding.related(topology.span, "the topology is set here"),
-                    None => finding,
+                    Some(topology) => diagnostic.related(topology.span, "the topology is set here"),
+                    None => diagnostic,
                 }
-                .of(servers.owner()),
+                .owned_by(servers.owner()),
             );
         }
     }
@@ -48,11 +48,13 @@ struct NoEffect {
     note: Option<&'static str>,
 }
 
-fn check_setting(servers: &Servers<'_>, setting: &Setting) -> Option<NoEffect> {
+fn check_setting(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
     let directive = setting.directive?;
     if !servers.in_cluster() {
-        let is_cluster = servers.nodes.iter().any(|node| servers.on(node).is("cluster-enabled", true));
-        let is_cluster_setting = directive.group == Group::Cluster && directive.owner == Owner::Operator;
+        let is_cluster =
+            servers.nodes.iter().any(|node| servers.config_for(node).is("cluster-enabled", true));
+        let is_cluster_setting =
+            directive.group == DirectiveGroup::Cluster && directive.owner == SettingOwner::Operator;
         return (is_cluster_setting && !is_cluster && directive.name != "cluster-enabled").then_some(
             NoEffect {
                 reason: "it is not a cluster",
@@ -82,8 +84,8 @@ fn check_setting(servers: &Servers<'_>, setting: &Setting) -> Option<NoEffect> {
     }
 }
 
-fn check_databases(servers: &Servers<'_>, setting: &Setting) -> Option<NoEffect> {
-    let Assigned::Value(Value::Integer(number)) = setting.value else { return None };
+fn check_databases(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffect> {
+    let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
     if number <= 1 || super::many_databases::is_reported(servers, "databases", number) {
         return None;
     }

@@ -8,13 +8,13 @@ use crate::spec::DataType;
 
 rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for (keyspace, deployment) in model.stored() {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let mut report = |span, problem: &str, help: &str| {
             let title = format!("`{}` {problem}", keyspace.name.value);
-            findings.push(Diagnostic::new(RULE, span, title).help(help).of(&deployment.name));
+            diagnostics.push(Diagnostic::new(RULE, span, title).help(help).owned_by(&deployment.name));
         };
-        let (kind, strategy) = (keyspace.kind, keyspace.strategy);
+        let (kind, strategy) = (keyspace.data_type, keyspace.strategy);
         if keyspace.is_cached() && !matches!(kind.value, DataType::String | DataType::Hash) {
             let problem = format!("is a {}, but {} needs a string or a hash", kind.name(), strategy.name());
             report(strategy.span, &problem, "write `strategy = \"none\"`, and send your own commands");

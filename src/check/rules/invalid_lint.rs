@@ -1,19 +1,19 @@
 //! Detects entries of `[lints]` that name an unknown rule, or one whose level cannot change.
 
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, nearest};
+use crate::diagnostic::{Diagnostic, Diagnostics, Needs, Owner, Rule, RuleGroup, Spanned, closest_match};
 use crate::model::Model;
 use crate::spec::{Lint, Named};
 
 rule!("invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, lints) in lint_tables(model) {
         for entry in lints.entries() {
-            if let Some(finding) = validate_name(&entry.name) {
-                findings.push(match deployment {
-                    Some(name) => finding.of(name),
-                    None => finding,
+            if let Some(diagnostic) = validate_name(&entry.name) {
+                diagnostics.push(match deployment {
+                    Some(name) => diagnostic.owned_by(name),
+                    None => diagnostic,
                 });
             }
         }
@@ -30,7 +30,7 @@ pub(in crate::check) fn lint_tables(
     std::iter::once((None, &model.lints)).chain(deployments).chain(memcached).chain(sentinels)
 }
 
-fn validate_name(name: &At<String>) -> Option<Diagnostic> {
+fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
     if RuleGroup::from_name(name).is_some() {
         return None;
     }
@@ -54,12 +54,12 @@ fn validate_name(name: &At<String>) -> Option<Diagnostic> {
             let title = format!("there is no rule `{}`", name.value);
             let lints = Rule::all().filter(|rule| rule.is_lint()).map(|rule| rule.name);
             let lints = lints.chain(RuleGroup::iter().map(|group| group.name()));
-            let finding = Diagnostic::new(RULE, name.span, title);
-            Some(match nearest(name, lints) {
+            let diagnostic = Diagnostic::new(RULE, name.span, title);
+            Some(match closest_match(name, lints) {
                 Some(suggestion) => {
-                    finding.help(format!("did you mean `{suggestion}`?")).guess(name.span, suggestion)
+                    diagnostic.help(format!("did you mean `{suggestion}`?")).unsafe_fix(name.span, suggestion)
                 }
-                None => finding.help("`cachewright check --list-rules` lists the rules"),
+                None => diagnostic.help("`cachewright check --list-rules` lists the rules"),
             })
         }
     }

@@ -7,9 +7,9 @@ use crate::spec::{DataType, Strategy};
 
 rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.memcached.iter().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
-        let (kind, strategy, spec) = (keyspace.kind, keyspace.strategy, &keyspace.spec);
+        let (kind, strategy, spec) = (keyspace.data_type, keyspace.strategy, &keyspace.spec);
         let unsupported = [
             (kind.value != DataType::String).then_some((kind.span, "only stores strings")),
             (strategy.value == Strategy::WriteBehind).then_some((strategy.span, "would lose queued writes")),
@@ -19,7 +19,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         for (span, limitation) in unsupported.into_iter().flatten() {
             let title = format!("`{}` is on memcached, which {limitation}", keyspace.name.value);
             let help = "remove this line, or move the keyspace to Redis or Valkey";
-            findings.push(Diagnostic::new(RULE, span, title).help(help).of(&keyspace.deployment));
+            diagnostics.push(Diagnostic::new(RULE, span, title).help(help).owned_by(&keyspace.deployment));
         }
     }
 }

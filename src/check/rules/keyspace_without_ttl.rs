@@ -6,7 +6,7 @@ use crate::model::{Deployment, Model};
 
 rule!("keyspace-without-ttl", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|keyspace| keyspace.spec.ttl.is_none()) {
         let deployment =
             model.deployments.iter().find(|candidate| candidate.name.value == keyspace.deployment.value);
@@ -17,8 +17,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             } else {
                 "set a `ttl`; or, if this data must not be lost, move it to a deployment that is not a cache"
             };
-            findings
-                .push(Diagnostic::new(RULE, keyspace.name.span, title).help(help).of(&keyspace.deployment));
+            diagnostics.push(
+                Diagnostic::new(RULE, keyspace.name.span, title).help(help).owned_by(&keyspace.deployment),
+            );
         }
     }
 }

@@ -1,27 +1,27 @@
 //! Detects deployments whose keyspaces are estimated to need more than the memory limit.
 
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics};
-use crate::model::{Model, Running, Servers};
-use crate::servers::value::rounded;
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
+use crate::servers::value::format_size_rounded;
 
 rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        let limits =
-            Running::each(Servers::of_deployment(deployment)).filter_map(|node| node.number("maxmemory"));
+        let limits = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
+            .filter_map(|node| node.number("maxmemory"));
         let lowest = limits.filter_map(|limit| u64::try_from(limit).ok()).filter(|limit| *limit > 0).min();
-        findings.extend(
+        diagnostics.extend(
             lowest.and_then(|limit| check_deployment(model, &deployment.name, limit, deployment.primaries())),
         );
     }
     for deployment in model.memcached.iter().filter(|deployment| deployment.invalid.is_empty()) {
         let megabytes = deployment.nodes.iter().filter_map(|node| {
-            node.own.get("memory-limit").map_or(Some(64_u32), |limit| limit.text()?.parse().ok())
+            node.overrides.get("memory-limit").map_or(Some(64_u32), |limit| limit.text()?.parse().ok())
         });
         let lowest = megabytes.min().map(|megabytes| u64::from(megabytes) << 20);
-        findings.extend(
+        diagnostics.extend(
             lowest.and_then(|limit| check_deployment(model, &deployment.name, limit, deployment.nodes.len())),
         );
     }
@@ -29,12 +29,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 
 fn check_deployment(
     model: &Model,
-    deployment: &At<String>,
+    deployment: &Spanned<String>,
     limit: u64,
     servers: usize,
 ) -> Option<Diagnostic> {
-    let sized: Vec<_> =
-        model.keyspaces_in(deployment).filter_map(|keyspace| Some((keyspace, keyspace.memory()?))).collect();
+    let sized: Vec<_> = model
+        .keyspaces_in(deployment)
+        .filter_map(|keyspace| Some((keyspace, keyspace.estimated_memory()?)))
+        .collect();
     let per_server = sized.iter().map(|(keyspace, (bytes, _))| {
         bytes / keyspace.spec.entries.map_or(1, |entries| entries.unsigned_abs()).min(servers as u64).max(1)
     });
@@ -42,14 +44,14 @@ fn check_deployment(
     let title = format!(
         "the keyspaces of `{}` need about {} on a server that has {}",
         deployment.value,
-        rounded(needed),
-        rounded(limit)
+        format_size_rounded(needed),
+        format_size_rounded(limit)
     );
-    let mut finding = Diagnostic::new(RULE, deployment.span, title)
+    let mut diagnostic = Diagnostic::new(RULE, deployment.span, title)
         .help("add memory or servers, or store less")
-        .of(deployment);
-    finding.notes.extend(sized.iter().map(|(keyspace, (bytes, formula))| {
-        format!("`{}`: {formula} = {}", keyspace.name.value, rounded(*bytes))
+        .owned_by(deployment);
+    diagnostic.notes.extend(sized.iter().map(|(keyspace, (bytes, formula))| {
+        format!("`{}`: {formula} = {}", keyspace.name.value, format_size_rounded(*bytes))
     }));
-    (needed > limit).then_some(finding)
+    (needed > limit).then_some(diagnostic)
 }

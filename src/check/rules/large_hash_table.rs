@@ -4,13 +4,13 @@ use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::servers::value::rounded;
+use crate::servers::value::format_size_rounded;
 
 rule!("large-hash-table", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
 const BUCKET_BYTES: u64 = 8;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((power, span)) = server.explicit_number("hashpower") else { continue };
         let table = u32::try_from(power).ok().and_then(|power| BUCKET_BYTES.checked_shl(power));
@@ -24,15 +24,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let title = format!(
             "`hashpower = {power}` makes a hash table of {}, but the items of `{}` may only take {}",
-            rounded(table),
+            format_size_rounded(table),
             server.name(),
-            rounded(limit)
+            format_size_rounded(limit)
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("remove the line: the table grows by itself")
                 .note("the table does not count towards `memory-limit`")
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

@@ -10,13 +10,15 @@ rule!("large-values", group: Keyspaces, level: Warning, enabled: ByDefault, need
 /// Sending this much takes about a millisecond at 1 Gbit/s.
 const MAX_VALUE_BYTES: u64 = 100 << 10;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for keyspace in model.keyspaces.iter().filter(|one| one.is_cached() || one.kind.value == DataType::String)
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for keyspace in
+        model.keyspaces.iter().filter(|one| one.is_cached() || one.data_type.value == DataType::String)
     {
         if let Some(size) = keyspace.spec.value_size.filter(|size| size.value.0 > MAX_VALUE_BYTES) {
             let title = format!("each read of `{}` moves more than 100 KB", keyspace.name.value);
             let help = "cache the parts that are needed separately, or compress the value";
-            findings.push(Diagnostic::new(RULE, size.span, title).help(help).of(&keyspace.deployment));
+            diagnostics
+                .push(Diagnostic::new(RULE, size.span, title).help(help).owned_by(&keyspace.deployment));
         }
     }
 }

@@ -2,15 +2,15 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Assigned, Model};
+use crate::model::{Model, SettingValue};
 use crate::servers::value::Value;
 
 rule!("listens-everywhere", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let has_wildcard = |setting: &&crate::model::Setting| match &setting.value {
-            Assigned::Value(Value::Addresses(addresses)) => addresses.iter().any(|address| {
+            SettingValue::Value(Value::Addresses(addresses)) => addresses.iter().any(|address| {
                 let address = address.strip_prefix(b"-").unwrap_or(address);
                 [&b"*"[..], b"0.0.0.0", b"::", b"::*"].contains(&address)
             }),
@@ -21,10 +21,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let Some(span) = bind.and_then(|setting| setting.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` listens on all addresses of its hosts");
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("remove `bind`: cachewright sets it to the host's address")
-                .of(name),
+                .owned_by(name),
         );
     }
 }

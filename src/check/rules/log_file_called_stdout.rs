@@ -3,31 +3,31 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 use crate::servers::value::Value;
 
 rule!("log-file-called-stdout", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 const SETTING: &str = "logfile";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         for (span, nodes) in group_by_span(servers, names_a_stream) {
             let title =
                 format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));
-            let finding = Diagnostic::new(RULE, span, title)
-                .suggest_at(nodes[0].value_place(SETTING), "log to standard output, the default", SETTING, "")
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .suggest_at(nodes[0].value_span(SETTING), "log to standard output, the default", SETTING, "")
                 .note("the file is in the data folder and never rotated, and the journal stays empty");
-            findings.push(finding.of(servers.owner()));
+            diagnostics.push(diagnostic.owned_by(servers.owner()));
         }
     }
 }
 
 /// The span of a `logfile` that is the name of a standard stream.
-pub(super) fn names_a_stream(running: &Running<'_>) -> Option<Span> {
-    let Some(Value::Text(text)) = running.value(SETTING) else { return None };
+pub(super) fn names_a_stream(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let Some(Value::Text(text)) = server.value(SETTING) else { return None };
     let is_stream = [&b"stdout"[..], b"stderr"].iter().any(|name| text.eq_ignore_ascii_case(name));
-    running.place(SETTING).filter(|_| is_stream)
+    server.span(SETTING).filter(|_| is_stream)
 }
 
 #[cfg(test)]

@@ -7,16 +7,16 @@ use crate::model::Model;
 
 rule!("logs-every-command", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((_, span)) = server.explicit_number("verbose").filter(|(level, _)| *level > 1) else {
             continue;
         };
         let title = format!("`{}` logs every command with its key", server.name());
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("write 1, or remove the line; to debug, send `verbosity 2` to the server")
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

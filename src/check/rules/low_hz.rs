@@ -3,7 +3,7 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("low-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
@@ -12,9 +12,9 @@ const EFFORT: &str = "active-expire-effort";
 /// The longest expiry cycle that is not reported, in milliseconds: a little more than with `hz = 5`.
 const MAX_CYCLE_MS: i128 = 50;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), violation_span) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
             let Some(first) = nodes.first() else { continue };
             let (Some(hz), Some(cycle_ms)) = (first.number(SETTING), expire_cycle_ms(first)) else {
                 continue;
@@ -23,25 +23,23 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 "with `{SETTING} = {hz}`, deleting expired keys can block all clients of {} for {cycle_ms} ms",
                 describe_nodes(&nodes)
             );
-            let finding = Diagnostic::new(RULE, span, title)
-                .suggest_at(first.value_place(SETTING), "use the default", SETTING, 10)
+            let diagnostic = Diagnostic::new(RULE, span, title)
+                .suggest_at(first.value_span(SETTING), "use the default", SETTING, 10)
                 .note("deleting may take a quarter of each second, split into `hz` slices");
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
 /// The span of an `hz` that makes expiry cycles too long.
-fn violation_span(running: &Running<'_>) -> Option<Span> {
-    running
-        .place(SETTING)
-        .filter(|_| expire_cycle_ms(running).is_some_and(|cycle_ms| cycle_ms > MAX_CYCLE_MS))
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    server.span(SETTING).filter(|_| expire_cycle_ms(server).is_some_and(|cycle_ms| cycle_ms > MAX_CYCLE_MS))
 }
 
 /// Milliseconds that one cycle of deleting expired keys may take: 25 percent of its share of a second, and 2 more for
 /// each step of effort (`activeExpireCycle` in expire.c).
-fn expire_cycle_ms(running: &Running<'_>) -> Option<i128> {
-    let (hz, effort) = (running.number(SETTING)?, running.number(EFFORT)?);
+fn expire_cycle_ms(server: &EffectiveConfig<'_>) -> Option<i128> {
+    let (hz, effort) = (server.number(SETTING)?, server.number(EFFORT)?);
     (hz > 0).then(|| 10 * (25 + 2 * (effort - 1)) / hz)
 }
 

@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, set) in monitored_deployments(model) {
         let sentinels = sentinel_count(set);
         let suggested = majority(sentinels);
@@ -17,13 +17,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let (name, quorum) = (&deployment.name.value, watch.quorum.value);
         let title = format!("{quorum} of {sentinels} sentinels can replace a healthy primary of `{name}`");
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(sentinel_hosts_span(set), "the sentinels")
                 .help(format!("write `{suggested}`, a majority"))
                 .note("the others vote for a failover whether or not they can reach the primary")
-                .guess(watch.quorum.span, suggested.to_string())
-                .of(name),
+                .unsafe_fix(watch.quorum.span, suggested.to_string())
+                .owned_by(name),
         );
     }
 }

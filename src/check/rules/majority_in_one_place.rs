@@ -14,9 +14,9 @@ use crate::spec::Survives;
 
 rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        findings.extend(check_deployment(model, deployment));
+        diagnostics.extend(check_deployment(model, deployment));
     }
 }
 
@@ -78,10 +78,10 @@ fn check_sentinels(
         ),
         Some(_) => return None,
     };
-    let finding = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
+    let diagnostic = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
         .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
         .note(format!("a failover needs {} of {total} votes; {note}", majority(total)));
-    Some(suggest_lower_survives(finding, kind).of(name))
+    Some(suggest_lower_survives(diagnostic, kind).owned_by(name))
 }
 
 /// Reports a cluster on a single machine, unless its loopback address marks it as a development or test setup.
@@ -99,9 +99,9 @@ fn check_single_machine(
     }
     let (name, host) = (&deployment.name.value, &model.host(host).name.value);
     let title = format!("the whole cluster `{name}` is on `{host}` and fails with it");
-    let finding = Diagnostic::new(RULE, hosts_span(deployment), title)
+    let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
         .help("list three or more hosts, so that no failure takes down half of the primaries");
-    Some(suggest_lower_survives(finding, kind).of(name))
+    Some(suggest_lower_survives(diagnostic, kind).owned_by(name))
 }
 
 fn hosts_span(deployment: &Deployment) -> Span {
@@ -131,17 +131,17 @@ fn check_primaries(
         "{} takes down {inside} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
         domain.failure()
     );
-    let finding = Diagnostic::new(RULE, hosts_span(deployment), title)
+    let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
         .help(format!(
             "list three or more {}s, so that no failure takes down half of the primaries",
             kind.name()
         ))
         .note(format!("a replica needs the votes of {} of {total} primaries", majority(total)));
-    Some(suggest_lower_survives(finding, kind).of(name))
+    Some(suggest_lower_survives(diagnostic, kind).owned_by(name))
 }
 
-fn suggest_lower_survives(finding: Diagnostic, kind: Survives) -> Diagnostic {
-    finding.help(match kind {
+fn suggest_lower_survives(diagnostic: Diagnostic, kind: Survives) -> Diagnostic {
+    diagnostic.help(match kind {
         Survives::Zone => {
             "or write `survives = \"host\"` if it does not need to survive the failure of a zone"
         }
@@ -154,7 +154,10 @@ mod tests {
     use crate::testing::diagnose;
 
     fn titles(spec: &str) -> Vec<String> {
-        diagnose(spec).iter().map(|finding| format!("{}: {}", finding.rule.name, finding.title)).collect()
+        diagnose(spec)
+            .iter()
+            .map(|diagnostic| format!("{}: {}", diagnostic.rule.name, diagnostic.title))
+            .collect()
     }
 
     fn sentinels(hosts: &str, zones: [&str; 3], more: &str) -> Vec<String> {

@@ -4,7 +4,7 @@
 use crate::check::nodes::group_by_span;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 use crate::servers::catalog::{Engine, Version};
 use crate::servers::value::{Value, runtime_value};
 
@@ -22,7 +22,7 @@ struct DatabaseLimit {
     note: &'static str,
 }
 
-fn limits(servers: &Servers<'_>) -> [DatabaseLimit; 2] {
+fn limits(servers: &NodeGroup<'_>) -> [DatabaseLimit; 2] {
     // Valkey 9 creates a database when it is first used.
     let allocates_lazily =
         servers.target.engine == Engine::Valkey && servers.target.versions.first >= Version::new(9, 0, 0);
@@ -47,16 +47,16 @@ fn limits(servers: &Servers<'_>) -> [DatabaseLimit; 2] {
     [databases, in_cluster]
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         for limit in limits(&servers) {
-            findings.append(too_many(&servers, &limit));
+            diagnostics.append(too_many(&servers, &limit));
         }
     }
 }
 
 /// Whether this rule reports a number of databases.
-pub(super) fn is_reported(servers: &Servers<'_>, name: &str, number: i128) -> bool {
+pub(super) fn is_reported(servers: &NodeGroup<'_>, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and `databases` is 1 in some.
     let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
     let ignored = name == "cluster-databases" && !servers.in_cluster();
@@ -65,24 +65,26 @@ pub(super) fn is_reported(servers: &Servers<'_>, name: &str, number: i128) -> bo
 }
 
 /// Reports each spec line that sets the count once.
-fn too_many(servers: &Servers<'_>, limit: &DatabaseLimit) -> Diagnostics {
-    let mut findings = Diagnostics::default();
-    let offending_span = |running: &Running<'_>| {
-        let number = running.integer(limit.name)?;
-        is_reported(servers, limit.name, number).then(|| running.place_or_node(limit.name))
+fn too_many(servers: &NodeGroup<'_>, limit: &DatabaseLimit) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
+    let offending_span = |server: &EffectiveConfig<'_>| {
+        let number = server.configured_integer(limit.name)?;
+        is_reported(servers, limit.name, number).then(|| server.span_or_node(limit.name))
     };
     for (span, nodes) in group_by_span(*servers, offending_span) {
-        let Some(number) = nodes.first().and_then(|running| running.integer(limit.name)) else { continue };
+        let Some(number) = nodes.first().and_then(|server| server.configured_integer(limit.name)) else {
+            continue;
+        };
         let title =
             format!("`{}` of {servers} is {number}, and even empty databases have a cost", limit.name);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("write as many as you use")
                 .note(limit.note)
-                .of(servers.owner()),
+                .owned_by(servers.owner()),
         );
     }
-    findings
+    diagnostics
 }
 
 #[cfg(test)]

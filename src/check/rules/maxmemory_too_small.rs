@@ -4,8 +4,8 @@ use crate::check::footprint::shards;
 use crate::check::nodes::matching_nodes;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Running, Servers};
-use crate::servers::value::rounded;
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use crate::servers::value::format_size_rounded;
 
 rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, needs: Settings);
 
@@ -18,22 +18,22 @@ const CLUSTER_BASELINE_BYTES: u64 = 1400 << 10;
 /// A limit of up to this many bytes most likely lacks its unit.
 const MAX_UNITLESS_LIMIT: u64 = 1024;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let servers = Servers::of_deployment(deployment);
-        if matching_nodes(servers, |running| shortfall(running, true).is_some()).is_empty() {
+        let servers = NodeGroup::from_deployment(deployment);
+        if matching_nodes(servers, |server| shortfall(server, true).is_some()).is_empty() {
             continue;
         }
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
-            for running in shard.iter().map(|node| servers.on(node)) {
-                let span = running.place_or_node("maxmemory");
+            for server in shard.iter().map(|node| servers.config_for(node)) {
+                let span = server.span_or_node("maxmemory");
                 if reported.contains(&span) {
                     continue;
                 }
-                if let Some(finding) = too_small(deployment, &running, shard.len() > 1) {
+                if let Some(diagnostic) = too_small(deployment, &server, shard.len() > 1) {
                     reported.push(span);
-                    findings.push(finding);
+                    diagnostics.push(diagnostic);
                 }
             }
         }
@@ -48,45 +48,53 @@ struct MemoryShortfall {
     backlog: u64,
 }
 
-fn shortfall(running: &Running<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
-    let limit = running.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    let baseline = if running.servers.in_cluster() { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
-    let backlog = running.bytes("repl-backlog-size").filter(|_| has_replicas).unwrap_or(0);
+fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
+    let limit = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    let baseline = if server.group.in_cluster() { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
+    let backlog = server.bytes("repl-backlog-size").filter(|_| has_replicas).unwrap_or(0);
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }
 
-fn too_small(deployment: &Deployment, running: &Running<'_>, has_replicas: bool) -> Option<Diagnostic> {
-    let MemoryShortfall { limit, baseline, backlog } = shortfall(running, has_replicas)?;
+fn too_small(
+    deployment: &Deployment,
+    server: &EffectiveConfig<'_>,
+    has_replicas: bool,
+) -> Option<Diagnostic> {
+    let MemoryShortfall { limit, baseline, backlog } = shortfall(server, has_replicas)?;
     let needed = baseline.saturating_add(backlog);
     let name = &deployment.name.value;
-    let span = running.place_or_node("maxmemory");
+    let span = server.span_or_node("maxmemory");
     let reason = if limit < baseline {
         "an empty server uses more".to_owned()
     } else {
-        format!("the replication backlog takes {} and the server itself the rest", rounded(backlog))
+        format!(
+            "the replication backlog takes {} and the server itself the rest",
+            format_size_rounded(backlog)
+        )
     };
     let title = format!("`maxmemory` of `{name}` is {}, but {reason}", format_size(limit));
-    let mut finding = Diagnostic::new(RULE, span, title);
-    let backlog_span = running.place("repl-backlog-size");
+    let mut diagnostic = Diagnostic::new(RULE, span, title);
+    let backlog_span = server.span("repl-backlog-size");
     if let Some(backlog_span) = backlog_span.filter(|_| limit >= baseline) {
-        finding = finding.related(backlog_span, "the backlog");
+        diagnostic = diagnostic.related(backlog_span, "the backlog");
     }
-    finding = match limit {
+    diagnostic = match limit {
         ..=MAX_UNITLESS_LIMIT => {
-            finding.help(format!("add the unit, such as `\"{limit}gb\"`: a bare number means bytes"))
+            diagnostic.help(format!("add the unit, such as `\"{limit}gb\"`: a bare number means bytes"))
         }
-        _ => finding.help(format!("write more than the {} that an empty server uses", rounded(needed))),
+        _ => diagnostic
+            .help(format!("write more than the {} that an empty server uses", format_size_rounded(needed))),
     };
     Some(
-        finding
+        diagnostic
             .note("every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
-            .of(name),
+            .owned_by(name),
     )
 }
 
 /// A size with its unit, or in bytes if it is below 1 kB.
 fn format_size(bytes: u64) -> String {
-    if bytes < 1024 { format!("{bytes} bytes") } else { rounded(bytes) }
+    if bytes < 1024 { format!("{bytes} bytes") } else { format_size_rounded(bytes) }
 }
 
 #[cfg(test)]

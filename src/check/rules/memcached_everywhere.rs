@@ -8,7 +8,7 @@ use crate::model::Model;
 
 rule!("memcached-everywhere", group: Memcached, level: Warning, enabled: ByDefault, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
         let Some(listen) = server.listens_everywhere() else { continue };
         if server.reach(model) == Some(Reach::Internet) {
@@ -16,11 +16,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let host = model.host(server.node.host);
         let title = format!("`{}` needs no login and listens on every network of its hosts", server.name());
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, server.span(listen), title)
                 .related(host.address.span, "without the line, it only listens here and on loopback")
                 .help("remove `listen`, or list the addresses you need")
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

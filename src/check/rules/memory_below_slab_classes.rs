@@ -12,7 +12,7 @@ const ITEM_HEADER_BYTES: f64 = 48.0;
 /// The maximum number of classes, with the one for the largest chunks (`MAX_NUMBER_OF_SLAB_CLASSES` - 1).
 const MAX_SLAB_CLASSES: i64 = 63;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((megabytes, span)) = server.explicit_number("memory-limit") else { continue };
         let Some(classes) = slab_class_count(&server).filter(|classes| (1..*classes).contains(&megabytes))
@@ -23,11 +23,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             "`memory-limit = {megabytes}` of `{}` is less than the first pages of its {classes} slab classes take",
             server.name()
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help(format!("write more than {classes} megabytes; 64 is the default"))
                 .note(format!("each class gets a first page of 1 MB regardless of the limit, up to {classes} MB in total, but then no second one"))
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

@@ -2,37 +2,39 @@
 
 use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Rule, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, Rule, quoted_list};
 use crate::model::Model;
-use crate::servers::value::rounded;
+use crate::servers::value::format_size_rounded;
 
 rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Runtime);
 
 /// Keeps the message short; the table in its note lists every limit.
 const MAX_RELATED_SPANS: usize = 3;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let exceeded = footprints(model).into_iter().filter(is_overcommitted).collect();
     for (footprint, others) in group_identical(exceeded) {
         let host = &model.host(footprint.host).name.value;
         let (available, needed) = (footprint.memory.value, footprint.sum(MemoryUse::is_declared));
         let title = format!(
             "`{host}` has {} of memory, but the limits of its servers add up to {}",
-            rounded(available),
-            rounded(needed)
+            format_size_rounded(available),
+            format_size_rounded(needed)
         );
-        let mut finding = machine_diagnostic(model, RULE, &footprint, &others, title);
+        let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title);
         let limits = footprint.items.iter().filter(|item| item.kind.is_declared());
         for (item, span) in limits.filter_map(|item| Some((item, item.span?))).take(MAX_RELATED_SPANS) {
             let each = if item.count == 1 { String::new() } else { format!(" each, {} of them", item.count) };
-            finding = finding
-                .related(span, format!("`{}` may take {}{each}", item.owner, rounded(item.bytes_per_server)));
+            diagnostic = diagnostic.related(
+                span,
+                format!("`{}` may take {}{each}", item.owner, format_size_rounded(item.bytes_per_server)),
+            );
         }
-        findings.push(
-            finding
+        diagnostics.push(
+            diagnostic
                 .help(format!(
                     "lower these limits by {} in total, or move a server to another machine",
-                    rounded(needed - available)
+                    format_size_rounded(needed - available)
                 ))
                 .note(format!("what counts:\n{}", footprint.table(MemoryUse::is_declared))),
         );
@@ -67,14 +69,14 @@ pub(super) fn machine_diagnostic(
     others: &[Footprint<'_>],
     title: String,
 ) -> Diagnostic {
-    let mut finding = Diagnostic::new(code, footprint.memory.span, title);
+    let mut diagnostic = Diagnostic::new(code, footprint.memory.span, title);
     let names: Vec<&str> = others.iter().map(|other| model.host(other.host).name.value.as_str()).collect();
     if !names.is_empty() {
-        finding = finding.note(format!("the same applies to {}", listed(&names)));
+        diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&names)));
     }
     match footprint.only_owner() {
-        Some(owner) => finding.of(owner),
-        None => finding,
+        Some(owner) => diagnostic.owned_by(owner),
+        None => diagnostic,
     }
 }
 
@@ -119,11 +121,11 @@ mod tests {
              hosts = [\"h1\", \"h2\", \"h3\", \"h4\", \"h5\", \"h6\"]\nconfig = {{ maxmemory = \"4gb\" }}\n",
             hosts.concat()
         );
-        let findings = diagnose(&spec);
-        assert_eq!(findings.len(), 1, "{findings:?}");
-        assert_eq!(findings[0].owner, Some(Owner::Deployment("c".to_owned())));
+        let diagnostics = diagnose(&spec);
+        assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+        assert_eq!(diagnostics[0].owner, Some(Owner::Deployment("c".to_owned())));
         assert!(
-            findings[0]
+            diagnostics[0]
                 .notes
                 .iter()
                 .any(|note| note == "the same applies to `h2`, `h3`, `h4`, `h5` and `h6`")

@@ -2,31 +2,31 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Servers};
+use crate::model::{Model, NodeGroup};
 
 rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(check_deployment(&Servers::of_deployment(deployment)));
+        diagnostics.extend(check_deployment(&NodeGroup::from_deployment(deployment)));
     }
 }
 
-fn check_deployment(servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_deployment(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     const MIN_REPLICAS: &str = "min-replicas-to-write";
     const MAX_LAG: &str = "min-replicas-max-lag";
-    let requires_replicas = |node| servers.on(node).integer(MIN_REPLICAS).is_some_and(|count| count > 0);
-    let node = servers
-        .nodes
-        .iter()
-        .find(|node| requires_replicas(*node) && servers.on(node).integer(MAX_LAG) == Some(0))?;
+    let requires_replicas =
+        |node| servers.config_for(node).configured_integer(MIN_REPLICAS).is_some_and(|count| count > 0);
+    let node = servers.nodes.iter().find(|node| {
+        requires_replicas(*node) && servers.config_for(node).configured_integer(MAX_LAG) == Some(0)
+    })?;
     let title = format!("`{MIN_REPLICAS}` of {servers} has no effect: `{MAX_LAG}` is 0");
     Some(
-        Diagnostic::new(RULE, servers.on(node).place_or_node(MAX_LAG), title)
-            .related(servers.on(node).place_or_node(MIN_REPLICAS), "this has no effect")
+        Diagnostic::new(RULE, servers.config_for(node).span_or_node(MAX_LAG), title)
+            .related(servers.config_for(node).span_or_node(MIN_REPLICAS), "this has no effect")
             .suggest(format!("remove `{MIN_REPLICAS}`, or use the default"), MAX_LAG, 10)
             .note("a lag of 0 disables the check: the primary accepts writes without any replica")
-            .of(servers.owner()),
+            .owned_by(servers.owner()),
     )
 }
 

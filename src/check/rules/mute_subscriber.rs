@@ -11,29 +11,30 @@ rule!("mute-subscriber", group: Acl, level: Warning, enabled: ByDefault, needs: 
 /// The commands that take a channel.
 const CHANNEL_COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        if deployment.channels_open() {
+        if deployment.allows_all_channels_by_default() {
             continue;
         }
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| check_user(deployment, user)));
+        diagnostics.extend(declared.filter_map(|user| check_user(deployment, user)));
     }
 }
 
 fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.rights(user);
-    let has_channels = permissions.all().any(|access| access.all_channels || !access.channels.is_empty());
+    let permissions = deployment.permissions(user);
+    let has_channels =
+        permissions.all_selectors().any(|access| access.all_channels || !access.channels.is_empty());
     // `undone-rule` reports channels that a later rule revokes.
     let had_channels =
         user.rules.iter().any(|rule| matches!(rule.value, AclRule::Channel(_) | AclRule::AllChannels));
-    if has_channels || had_channels || !CHANNEL_COMMANDS.iter().any(|name| permissions.may(name, None)) {
+    if has_channels || had_channels || !CHANNEL_COMMANDS.iter().any(|name| permissions.allows(name, None)) {
         return None;
     }
     let granting = user.rules.iter().find(|rule| match &rule.value {
         AclRule::Category { allow: true, name } => name == "pubsub",
         AclRule::Command { allow: true, name, .. } => {
-            CHANNEL_COMMANDS.contains(&name.as_str()) && permissions.may(name, None)
+            CHANNEL_COMMANDS.contains(&name.as_str()) && permissions.allows(name, None)
         }
         _ => false,
     })?;
@@ -44,7 +45,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         Diagnostic::new(RULE, granting.span, title)
             .help("add the channels it uses, such as `&orders:*`, or `&*` for all")
             .note("since 7.0, a new user has no channels unless `acl-pubsub-default` is `allchannels`")
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 

@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("no-crash-report", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "crash-log-enabled",
@@ -17,5 +17,5 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: true.into(),
         note: None,
     }
-    .check(model, findings);
+    .check(model, diagnostics);
 }

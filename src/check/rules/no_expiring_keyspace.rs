@@ -2,27 +2,27 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Servers};
+use crate::model::{Model, NodeGroup};
 
 rule!("no-expiring-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let keyspaces = || model.keyspaces_in(&deployment.name);
         if let Some(first) = keyspaces().next()
             && keyspaces().all(|keyspace| keyspace.spec.ttl.is_none())
-            && let Some(policy) = Servers::of_deployment(deployment).policy("volatile")
+            && let Some(policy) = NodeGroup::from_deployment(deployment).find_eviction_policy("volatile")
         {
             let title = format!(
                 "`{}` of `{}` finds nothing to evict: no keyspace has a `ttl`",
                 policy.value, deployment.name.value
             );
             let help = "give a `ttl` to the keyspaces that may be lost, or write `noeviction`";
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, policy.span, title)
                     .related(first.name.span, "never expires")
                     .help(help)
-                    .of(&deployment.name),
+                    .owned_by(&deployment.name),
             );
         }
     }

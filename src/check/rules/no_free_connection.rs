@@ -12,7 +12,7 @@ const FDS_PER_WORKER: i64 = 5;
 /// A lower bound for the descriptors that the rest of the process opens.
 const BASE_FDS: i64 = 3;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let limit = server.explicit_number("conn-limit");
         let (Some((limit, span)), Some(threads)) = (limit, server.number("threads")) else { continue };
@@ -24,13 +24,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             "`conn-limit = {limit}` of `{}` is too low for its own files: {threads} workers need about {needed}",
             server.name()
         );
-        let mut finding = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help("write that number plus the most clients you expect; 1024 is the default")
             .note("memcached does not start: \"Too many open files\"");
         if let Some(option) = server.option("threads") {
-            finding = finding.related(server.span(option), "the workers");
+            diagnostic = diagnostic.related(server.span(option), "the workers");
         }
-        findings.push(finding.of(server.name()));
+        diagnostics.push(diagnostic.owned_by(server.name()));
     }
 }
 

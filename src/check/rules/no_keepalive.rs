@@ -8,7 +8,7 @@ use crate::model::Model;
 
 rule!("no-keepalive", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "tcp-keepalive",
@@ -18,10 +18,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: 300.into(),
         note: Some("they stay open until the server restarts, and count towards `maxclients`"),
     }
-    .check_where(model, findings, |running| {
+    .check_where(model, diagnostics, |server| {
         // The kernel closes the connections of local clients.
-        let local_only = reach(model, running.servers.shared, running.node) == Some(Reach::Host);
-        running.number("timeout") == Some(0) && !local_only
+        let local_only = reach(model, server.group.shared, server.node) == Some(Reach::Host);
+        server.number("timeout") == Some(0) && !local_only
     });
 }
 

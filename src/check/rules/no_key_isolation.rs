@@ -7,12 +7,13 @@ use crate::model::{Model, User};
 
 rule!("no-key-isolation", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let writes_all_keys = |user: &&User| {
-            let permissions = deployment.rights(user);
-            let writes =
-                permissions.may("set", None) || permissions.may("hset", None) || permissions.may("del", None);
+            let permissions = deployment.permissions(user);
+            let writes = permissions.allows("set", None)
+                || permissions.allows("hset", None)
+                || permissions.allows("del", None);
             let application = user.derived.is_none() && user.complete && permissions.enabled;
             application && writes && permissions.root.all_keys && !permissions.root.has_all_commands()
         };
@@ -20,11 +21,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let [first, second, ..] = users.as_slice() else { continue };
         let names: Vec<String> = users.iter().map(|user| user.name.value.clone()).collect();
         let title = format!("{} can write each other's keys", short_list(&names));
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, second.name.span, title)
                 .related(first.name.span, "this user too")
                 .help("limit each to the prefix of its keys instead of `~*`, such as `~cart:*`")
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

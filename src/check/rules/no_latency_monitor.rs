@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("no-latency-monitor", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "latency-monitor-threshold",
@@ -17,5 +17,5 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: 100.into(),
         note: Some("without these events, `LATENCY DOCTOR` has no data"),
     }
-    .check(model, findings);
+    .check(model, diagnostics);
 }

@@ -2,21 +2,21 @@
 
 use crate::check::failover::{FaultTolerance, can_be_promoted, fault_tolerance, replication_groups};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
-use crate::model::{Deployment, Model, Node, Servers, Topology};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use crate::model::{Deployment, Model, Node, NodeGroup, Topology};
 
 rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
         // `does-not-survive` checks what a deployment promises to survive.
         let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
         if !deployment.complete || declared || servers.has_invalid(&inputs) {
             continue;
         }
-        findings.extend(match &deployment.topology {
+        diagnostics.extend(match &deployment.topology {
             Topology::Sentinel { .. } => check_sentinel(deployment, &servers),
             Topology::Cluster { .. } => check_cluster(deployment, &servers),
             Topology::Standalone | Topology::Replicated { .. } => None,
@@ -34,13 +34,13 @@ fn unpromotable_groups(deployment: &Deployment) -> Vec<(usize, Vec<&Node>)> {
     groups.filter(|(_, replicas)| !replicas.is_empty() && none_promotable(replicas)).collect()
 }
 
-fn check_sentinel(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_sentinel(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     if deployment.nodes.len() == 1 {
         let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
         let title = format!("`{name}` has no replica that its sentinels could promote");
         return Some(suggest_survives_nothing(
-            Diagnostic::new(RULE, span, title).help("add `replicas = [ … ]` on other hosts").of(name),
+            Diagnostic::new(RULE, span, title).help("add `replicas = [ … ]` on other hosts").owned_by(name),
         ));
     }
     let unpromotable = unpromotable_groups(deployment);
@@ -54,14 +54,14 @@ fn check_sentinel(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diag
         _ => format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0"),
     };
     Some(suggest_survives_nothing(
-        Diagnostic::new(RULE, servers.on(first).place_or_node("replica-priority"), title)
+        Diagnostic::new(RULE, servers.config_for(first).span_or_node("replica-priority"), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
             .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
-            .of(name),
+            .owned_by(name),
     ))
 }
 
-fn check_cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagnostic> {
+fn check_cluster(deployment: &Deployment, servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let unpromotable = unpromotable_groups(deployment);
     let first = unpromotable.first()?.1.first()?;
@@ -73,19 +73,19 @@ fn check_cluster(deployment: &Deployment, servers: &Servers<'_>) -> Option<Diagn
         let shards: Vec<&str> = shards.iter().map(String::as_str).collect();
         format!(
             "no replica takes over automatically in {} of `{name}`: `cluster-replica-no-failover` is on",
-            listed(&shards)
+            quoted_list(&shards)
         )
     };
     Some(suggest_survives_nothing(
-        Diagnostic::new(RULE, servers.on(first).place_or_node("cluster-replica-no-failover"), title)
+        Diagnostic::new(RULE, servers.config_for(first).span_or_node("cluster-replica-no-failover"), title)
             .help("remove it from a replica of each shard")
             .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
-            .of(name),
+            .owned_by(name),
     ))
 }
 
-fn suggest_survives_nothing(finding: Diagnostic) -> Diagnostic {
-    finding.help("or write `survives = \"nothing\"` if this is intended")
+fn suggest_survives_nothing(diagnostic: Diagnostic) -> Diagnostic {
+    diagnostic.help("or write `survives = \"nothing\"` if this is intended")
 }
 
 #[cfg(test)]

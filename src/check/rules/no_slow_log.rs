@@ -3,7 +3,7 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("no-slow-log", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
@@ -11,25 +11,26 @@ rule!("no-slow-log", group: Operations, level: Warning, enabled: ByDefault, need
 const THRESHOLD: &str = "slowlog-log-slower-than";
 const LENGTH: &str = "slowlog-max-len";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), offending_span) {
-            findings.extend(finding(span, &nodes).map(|finding| finding.of(&deployment.name)));
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), offending_span) {
+            diagnostics
+                .extend(diagnostic(span, &nodes).map(|diagnostic| diagnostic.owned_by(&deployment.name)));
         }
     }
 }
 
 /// The span of a setting that keeps slow commands out of the log, or buries them.
-fn offending_span(running: &Running<'_>) -> Option<Span> {
+fn offending_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let threshold =
-        running.place(THRESHOLD).filter(|_| running.number(THRESHOLD).is_some_and(|micros| micros <= 0));
-    threshold.or_else(|| running.place(LENGTH).filter(|_| running.number(LENGTH) == Some(0)))
+        server.span(THRESHOLD).filter(|_| server.number(THRESHOLD).is_some_and(|micros| micros <= 0));
+    threshold.or_else(|| server.span(LENGTH).filter(|_| server.number(LENGTH) == Some(0)))
 }
 
-fn finding(span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
-    let running = nodes.first()?;
+fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
+    let server = nodes.first()?;
     let subject = describe_nodes(nodes);
-    let (name, title, default) = match running.number(THRESHOLD)? {
+    let (name, title, default) = match server.number(THRESHOLD)? {
         0 => (
             THRESHOLD,
             format!("the slow log of {subject} records every command, not only slow ones"),
@@ -38,11 +39,11 @@ fn finding(span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
         micros if micros < 0 => (THRESHOLD, format!("the slow log of {subject} is off"), 10_000),
         _ => (LENGTH, format!("the slow log of {subject} keeps no entries"), 128),
     };
-    let setting = running.setting(name)?;
-    let finding = Diagnostic::new(RULE, span, title)
+    let setting = server.setting(name)?;
+    let diagnostic = Diagnostic::new(RULE, span, title)
         .suggest_at(setting.value_span, "use the default", &setting.name, default)
         .note("the slow log shows which commands block the server");
-    Some(finding)
+    Some(diagnostic)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use crate::check::access::{default_user, has_invalid_auth_settings, has_unmanage
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Running, Servers};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup};
 use crate::servers::catalog::Modules;
 
 rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
@@ -24,36 +24,36 @@ const TTL_COMMANDS: [&str; 10] = [
     "restore-asking",
 ];
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(users) = deployment.spec.users.iter().next().map(|(name, _)| name.span) else { continue };
         if may_set_ttl(deployment) {
             continue;
         }
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), volatile_policy_span) {
-            let Some(policy) = nodes.first().and_then(|running| running.word(POLICY)) else {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), volatile_policy_span) {
+            let Some(policy) = nodes.first().and_then(|server| server.enum_value(POLICY)) else {
                 continue;
             };
             let title = format!(
                 "`{policy}` of {} finds no keys to evict: no user can set a TTL",
                 describe_nodes(&nodes)
             );
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .related(users, "the first of the users")
                     .help("add `+expire` to the users who write keys, or use an `allkeys-…` policy")
                     .note("once the server is full, every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
-                    .of(&deployment.name),
+                    .owned_by(&deployment.name),
             );
         }
     }
 }
 
 /// The span of a policy that only evicts keys with a TTL, if the server has a limit.
-fn volatile_policy_span(running: &Running<'_>) -> Option<Span> {
-    let limited = running.number("maxmemory").is_some_and(|bytes| bytes > 0);
-    let policy = running.word(POLICY)?;
-    running.place(POLICY).filter(|_| limited && policy.starts_with("volatile-"))
+fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let limited = server.number("maxmemory").is_some_and(|bytes| bytes > 0);
+    let policy = server.enum_value(POLICY)?;
+    server.span(POLICY).filter(|_| limited && policy.starts_with("volatile-"))
 }
 
 /// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.
@@ -63,8 +63,8 @@ fn may_set_ttl(deployment: &Deployment) -> bool {
     let incomplete = deployment.users.iter().any(|user| !user.complete);
     let is_allowed = || {
         deployment.users.iter().any(|user| {
-            let permissions = deployment.rights(user);
-            permissions.enabled && TTL_COMMANDS.iter().any(|command| permissions.may(command, None))
+            let permissions = deployment.permissions(user);
+            permissions.enabled && TTL_COMMANDS.iter().any(|command| permissions.allows(command, None))
         })
     };
     modules || unmanaged_users || incomplete || default_user(deployment).is_none() || is_allowed()

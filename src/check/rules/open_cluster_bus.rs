@@ -2,26 +2,26 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Node, Servers};
+use crate::model::{Model, Node, NodeGroup};
 use crate::servers::value::Value;
 
 rule!("open-cluster-bus", group: Topology, level: Error, enabled: Always, needs: Settings);
 
 const SETTING: &str = "cluster-bus-port-protected-mode";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         let refuses = |node: &&Node| {
-            servers.on(node).is("cluster-enabled", true)
-                && !servers.on(node).is("tls-cluster", true)
-                && servers.on(node).value(SETTING) == Some(&Value::Bool(true))
+            servers.config_for(node).is("cluster-enabled", true)
+                && !servers.config_for(node).is("tls-cluster", true)
+                && servers.config_for(node).value(SETTING) == Some(&Value::Bool(true))
         };
         let Some(node) = deployment.nodes.iter().find(refuses) else { continue };
-        let span = servers.on(node).setting(SETTING).and_then(|setting| setting.origin.span());
+        let span = servers.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span());
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
-        let finding = Diagnostic::new(RULE, span.unwrap_or(servers.version_span), title)
+        let diagnostic = Diagnostic::new(RULE, span.unwrap_or(servers.version_span), title)
             .help(if model.has_spec {
                 "declare a `tls` table: nodes then use TLS among themselves"
             } else {
@@ -31,6 +31,6 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             .note(
                 "anyone who can reach the bus port can join the cluster, and read, change or delete all data",
             );
-        findings.push(finding.of(&deployment.name));
+        diagnostics.push(diagnostic.owned_by(&deployment.name));
     }
 }

@@ -8,7 +8,7 @@ use crate::model::{Model, Origin};
 
 rule!("open-memcached", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported: Vec<Span> = Vec::new();
     for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
         let name = &server.deployment.name;
@@ -20,7 +20,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         reported.push(name.span);
         let listen = server.option("listen").map(|option| option.origin);
         let address = listen.and_then(Origin::span).unwrap_or(server.node.span);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(
                 RULE,
                 name.span,
@@ -28,7 +28,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             )
             .related(address, format!("`{}` listens on this address", server.node.id))
             .help("set `auth-file`, or `enable-ssl` with `ssl_verify_mode = 2`")
-            .of(name),
+            .owned_by(name),
         );
     }
 }

@@ -7,7 +7,7 @@ use crate::model::{Model, Origin};
 
 rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
     for set in &model.sentinels {
         if set.tls.is_some() || AUTH_DIRECTIVES.iter().any(|name| set.invalid.contains(*name)) {
@@ -27,12 +27,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let Some(node) = open else { continue };
         let name = &set.name.value;
         let title = format!("anyone who can reach the sentinels `{name}` can control them");
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, set.name.span, title)
                 .related(node.span, format!("other hosts can reach `{}`", node.id))
                 .help("set `requirepass` and `sentinel-pass` to the same secret under its `config`")
                 .note("sentinels have no protected mode")
-                .of(Owner::Sentinels(name.as_str())),
+                .owned_by(Owner::Sentinels(name.as_str())),
         );
     }
 }

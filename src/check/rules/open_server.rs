@@ -10,16 +10,16 @@ use crate::model::{Deployment, Model, Node};
 
 rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(check_deployment(model, deployment));
+        diagnostics.extend(check_deployment(model, deployment));
     }
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let is_tls_known =
         !["port", "tls-port", "tls-auth-clients"].iter().any(|name| deployment.invalid.contains(*name));
-    let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.rights(user)));
+    let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
     // In a build with TLS, the server might require certificates.
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
     if harmless || !is_tls_known || tls_unsupported {
@@ -43,15 +43,15 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     };
     let host = model.host(node.host);
     let (span, label, note) = cause(deployment, node);
-    let mut finding = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
         .help(auth_help(model, deployment))
         .note(note);
     if reach == Reach::Internet {
-        finding.level = Level::Error;
+        diagnostic.level = Level::Error;
     }
-    Some(finding.of(name))
+    Some(diagnostic.owned_by(name))
 }
 
 /// How to require credentials.
@@ -93,11 +93,11 @@ fn cause(deployment: &Deployment, node: &Node) -> (Span, &'static str, &'static 
 }
 
 fn protected_mode_disabled(deployment: &Deployment, node: &Node) -> bool {
-    use crate::model::Assigned;
+    use crate::model::SettingValue;
     use crate::servers::value::Value;
 
     let value = deployment.setting(node, "protected-mode").map(|setting| &setting.value);
-    value == Some(&Assigned::Value(Value::Bool(false)))
+    value == Some(&SettingValue::Value(Value::Bool(false)))
 }
 
 #[cfg(test)]

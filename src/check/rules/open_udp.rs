@@ -8,7 +8,7 @@ use crate::model::Model;
 
 rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((port, span)) = server.explicit_number("udp-port").filter(|(port, _)| *port > 0) else {
             continue;
@@ -21,14 +21,14 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let clients = if reach == Reach::Internet { "the internet" } else { "other hosts" };
         let title = format!("`{}` answers UDP requests from {clients} on port {port}", server.name());
-        let mut finding = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help("remove `udp-port`")
             .note("attackers can direct answers ten thousand times as large as the request at a forged address, and UDP has no logins")
-            .of(server.name());
+            .owned_by(server.name());
         if reach == Reach::Internet {
-            finding.level = Level::Error;
+            diagnostic.level = Level::Error;
         }
-        findings.push(finding);
+        diagnostics.push(diagnostic);
     }
 }
 
@@ -42,7 +42,7 @@ mod tests {
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
              version = \"1.6.38\"\nhosts = [\"a\"]\n[memcached.m.config]\n{config}\n"
         );
-        diagnose(&spec).into_iter().map(|finding| (finding.rule.name, finding.level)).collect()
+        diagnose(&spec).into_iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()
     }
 
     #[test]

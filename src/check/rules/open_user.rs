@@ -11,7 +11,7 @@ use crate::servers::text::acl::AclRule;
 
 rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let reachable = deployment.nodes.iter().any(|node| {
             let is_remote = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
@@ -19,14 +19,15 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         });
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         if reachable {
-            findings.extend(declared.filter_map(|user| check_user(model, deployment, user)));
+            diagnostics.extend(declared.filter_map(|user| check_user(model, deployment, user)));
         }
     }
 }
 
 fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
-    if name == DEFAULT_USER || !is_passwordless(deployment, user) || is_harmless(deployment.rights(user)) {
+    if name == DEFAULT_USER || !is_passwordless(deployment, user) || is_harmless(deployment.permissions(user))
+    {
         return None;
     }
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
@@ -36,7 +37,7 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
         Diagnostic::new(RULE, nopass.span, title)
             .help(format!("remove `nopass` and add `{}`", password_syntax(model)))
             .note("protected mode only checks the default user")
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 

@@ -7,13 +7,17 @@ use crate::spec::DataType;
 
 rule!("partial-update-of-string", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for (keyspace, _) in model.stored().filter(|(keyspace, _)| keyspace.kind.value == DataType::String) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for (keyspace, _) in model
+        .keyspaces_with_deployments()
+        .filter(|(keyspace, _)| keyspace.data_type.value == DataType::String)
+    {
         if let Some(updates) = keyspace.spec.partial_updates.filter(|updates| updates.value) {
             let title =
                 format!("`{}` is a string, so each update rewrites the whole value", keyspace.name.value);
             let help = "write `type = \"hash\"` and `strategy = \"none\"`, with a new prefix if there are keys already";
-            findings.push(Diagnostic::new(RULE, updates.span, title).help(help).of(&keyspace.deployment));
+            diagnostics
+                .push(Diagnostic::new(RULE, updates.span, title).help(help).owned_by(&keyspace.deployment));
         }
     }
 }

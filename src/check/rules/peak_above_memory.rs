@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use super::memory_overcommitted::{group_identical, is_overcommitted, machine_diagnostic};
 use crate::check::footprint::{Footprint, MemoryUse, footprints};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostics, listed};
+use crate::diagnostic::{Diagnostics, quoted_list};
 use crate::model::Model;
-use crate::servers::value::rounded;
+use crate::servers::value::format_size_rounded;
 
 rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let all = |_: MemoryUse| true;
     let exceeded = footprints(model).into_iter().filter(|footprint| {
         let peak = footprint.sum(all) > footprint.memory.value;
@@ -23,24 +23,24 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let (available, needed) = (footprint.memory.value, footprint.sum(all));
         let title = format!(
             "`{host}` has {} of memory, but its servers may need {} when they are full and save",
-            rounded(available),
-            rounded(needed)
+            format_size_rounded(available),
+            format_size_rounded(needed)
         );
-        let mut finding = machine_diagnostic(model, RULE, &footprint, &others, title)
+        let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title)
             .help(format!(
                 "lower `maxmemory` by {} in total, or move a server to another machine",
-                rounded(needed - available)
+                format_size_rounded(needed - available)
             ))
             .note(format!("what counts:\n{}", footprint.table(all)));
         let unknown = without_write_rate(&footprint);
         if !unknown.is_empty() {
             let note = format!(
                 "`write-rate` of {} is not declared, so this assumes that a save copies a quarter of the data",
-                listed(&unknown)
+                quoted_list(&unknown)
             );
-            finding = finding.note(note);
+            diagnostic = diagnostic.note(note);
         }
-        findings.push(finding);
+        diagnostics.push(diagnostic);
     }
 }
 
@@ -88,9 +88,9 @@ mod tests {
 
     #[test]
     fn the_note_has_a_table_of_memory_terms() {
-        let findings = diagnose(&super::RULE.failing().spec);
+        let diagnostics = diagnose(&super::RULE.failing().spec);
         assert_eq!(
-            findings[0].notes[0],
+            diagnostics[0].notes[0],
             "what counts:\n\
              sessions  maxmemory                   7gb\n\
              sessions  the processes              14mb\n\

@@ -5,9 +5,9 @@ use crate::check::access::{
     DEFAULT_USER, format_acl_rule, has_invalid_auth_settings, has_unmanaged_users, short_list,
 };
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
-use crate::model::users::Rights;
-use crate::model::{Assigned, Deployment, Model, Topology, User};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use crate::model::users::Permissions;
+use crate::model::{Deployment, Model, SettingValue, Topology, User};
 use crate::servers::catalog::{Engine, Version};
 use crate::servers::text::acl::AclRule;
 use crate::servers::value::Value;
@@ -40,16 +40,16 @@ struct PeerLogin<'m> {
     /// The start of a message, including its verb: "the replicas of `s` log".
     subject: String,
     /// The user they log in as, and where it is set.
-    user: At<&'m str>,
+    user: Spanned<&'m str>,
     needs: &'static [RequiredCommand],
     needs_hello_channel: bool,
     /// How to let cachewright add the permissions.
     help: String,
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
+        diagnostics.extend(peers(model, deployment).filter_map(|peer| check_login(deployment, &peer)));
     }
 }
 
@@ -64,11 +64,11 @@ fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item
 /// Whether this rule reports that a user lacks a command that one of its rules allows and a later one revokes.
 pub(super) fn is_reported(model: &Model, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
     let AclRule::Command { allow: true, name, sub } = rule else { return false };
-    let permissions = deployment.rights(user);
+    let permissions = deployment.permissions(user);
     let is_revoked = |(needed, needed_sub): &RequiredCommand| {
         name == needed
             && (sub.is_none() || sub.as_deref() == *needed_sub)
-            && !permissions.may(needed, *needed_sub)
+            && !permissions.allows(needed, *needed_sub)
     };
     let mut logins = peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
     permissions.enabled && logins.any(|peer| peer.needs.iter().any(is_revoked))
@@ -83,11 +83,11 @@ fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
     let password = lookup("masterauth").or_else(|| lookup("primaryauth"))?;
     let user = lookup("masteruser").or_else(|| lookup("primaryuser"));
     let user = match user.map(|setting| (&setting.value, setting.origin.span())) {
-        Some((Assigned::Value(Value::Text(text)), Some(span))) if !text.is_empty() => {
-            At::new(std::str::from_utf8(text).ok()?, span)
+        Some((SettingValue::Value(Value::Text(text)), Some(span))) if !text.is_empty() => {
+            Spanned::new(std::str::from_utf8(text).ok()?, span)
         }
-        Some((Assigned::Value(Value::Text(text)), _)) if !text.is_empty() => return None,
-        _ => At::new(DEFAULT_USER, password.origin.span()?),
+        Some((SettingValue::Value(Value::Text(text)), _)) if !text.is_empty() => return None,
+        _ => Spanned::new(DEFAULT_USER, password.origin.span()?),
     };
     Some(PeerLogin {
         subject: format!("the replicas of `{name}` log"),
@@ -107,13 +107,13 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLog
     }
     let lookup = |option: &str| watch.settings.get(option);
     let explicit =
-        lookup("auth-user").and_then(|setting| Some(At::new(setting.text()?, setting.origin.span()?)));
+        lookup("auth-user").and_then(|setting| Some(Spanned::new(setting.text()?, setting.origin.span()?)));
     let from_auth = || {
         let auth = set.auth.as_ref()?;
-        let default = At::new(DEFAULT_USER, auth.password.span);
-        Some(auth.user.as_ref().map_or(default, |user| At::new(user.value.as_str(), user.span)))
+        let default = Spanned::new(DEFAULT_USER, auth.password.span);
+        Some(auth.user.as_ref().map_or(default, |user| Spanned::new(user.value.as_str(), user.span)))
     };
-    let password = || Some(At::new(DEFAULT_USER, lookup("auth-pass")?.origin.span()?));
+    let password = || Some(Spanned::new(DEFAULT_USER, lookup("auth-pass")?.origin.span()?));
     Some(PeerLogin {
         subject: format!("the sentinels `{}` log", set.name.value),
         user: explicit.or_else(from_auth).or_else(password)?,
@@ -127,35 +127,35 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLog
 }
 
 fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnostic> {
-    let PeerLogin { subject, user: At { value: name, span }, needs, needs_hello_channel, help } = peer;
-    let finding = |title: String, related: Span, label: &str| {
-        let finding = Diagnostic::new(RULE, *span, title).of(&deployment.name);
-        if related == *span { finding } else { finding.related(related, label) }
+    let PeerLogin { subject, user: Spanned { value: name, span }, needs, needs_hello_channel, help } = peer;
+    let diagnostic = |title: String, related: Span, label: &str| {
+        let diagnostic = Diagnostic::new(RULE, *span, title).owned_by(&deployment.name);
+        if related == *span { diagnostic } else { diagnostic.related(related, label) }
     };
     let Some(user) = deployment.users.iter().find(|user| user.name.value == **name) else {
         // The built-in default user has all permissions.
         return (*name != DEFAULT_USER).then(|| {
             let title = format!("{subject} in as `{name}`, which does not exist");
-            finding(title, *span, "").help(help).note("the login fails: \"WRONGPASS …\"")
+            diagnostic(title, *span, "").help(help).note("the login fails: \"WRONGPASS …\"")
         });
     };
     // Another rule reports a default user that is off because others are declared.
     if !user.complete || (user.derived.is_some() && user.name.value == DEFAULT_USER) {
         return None;
     }
-    let permissions = deployment.rights(user);
+    let permissions = deployment.permissions(user);
     if !permissions.enabled {
         let title = format!("{subject} in as `{name}`, which is disabled");
         let declared = deployment.spec.users.get(name).and_then(|spec| Some(spec.value.enabled?.span));
         return Some(
-            finding(title, declared.unwrap_or(user.name.span), "it is disabled here")
+            diagnostic(title, declared.unwrap_or(user.name.span), "it is disabled here")
                 .help(format!("remove `enabled = false` of `{name}`, or let them log in as another user"))
                 .note("the login fails: \"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
     let mut missing: Vec<String> = needs
         .iter()
-        .filter(|(name, sub)| !permissions.may(name, *sub))
+        .filter(|(name, sub)| !permissions.allows(name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")))
         .collect();
     if *needs_hello_channel && has_channels(deployment) && !allows_hello_channel(permissions) {
@@ -171,14 +171,14 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
     };
     let revoked_by = revoking_rule(deployment, user, needs);
-    let finding = match revoked_by {
+    let diagnostic = match revoked_by {
         Some(revoking) => {
-            finding(title, revoking.span, &format!("`{}` revokes them", format_acl_rule(&revoking.value)))
+            diagnostic(title, revoking.span, &format!("`{}` revokes them", format_acl_rule(&revoking.value)))
         }
-        None => finding(title, rules_span(deployment, user), "these are its rights"),
+        None => diagnostic(title, rules_span(deployment, user), "these are its rights"),
     };
     let position = if revoked_by.is_some() { "after that" } else { "to its rules" };
-    Some(finding.help(help).help(format!("or add `{}` {position}", missing.join(" "))).note(note))
+    Some(diagnostic.help(help).help(format!("or add `{}` {position}", missing.join(" "))).note(note))
 }
 
 /// The rule that revokes a needed command which another rule allows.
@@ -186,7 +186,7 @@ fn revoking_rule<'m>(
     deployment: &Deployment,
     user: &'m User,
     needs: &[RequiredCommand],
-) -> Option<&'m At<AclRule>> {
+) -> Option<&'m Spanned<AclRule>> {
     let grants = |rule: &AclRule| match rule {
         AclRule::Command { allow: true, name, .. } => needs.iter().any(|(needed, _)| name == needed),
         _ => false,
@@ -209,7 +209,7 @@ fn has_channels(deployment: &Deployment) -> bool {
 }
 
 /// Whether the user has the channel of the sentinels. Patterns other than a prefix with a star are assumed to match.
-fn allows_hello_channel(permissions: &Rights) -> bool {
+fn allows_hello_channel(permissions: &Permissions) -> bool {
     let matches = |pattern: &Vec<u8>| {
         let text = String::from_utf8_lossy(pattern).into_owned();
         match text.strip_suffix('*') {
@@ -218,7 +218,7 @@ fn allows_hello_channel(permissions: &Rights) -> bool {
             _ => text == HELLO_CHANNEL,
         }
     };
-    permissions.all().any(|access| access.all_channels || access.channels.iter().any(matches))
+    permissions.all_selectors().any(|access| access.all_channels || access.channels.iter().any(matches))
 }
 
 #[cfg(test)]

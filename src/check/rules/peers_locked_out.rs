@@ -11,18 +11,18 @@ use crate::model::{Deployment, Model, Node, SentinelSet, Topology, Watch};
 
 rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         if matches!(deployment.topology, Topology::Standalone) || has_invalid_auth_settings(deployment) {
             continue;
         }
-        findings.extend(check_replicas(deployment));
+        diagnostics.extend(check_replicas(deployment));
         if let Topology::Sentinel { watch, .. } = &deployment.topology
             && let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value)
         {
-            findings.extend(check_sentinels(deployment, watch, set));
+            diagnostics.extend(check_sentinels(deployment, watch, set));
         }
-        findings.extend(check_protected_mode(model, deployment));
+        diagnostics.extend(check_protected_mode(model, deployment));
     }
 }
 
@@ -41,7 +41,7 @@ fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
     let title =
         format!("the replicas of `{name}` cannot log in to their primaries: they have no credentials");
     Some(
-        finding(deployment, title)
+        diagnostic(deployment, title)
             .label("its replicas log in to their primary")
             .related(auth_span, label)
             .help("add `replication = { user = \"replica\", password = { env = \"REPLICA_PASSWORD\" } }`: cachewright creates the user with the rights it needs")
@@ -61,10 +61,10 @@ fn check_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) ->
         "the sentinels `{set}` cannot log in to `{}`: they have no credentials",
         deployment.name.value
     );
-    let mut finding = finding(deployment, title);
-    finding.place = crate::diagnostic::Place::Span(watch.set.span);
+    let mut diagnostic = diagnostic(deployment, title);
+    diagnostic.location = crate::diagnostic::Location::Span(watch.set.span);
     Some(
-        finding
+        diagnostic
             .label("they monitor it")
             .related(auth_span, label)
             .help(format!("add `auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL_PASSWORD\" }} }}` to `[sentinels.{set}]`: cachewright creates the user with the rights it needs"))
@@ -99,7 +99,7 @@ fn check_protected_mode(model: &Model, deployment: &Deployment) -> Option<Diagno
         shared_password_help.to_owned()
     };
     Some(
-        finding(deployment, title)
+        diagnostic(deployment, title)
             .label("its servers need to reach each other")
             .related(
                 host.address.span,
@@ -111,9 +111,9 @@ fn check_protected_mode(model: &Model, deployment: &Deployment) -> Option<Diagno
     )
 }
 
-fn finding(deployment: &Deployment, title: String) -> Diagnostic {
+fn diagnostic(deployment: &Deployment, title: String) -> Diagnostic {
     let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
-    Diagnostic::new(RULE, span, title).of(&deployment.name)
+    Diagnostic::new(RULE, span, title).owned_by(&deployment.name)
 }
 
 /// Why the first node that requires credentials does so: the span and a label.

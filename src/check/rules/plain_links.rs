@@ -7,22 +7,22 @@ use crate::model::{Deployment, Model, Topology};
 
 rule!("plain-links", group: Security, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.append(check_deployment(model, deployment));
+        diagnostics.append(check_deployment(model, deployment));
     }
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
-    let mut findings = Diagnostics::default();
-    let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return findings };
+    let mut diagnostics = Diagnostics::default();
+    let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
     let mut machines = deployment.nodes.iter().map(|node| model.machine(node.host));
     let first = machines.next();
     let spans_machines =
         machines.any(|machine| Some(machine) != first && address_reach(machine) > Reach::Host);
     // Without a plain port they could not connect at all, which another rule reports.
-    if !tls.plain_too || !spans_machines {
-        return findings;
+    if !tls.has_plain_port || !spans_machines {
+        return diagnostics;
     }
     let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
     let replicates = !matches!(deployment.topology, Topology::Standalone);
@@ -42,15 +42,15 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
         let Some(flag) = flag else { continue };
         let title =
             format!("`{}` uses TLS for clients, but plain text between its servers", deployment.name.value);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, flag.span, title)
                 .help(format!("remove `{key} = false`: the default is `true`"))
                 .note(note)
-                .guess(flag.span, "true")
-                .of(&deployment.name),
+                .unsafe_fix(flag.span, "true")
+                .owned_by(&deployment.name),
         );
     }
-    findings
+    diagnostics
 }
 
 #[cfg(test)]

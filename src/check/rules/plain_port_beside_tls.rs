@@ -6,17 +6,17 @@ use crate::model::Model;
 
 rule!("plain-port-beside-tls", group: Opinion, level: Warning, enabled: OptIn, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(port) = deployment.spec.tls.as_ref().and_then(|tls| tls.port) else { continue };
-        if deployment.tls.is_none_or(|tls| !tls.plain_too) {
+        if deployment.tls.is_none_or(|tls| !tls.has_plain_port) {
             continue;
         }
         let title = format!("`{}` has a plain-text port next to its TLS port", deployment.name.value);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, port.span, title)
                 .help("once all clients use TLS, remove `port` from the table: the only port then uses TLS")
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

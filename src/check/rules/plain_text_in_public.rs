@@ -4,17 +4,17 @@ use crate::check::access::{Authentication, Reach, authentication, has_invalid_au
 use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
-use crate::model::{Assigned, Deployment, Memcached, Model};
+use crate::model::{Deployment, Memcached, Model, SettingValue};
 use crate::servers::value::Value;
 
 rule!("plain-text-in-public", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        findings.extend(check_redis(model, deployment));
+        diagnostics.extend(check_redis(model, deployment));
     }
     for deployment in &model.memcached {
-        findings.extend(check_memcached(model, deployment));
+        diagnostics.extend(check_memcached(model, deployment));
     }
 }
 
@@ -23,7 +23,7 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let known = !deployment.invalid.iter().any(|name| name == "port" || name.starts_with("tls"));
     let node = deployment.nodes.iter().find(|node| {
         let port = deployment.setting(node, "port").map(|setting| &setting.value);
-        let plain = port != Some(&Assigned::Value(Value::Integer(0)));
+        let plain = port != Some(&SettingValue::Value(Value::Integer(0)));
         // A server without a password is either in protected mode or reported by `open-server`.
         let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
         let public = reach(model, &deployment.shared, node) == Some(Reach::Internet);
@@ -40,7 +40,7 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
             .related(deployment.name.span, format!("`{}` runs on this host", node.id))
             .help("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
             .note("AUTH and HELLO send passwords unencrypted")
-            .of(name),
+            .owned_by(name),
     )
 }
 
@@ -55,14 +55,14 @@ fn check_memcached(model: &Model, deployment: &Memcached) -> Option<Diagnostic> 
     let node = open.find(|server| server.reach(model) == Some(Reach::Internet))?.node;
     let (name, host) = (&deployment.name.value, model.host(node.host));
     let title = format!("`{name}` is open to the internet without a login");
-    let mut finding = Diagnostic::new(RULE, host.address.span, title)
+    let mut diagnostic = Diagnostic::new(RULE, host.address.span, title)
         .label("a public address")
         .related(deployment.name.span, format!("`{}` runs on this host", node.id))
         .help("use a private address, or require client certificates (`enable-ssl`, `ssl_verify_mode = 2`)")
         .note("anyone can read, replace and flush everything")
-        .of(name);
-    finding.level = Level::Error;
-    Some(finding)
+        .owned_by(name);
+    diagnostic.level = Level::Error;
+    Some(diagnostic)
 }
 
 #[cfg(test)]

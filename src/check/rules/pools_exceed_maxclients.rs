@@ -2,11 +2,11 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     /// Headroom for replicas, sentinels, monitoring and administrators.
     const RESERVED_CONNECTIONS: i128 = 10;
     for deployment in &model.deployments {
@@ -15,7 +15,9 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             user.keyspace_names().next().is_some() || user.pool_size.or(user.processes).is_some()
         });
         let pools: Vec<_> = pooled
-            .map(|(name, user)| (name, user.processes.map_or(1, |count| count.value), user.pool()))
+            .map(|(name, user)| {
+                (name, user.processes.map_or(1, |count| count.value), user.effective_pool_size())
+            })
             .collect();
         let Some((largest, ..)) =
             pools.iter().max_by_key(|(_, processes, size)| processes.saturating_mul(*size))
@@ -25,7 +27,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let needed: i128 =
             pools.iter().map(|(_, processes, size)| i128::from(processes.saturating_mul(*size))).sum();
         let others = RESERVED_CONNECTIONS + i128::from(deployment.bus_links());
-        let lowest = Running::each(Servers::of_deployment(deployment))
+        let lowest = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
             .filter_map(|node| node.number("maxclients"))
             .min();
         if let Some(limit) = lowest.filter(|limit| needed + others > *limit) {
@@ -34,11 +36,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                 deployment.name.value
             );
             let help = format!("lower `pool-size`, or raise `maxclients` to at least {}", needed + others);
-            let mut finding = Diagnostic::new(RULE, largest.span, title).help(help).of(&deployment.name);
-            finding.notes.extend(pools.iter().map(|(name, processes, size)| {
+            let mut diagnostic =
+                Diagnostic::new(RULE, largest.span, title).help(help).owned_by(&deployment.name);
+            diagnostic.notes.extend(pools.iter().map(|(name, processes, size)| {
                 format!("`{}`: {processes} × {size} connections", name.value)
             }));
-            findings.push(finding);
+            diagnostics.push(diagnostic);
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin, listed};
-use crate::model::{HostId, Memcached, Model, Node, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, builtin, quoted_list};
+use crate::model::{HostId, Memcached, Model, Node, NodeGroup};
 
 rule!(builtin::PORT_CLASH);
 
@@ -41,9 +41,9 @@ enum PortUse {
     Udp,
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut claims: Vec<PortClaim<'_>> = Vec::new();
-    for servers in Servers::all(model) {
+    for servers in NodeGroup::all(model) {
         for node in servers.nodes {
             claims.extend(server_claims(model, &servers, node));
         }
@@ -64,12 +64,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
     for clash in clashes.values() {
         if let Some(((first, other), more)) = clash.split_first() {
-            findings.push(finding(model, *first, *other, more));
+            diagnostics.push(diagnostic(model, *first, *other, more));
         }
     }
 }
 
-fn server_claims<'m>(model: &'m Model, servers: &Servers<'m>, node: &'m Node) -> Vec<PortClaim<'m>> {
+fn server_claims<'m>(model: &'m Model, servers: &NodeGroup<'m>, node: &'m Node) -> Vec<PortClaim<'m>> {
     if servers.has_invalid(&["port", "tls-port", "tls-cluster", "cluster-port"]) {
         return Vec::new();
     }
@@ -77,23 +77,28 @@ fn server_claims<'m>(model: &'m Model, servers: &Servers<'m>, node: &'m Node) ->
         machine: model.machine(node.host),
         udp: false,
         port,
-        span: servers.on(node).place_or_node(name),
+        span: servers.config_for(node).span_or_node(name),
         node: node.span,
         owner: &servers.name.value,
         host: node.host,
         purpose,
     };
     let clients = if servers.deployment.is_some() { PortUse::Clients } else { PortUse::Sentinel };
-    let port = servers.on(node).integer("port").unwrap_or(i128::from(node.port));
-    let tls_port = servers.on(node).integer("tls-port").unwrap_or(0);
+    let port = servers.config_for(node).configured_integer("port").unwrap_or(i128::from(node.port));
+    let tls_port = servers.config_for(node).configured_integer("tls-port").unwrap_or(0);
     let mut claims = vec![claim(clients, port, "port"), claim(PortUse::Tls, tls_port, "tls-port")];
     if servers.in_cluster() {
-        let (base, name) =
-            if servers.on(node).is("tls-cluster", true) { (tls_port, "tls-port") } else { (port, "port") };
-        claims.push(match servers.on(node).integer("cluster-port").filter(|port| *port != 0) {
-            Some(explicit) => claim(PortUse::ExplicitBus, explicit, "cluster-port"),
-            None => claim(PortUse::Bus, if base == 0 { 0 } else { base + BUS_PORT_OFFSET }, name),
-        });
+        let (base, name) = if servers.config_for(node).is("tls-cluster", true) {
+            (tls_port, "tls-port")
+        } else {
+            (port, "port")
+        };
+        claims.push(
+            match servers.config_for(node).configured_integer("cluster-port").filter(|port| *port != 0) {
+                Some(explicit) => claim(PortUse::ExplicitBus, explicit, "cluster-port"),
+                None => claim(PortUse::Bus, if base == 0 { 0 } else { base + BUS_PORT_OFFSET }, name),
+            },
+        );
     }
     claims.retain(|claim| claim.port != 0);
     claims
@@ -103,12 +108,12 @@ fn memcached_claims<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m No
     if memcached.invalid.iter().any(|name| matches!(name.as_str(), "port" | "udp-port")) {
         return Vec::new();
     }
-    let number = |name: &str| node.own.get(name).and_then(|option| option.text()?.parse::<i128>().ok());
+    let number = |name: &str| node.overrides.get(name).and_then(|option| option.text()?.parse::<i128>().ok());
     let claim = |purpose, port, name| PortClaim {
         machine: model.machine(node.host),
         udp: purpose == PortUse::Udp,
         port,
-        span: node.own.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
+        span: node.overrides.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
         node: node.span,
         owner: &memcached.name.value,
         host: node.host,
@@ -120,7 +125,7 @@ fn memcached_claims<'m>(model: &'m Model, memcached: &'m Memcached, node: &'m No
     [tcp, udp].into_iter().filter(|claim| claim.port != 0).collect()
 }
 
-fn finding(
+fn diagnostic(
     model: &Model,
     first: PortClaim<'_>,
     other: PortClaim<'_>,
@@ -136,14 +141,14 @@ fn finding(
     // If one line sets the port of both, point at the nodes instead.
     let (span, related) =
         if first.span == other.span { (other.node, first.node) } else { (other.span, first.span) };
-    let mut finding = Diagnostic::new(RULE, span, title).of(other.owner);
+    let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
     if span != related {
-        finding = finding
+        diagnostic = diagnostic
             .label(format!("{} of `{}`", other.purpose, other.owner))
             .related(related, format!("{} of `{}`", first.purpose, first.owner));
     }
     if other_host != first_host {
-        finding = finding.related(
+        diagnostic = diagnostic.related(
             model.host(first.host).address.span,
             format!("`{first_host}` and `{other_host}` are one machine, {}", first.machine),
         );
@@ -154,9 +159,9 @@ fn finding(
     hosts.dedup();
     hosts.retain(|host| host != other_host);
     if !hosts.is_empty() {
-        finding = finding.note(format!("they also clash on {}", listed(&hosts)));
+        diagnostic = diagnostic.note(format!("they also clash on {}", quoted_list(&hosts)));
     }
-    finding.help(format!("give one of them another {noun}"))
+    diagnostic.help(format!("give one of them another {noun}"))
 }
 
 #[cfg(test)]

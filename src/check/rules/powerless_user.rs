@@ -4,26 +4,27 @@ use super::undone_rule::cancelling_rule;
 use crate::check::access::{has_invalid_auth_settings, password_syntax};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::users::{Access, Rights};
+use crate::model::users::{AclSelector, Permissions};
 use crate::model::{Deployment, Model, User};
 use crate::servers::text::acl::AclRule;
 
 rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| check_user(model, deployment, user)));
+        diagnostics.extend(declared.filter_map(|user| check_user(model, deployment, user)));
     }
 }
 
 fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.rights(user);
+    let permissions = deployment.permissions(user);
     let name = &user.name.value;
     // `undone-rule` reports permissions that a later rule revokes.
     let undone = (0..user.rules.len()).any(|index| cancelling_rule(deployment, user, index).is_some());
     let spec = deployment.spec.users.get(name)?;
-    let finding = |span: Span, title: String| Diagnostic::new(RULE, span, title).of(&deployment.name);
+    let diagnostic =
+        |span: Span, title: String| Diagnostic::new(RULE, span, title).owned_by(&deployment.name);
     if undone {
         return None;
     }
@@ -32,29 +33,29 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
         let reset = user.rules.iter().rfind(|rule| rule.value == AclRule::Reset)?;
         let off = user.rules.iter().any(|rule| rule.value == AclRule::Off);
         return (!off).then(|| {
-            finding(reset.span, format!("`{name}` cannot log in: `reset` in its rules disables it"))
+            diagnostic(reset.span, format!("`{name}` cannot log in: `reset` in its rules disables it"))
                 .help("remove `reset`, which has no use in a file, or write `on` after it")
         });
     }
-    if !permissions.free && !permissions.has_hash && user.passwords.is_empty() {
+    if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() {
         let off = if model.has_spec { "enabled = false" } else { "off" };
         return Some(
-            finding(user.name.span, format!("`{name}` cannot log in: it has no password"))
+            diagnostic(user.name.span, format!("`{name}` cannot log in: it has no password"))
                 .help(format!("add `{}`, or `{off}` to keep it for later", password_syntax(model)))
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
     let span = spec.rules.as_ref().map_or(user.name.span, |rules| rules.span);
-    if permissions.all().all(Access::has_no_commands) {
+    if permissions.all_selectors().all(AclSelector::has_no_commands) {
         return Some(
-            finding(span, format!("`{name}` cannot run any command"))
+            diagnostic(span, format!("`{name}` cannot run any command"))
                 .help("allow some in its rules, such as `+@read +@write -@dangerous`")
                 .note("it can log in, but every command is refused (\"NOPERM …\")"),
         );
     }
     if lacks_keys(permissions) {
         return Some(
-            finding(span, format!("`{name}` cannot use any key: its rules have no key pattern"))
+            diagnostic(span, format!("`{name}` cannot use any key: its rules have no key pattern"))
                 .help("add the keys it needs, such as `~session:*`, or `~*` for all")
                 .note("every command that takes a key is refused (\"NOPERM …\")"),
         );
@@ -63,20 +64,20 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
 }
 
 /// Whether a user has commands that take keys, but no keys.
-fn lacks_keys(permissions: &Rights) -> bool {
+fn lacks_keys(permissions: &Permissions) -> bool {
     // All commands of these categories take a key.
     const DATA_CATEGORIES: [&str; 8] =
         ["string", "hash", "list", "set", "sortedset", "stream", "bitmap", "hyperloglog"];
-    let has_keys = permissions.all().any(|access| access.all_keys || !access.keys.is_empty());
+    let has_keys = permissions.all_selectors().any(|access| access.all_keys || !access.keys.is_empty());
     let has_data_commands = || {
-        permissions.all().flat_map(Access::commands).any(|command| {
+        permissions.all_selectors().flat_map(AclSelector::commands).any(|command| {
             let facts = command.revisions.last();
             facts.is_some_and(|facts| {
                 facts.categories.iter().any(|category| DATA_CATEGORIES.contains(category))
             })
         })
     };
-    !has_keys && !permissions.may("info", None) && has_data_commands()
+    !has_keys && !permissions.allows("info", None) && has_data_commands()
 }
 
 #[cfg(test)]
@@ -90,7 +91,7 @@ mod tests {
     fn title(user: &str) -> Option<String> {
         let found = diagnose(&spec("7.2", user));
         assert!(found.len() < 2, "{user}: {found:?}");
-        found.into_iter().next().map(|finding| finding.title)
+        found.into_iter().next().map(|diagnostic| diagnostic.title)
     }
 
     const PASSWORD: &str = "passwords = { env = \"P\" }\n";

@@ -4,12 +4,12 @@ use crate::check::failover::{
     MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span,
 };
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, counted};
+use crate::diagnostic::{Diagnostic, Diagnostics, pluralize};
 use crate::model::Model;
 
 rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, set) in monitored_deployments(model) {
         let sentinels = sentinel_count(set);
         // `few-sentinels` reports smaller sets.
@@ -18,13 +18,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         }
         let (name, recommended) = (&deployment.name.value, majority(sentinels));
         let title = format!("a single sentinel can replace a healthy primary of `{name}`: the quorum is 1");
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(sentinel_hosts_span(set), counted(sentinels, "sentinel"))
+                .related(sentinel_hosts_span(set), pluralize(sentinels, "sentinel"))
                 .help(format!("write `{recommended}`, a majority"))
                 .note("the others vote for the failover even if they can reach the primary; seen on Redis 6.0, 7.0 and Valkey 9.1")
-                .guess(watch.quorum.span, recommended.to_string())
-                .of(name),
+                .unsafe_fix(watch.quorum.span, recommended.to_string())
+                .owned_by(name),
         );
     }
 }

@@ -3,8 +3,8 @@
 use crate::check::access::{DEFAULT_USER, has_invalid_auth_settings};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::users::{replication_rules, rights};
-use crate::model::{Assigned, Deployment, Login, Model, Origin, Setting, User};
+use crate::model::users::{evaluate_rules, replication_rules};
+use crate::model::{Deployment, Login, Model, Origin, Setting, SettingValue, User};
 use crate::spec::SecretRef;
 
 rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
@@ -12,19 +12,19 @@ rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, 
 /// The settings that hold passwords of users; Valkey has two names for one of them.
 const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let Some(observer) = &deployment.observer else { continue };
         let mut reported: Vec<&SecretRef> = Vec::new();
         for setting in PASSWORD_DIRECTIVES.iter().filter_map(|name| setting_on_any_node(deployment, name)) {
-            let Assigned::Secret(password) = &setting.value else { continue };
+            let SettingValue::Secret(password) = &setting.value else { continue };
             let mut users = deployment.users.iter().filter(|user| has_password(user, password));
             let Some(user) = users.find(|user| exceeds_replication_permissions(deployment, user)) else {
                 continue;
             };
             if !reported.contains(&password) {
                 reported.push(password);
-                findings.extend(finding(deployment, observer, setting, user));
+                diagnostics.extend(diagnostic(deployment, observer, setting, user));
             }
         }
     }
@@ -40,12 +40,18 @@ fn has_password(user: &User, password: &SecretRef) -> bool {
 
 fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool {
     let (target, version) = (deployment.target, deployment.target.versions.first);
-    let needed = rights(&replication_rules(target.engine, version), target, version, false);
-    let granted = deployment.rights(user);
-    granted.enabled && granted.all().any(|access| needed.root.lacks(access).next().is_some())
+    let needed = evaluate_rules(&replication_rules(target.engine, version), target, version, false);
+    let granted = deployment.permissions(user);
+    granted.enabled
+        && granted.all_selectors().any(|access| needed.root.missing_commands(access).next().is_some())
 }
 
-fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &User) -> Option<Diagnostic> {
+fn diagnostic(
+    deployment: &Deployment,
+    observer: &Login,
+    setting: &Setting,
+    user: &User,
+) -> Option<Diagnostic> {
     let user = &user.name.value;
     let title = format!("the observer can read the password of `{user}`, which allows more than replication");
     let explicit = setting.name == "requirepass" && !matches!(setting.origin, Origin::Derived(..));
@@ -59,7 +65,7 @@ fn finding(deployment: &Deployment, observer: &Login, setting: &Setting, user: &
             .related(observer.password.span, "anyone with this password can read the other one")
             .help(help)
             .note(format!("`CONFIG GET {}` shows it in plain text", setting.name))
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 

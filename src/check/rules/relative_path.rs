@@ -5,7 +5,7 @@ use super::log_file_called_stdout::names_a_stream;
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Assigned, Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup, SettingValue};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
 
@@ -18,25 +18,26 @@ const LOG: &str = "logfile";
 /// Since this version, the path of the log file is relative to the data directory.
 const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         let opens_log_early = servers.target.versions.first < LOG_IN_DATA_DIR_SINCE;
         for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
-            let relative = |running: &Running<'_>| -> Option<Span> {
-                let stream = name == LOG && names_a_stream(running).is_some();
-                running.place(name).filter(|_| !stream && first_relative(running, name).is_some())
+            let relative = |server: &EffectiveConfig<'_>| -> Option<Span> {
+                let stream = name == LOG && names_a_stream(server).is_some();
+                server.span(name).filter(|_| !stream && first_relative(server, name).is_some())
             };
             for (span, nodes) in group_by_span(servers, relative) {
-                let Some(path) = nodes.first().and_then(|running| first_relative(running, name)) else {
+                let Some(path) = nodes.first().and_then(|server| first_relative(server, name)) else {
                     continue;
                 };
-                findings.push(finding(name, &path, &describe_nodes(&nodes), span).of(servers.owner()));
+                diagnostics
+                    .push(diagnostic(name, &path, &describe_nodes(&nodes), span).owned_by(servers.owner()));
             }
         }
     }
 }
 
-fn finding(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
+fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
     const IN_WORKING_DIR: &str = "in the folder it is started in, which is `/` for the rendered unit";
     let title = match name {
         LOG => format!("{subject} opens its log `{path}` {IN_WORKING_DIR}"),
@@ -44,24 +45,26 @@ fn finding(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
         _ if path.contains('/') => format!("{subject} looks for `{path}` in its data folder"),
         _ => format!("{subject} looks for `{path}` in the system's library folders"),
     };
-    let finding = Diagnostic::new(RULE, span, title).help("write the absolute path, starting with `/`");
+    let diagnostic = Diagnostic::new(RULE, span, title).help("write the absolute path, starting with `/`");
     match name {
-        LOG => finding.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")"),
-        INCLUDE => finding
+        LOG => {
+            diagnostic.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")")
+        }
+        INCLUDE => diagnostic
             .help("or move the settings into the spec: cachewright cannot check an included file")
             .note(MISSING_FILE_NOTE),
-        _ => finding.note(MISSING_FILE_NOTE),
+        _ => diagnostic.note(MISSING_FILE_NOTE),
     }
 }
 
 const MISSING_FILE_NOTE: &str = "if the file is not there, the server does not start";
 
 /// The first relative path of a directive.
-pub(super) fn first_relative(running: &Running<'_>, name: &str) -> Option<String> {
-    let values = match &running.setting(name)?.value {
-        Assigned::Value(value) => std::slice::from_ref(value),
-        Assigned::Values(values) => values,
-        Assigned::Lines(_) | Assigned::Secret(_) => return None,
+pub(super) fn first_relative(server: &EffectiveConfig<'_>, name: &str) -> Option<String> {
+    let values = match &server.setting(name)?.value {
+        SettingValue::Value(value) => std::slice::from_ref(value),
+        SettingValue::Values(values) => values,
+        SettingValue::Lines(_) | SettingValue::Secret(_) => return None,
     };
     let path = |value: &Value| match value {
         Value::Args(args) => args.first().cloned(),

@@ -6,17 +6,17 @@ use crate::model::Model;
 
 rule!("renamed-command", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !deployment.spec.users.is_empty()) {
         let mut nodes = deployment.nodes.iter();
         let setting = nodes.find_map(|node| deployment.setting(node, "rename-command"));
         let Some(span) = setting.and_then(|setting| setting.origin.span()) else { continue };
         let name = &deployment.name.value;
         let title = format!("`{name}` renames commands for everyone instead of denying them to some users");
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("remove the line, and forbid the command in the rules of users")
-                .of(name),
+                .owned_by(name),
         );
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Span, listed};
-use crate::model::{Assigned, Deployment, Model, Running, Servers, Setting, Topology, Watch};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting, SettingValue, Topology, Watch};
 use crate::servers::value::Value;
 
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
@@ -23,29 +23,29 @@ const CLUSTER_COMMAND: &str = "CLUSTER";
 /// A command and its new name, which is empty if the command is disabled.
 type CommandRename = (String, String);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let has_peers = |deployment: &&Deployment| {
         deployment.has_replicas() || matches!(deployment.topology, Topology::Cluster { .. })
     };
     for deployment in model.deployments.iter().filter(has_peers) {
-        let renames = |running: &Running<'_>| {
-            let hidden = hidden_commands(deployment, &renamed(running));
-            running.place(NAME).filter(|_| hidden.affects_any_peer())
+        let renames = |server: &EffectiveConfig<'_>| {
+            let hidden = hidden_commands(deployment, &renamed(server));
+            server.span(NAME).filter(|_| hidden.affects_any_peer())
         };
         if deployment.invalid.contains(NAME) {
             continue;
         }
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), renames) {
-            findings.extend(finding(deployment, span, &nodes));
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), renames) {
+            diagnostics.extend(diagnostic(deployment, span, &nodes));
         }
     }
 }
 
 /// A node's renames, with the original names in upper case.
-fn renamed(running: &Running<'_>) -> Vec<CommandRename> {
-    let values = match running.setting(NAME).map(|setting| &setting.value) {
-        Some(Assigned::Value(value)) => std::slice::from_ref(value),
-        Some(Assigned::Values(values)) => values,
+fn renamed(server: &EffectiveConfig<'_>) -> Vec<CommandRename> {
+    let values = match server.setting(NAME).map(|setting| &setting.value) {
+        Some(SettingValue::Value(value)) => std::slice::from_ref(value),
+        Some(SettingValue::Values(values)) => values,
         _ => return Vec::new(),
     };
     let pair = |value: &Value| match value {
@@ -109,10 +109,11 @@ fn knows_new_name(watch: &Watch, (old, new): &CommandRename) -> bool {
         && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
 }
 
-fn finding(deployment: &Deployment, span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
+fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
     let hidden = hidden_commands(deployment, &renamed(nodes.first()?));
-    let commands =
-        |renamed: &[CommandRename]| listed(&renamed.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>());
+    let commands = |renamed: &[CommandRename]| {
+        quoted_list(&renamed.iter().map(|(old, _)| old.as_str()).collect::<Vec<_>>())
+    };
     let consequence = |renamed: &[CommandRename]| {
         let has = |name: &str| renamed.iter().any(|(old, _)| old == name);
         if has("PING") || has(AUTH_COMMAND) {
@@ -146,7 +147,7 @@ fn finding(deployment: &Deployment, span: Span, nodes: &[Running<'_>]) -> Option
         ),
         (None, None, None) => return None,
     };
-    let mut finding = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
         .help("instead of renaming commands, use `users` and give each only the commands it needs");
     let needed_by_sentinels = hidden
         .sentinels
@@ -154,11 +155,11 @@ fn finding(deployment: &Deployment, span: Span, nodes: &[Running<'_>]) -> Option
         .flatten()
         .find(|(old, new)| !new.is_empty() && !BOOTSTRAP_COMMANDS.contains(&old.as_str()));
     if let Some((old, new)) = needed_by_sentinels.filter(|_| hidden.replicas.is_none()) {
-        finding = finding.help(format!(
+        diagnostic = diagnostic.help(format!(
             "or give the sentinels the new name: `{NAME} = [\"{old} {new}\"]` in the `sentinel` table"
         ));
     }
-    Some(finding.note(note).of(&deployment.name))
+    Some(diagnostic.note(note).owned_by(&deployment.name))
 }
 
 #[cfg(test)]
@@ -204,17 +205,17 @@ mod tests {
             .failing()
             .spec
             .replace("admin-config\"", "admin-config\", \"SLAVEOF x\", \"PSYNC y\"");
-        let findings = diagnose(&spec);
-        assert_eq!(findings.len(), 1);
+        let diagnostics = diagnose(&spec);
+        assert_eq!(diagnostics.len(), 1);
         assert!(
-            findings[0].title.contains("hides `PSYNC` of `sessions` from its replicas"),
+            diagnostics[0].title.contains("hides `PSYNC` of `sessions` from its replicas"),
             "{}",
-            findings[0].title
+            diagnostics[0].title
         );
         assert!(
-            findings[0].notes[0].contains("sentinels need `CONFIG` and `SLAVEOF`"),
+            diagnostics[0].notes[0].contains("sentinels need `CONFIG` and `SLAVEOF`"),
             "{:?}",
-            findings[0].notes
+            diagnostics[0].notes
         );
     }
 

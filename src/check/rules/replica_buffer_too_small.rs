@@ -4,33 +4,33 @@ use crate::check::footprint::{
     SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, has_second_channel, shards, written_during_save,
 };
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Node, OUTPUT_LIMITS, Servers};
-use crate::servers::value::{Limit, rounded};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use crate::model::{Deployment, Model, Node, NodeGroup, OUTPUT_LIMITS};
+use crate::servers::value::{BufferLimit, format_size_rounded};
 
 rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
 /// Suggested limits are rounded up to a multiple of this, to give round numbers.
 const LIMIT_STEP: u64 = 64 << 20;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let shards = shards(deployment);
         if shards.iter().all(|shard| shard.len() < 2) {
             continue;
         }
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         let mut reported: Vec<Span> = Vec::new();
         for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
-            let span = servers.on(node).place_or_node(OUTPUT_LIMITS);
+            let span = servers.config_for(node).span_or_node(OUTPUT_LIMITS);
             if reported.contains(&span) {
                 continue;
             }
-            let finding = below_backlog(deployment, &servers, node)
+            let diagnostic = below_backlog(deployment, &servers, node)
                 .or_else(|| below_writes(deployment, &servers, node));
-            if let Some(finding) = finding {
+            if let Some(diagnostic) = diagnostic {
                 reported.push(span);
-                findings.push(finding);
+                diagnostics.push(diagnostic);
             }
         }
     }
@@ -39,83 +39,92 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 /// Up to 6.2: a hard limit below the size of the backlog.
 fn below_backlog<'m>(
     deployment: &'m Deployment,
-    servers: &Servers<'m>,
+    servers: &NodeGroup<'m>,
     node: &'m Node,
 ) -> Option<Diagnostic> {
-    let limit = servers.on(node).output_limits()?.replica?;
-    let backlog = servers.on(node).bytes("repl-backlog-size")?;
+    let limit = servers.config_for(node).output_limits()?.replica?;
+    let backlog = servers.config_for(node).bytes("repl-backlog-size")?;
     if deployment.target.versions.first >= SHARED_BUFFERS_SINCE || limit.hard == 0 || limit.hard >= backlog {
         return None;
     }
     let name = &deployment.name.value;
     let title = format!(
         "replicas of `{name}` that reconnect are disconnected again: the backlog holds {}, but their buffer only {}",
-        rounded(backlog),
-        rounded(limit.hard)
+        format_size_rounded(backlog),
+        format_size_rounded(limit.hard)
     );
-    let (limit_span, backlog_span) =
-        (servers.on(node).place_or_node(OUTPUT_LIMITS), servers.on(node).place_or_node("repl-backlog-size"));
-    let mut finding = Diagnostic::new(RULE, limit_span, title);
+    let (limit_span, backlog_span) = (
+        servers.config_for(node).span_or_node(OUTPUT_LIMITS),
+        servers.config_for(node).span_or_node("repl-backlog-size"),
+    );
+    let mut diagnostic = Diagnostic::new(RULE, limit_span, title);
     if limit_span != backlog_span {
-        finding = finding.related(backlog_span, "a replica may get this much at once");
+        diagnostic = diagnostic.related(backlog_span, "a replica may get this much at once");
     }
     Some(
-        finding
-            .help(format!("raise the hard limit of `replica` above {}", rounded(backlog)))
+        diagnostic
+            .help(format!("raise the hard limit of `replica` above {}", format_size_rounded(backlog)))
             .note("seen on Redis 6.2.14: \"scheduled to be closed ASAP for overcoming of output buffer limits\"")
-            .of(name),
+            .owned_by(name),
     )
 }
 
 /// Limits below what is written during a full sync.
-fn below_writes<'m>(deployment: &'m Deployment, servers: &Servers<'m>, node: &'m Node) -> Option<Diagnostic> {
-    let At { value: rate, span: rate_span } = deployment.write_rate()?;
-    let data = servers.on(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+fn below_writes<'m>(
+    deployment: &'m Deployment,
+    servers: &NodeGroup<'m>,
+    node: &'m Node,
+) -> Option<Diagnostic> {
+    let Spanned { value: rate, span: rate_span } = deployment.write_rate()?;
+    let data = servers.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     if has_second_channel(servers, node) {
         return None;
     }
-    let limit = servers.on(node).output_limits()?.replica?;
-    let backlog = servers.on(node).bytes("repl-backlog-size")?;
+    let limit = servers.config_for(node).output_limits()?.replica?;
+    let backlog = servers.config_for(node).bytes("repl-backlog-size")?;
     let shared = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
     let hard = if shared && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
     let written = written_during_save(rate, data);
-    let capacity = exceeded_limit(Limit { hard, ..limit }, rate, written)?;
+    let capacity = exceeded_limit(BufferLimit { hard, ..limit }, rate, written)?;
     let name = &deployment.name.value;
     let title = format!(
         "`{name}` receives {} of writes during a full sync, but a replica's buffer only holds {capacity}",
-        rounded(written)
+        format_size_rounded(written)
     );
-    let limit_span = servers.on(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
-    let mut finding = Diagnostic::new(RULE, limit_span.unwrap_or(rate_span), title);
+    let limit_span =
+        servers.config_for(node).setting(OUTPUT_LIMITS).and_then(|setting| setting.origin.span());
+    let mut diagnostic = Diagnostic::new(RULE, limit_span.unwrap_or(rate_span), title);
     if limit_span.is_some() {
-        finding = finding.related(rate_span, "the write rate is set here");
+        diagnostic = diagnostic.related(rate_span, "the write rate is set here");
     }
-    if let Some(span) = servers.on(node).setting("maxmemory").and_then(|setting| setting.origin.span()) {
-        finding = finding.related(span, "the data to send");
+    if let Some(span) =
+        servers.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span())
+    {
+        diagnostic = diagnostic.related(span, "the data to send");
     }
     // Leave 50% headroom.
-    let suggested = rounded(written.saturating_mul(3) / 2 / LIMIT_STEP * LIMIT_STEP + LIMIT_STEP);
+    let suggested = format_size_rounded(written.saturating_mul(3) / 2 / LIMIT_STEP * LIMIT_STEP + LIMIT_STEP);
     Some(
-        finding
+        diagnostic
             .help(format!("write `client-output-buffer-limit = [\"replica {suggested} {suggested} 60\"]`"))
             .note(format!(
                 "saving, sending and loading {} takes {} seconds at 100 MB a second; the replica is disconnected before that and starts over",
-                rounded(data),
+                format_size_rounded(data),
                 data / SAVE_BYTES_PER_SECOND
             ))
-            .of(name),
+            .owned_by(name),
     )
 }
 
 /// Describes the limit that writes at this rate exceed; `None` if they fit.
-fn exceeded_limit(limit: Limit, rate: u64, written: u64) -> Option<String> {
+fn exceeded_limit(limit: BufferLimit, rate: u64, written: u64) -> Option<String> {
     if limit.hard > 0 && written >= limit.hard {
-        return Some(rounded(limit.hard));
+        return Some(format_size_rounded(limit.hard));
     }
     let seconds = u64::try_from(limit.seconds).unwrap_or(0);
     let soft_capacity = limit.soft.saturating_add(rate.saturating_mul(seconds));
     (limit.soft > 0 && written > soft_capacity)
-        .then(|| format!("{} for {seconds} seconds", rounded(limit.soft)))
+        .then(|| format!("{} for {seconds} seconds", format_size_rounded(limit.soft)))
 }
 
 #[cfg(test)]

@@ -2,20 +2,20 @@
 
 use crate::check::failover::replication_groups;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, builtin, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, builtin, quoted_list};
 use crate::model::{Deployment, Model, Node, Topology};
 use crate::spec::Survives;
 
 rule!(builtin::REPLICA_PLACEMENT);
 
 /// Skips clusters: `model::placement` reports those.
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
             || deployment.invalid.contains("survives");
         let is_cluster = matches!(deployment.topology, Topology::Cluster { .. });
         if !intended && !is_cluster {
-            findings.append(check_deployment(model, deployment).into_iter().collect());
+            diagnostics.append(check_deployment(model, deployment).into_iter().collect());
         }
     }
 }
@@ -36,23 +36,23 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         "the replica `{}` of `{}` is on the machine of its primary `{}`",
         replica.id, deployment.name.value, primary.id
     );
-    let mut finding = Diagnostic::new(RULE, replica.span, title);
+    let mut diagnostic = Diagnostic::new(RULE, replica.span, title);
     if primary.span != replica.span {
-        finding = finding.label("a replica").related(primary.span, "its primary");
+        diagnostic = diagnostic.label("a replica").related(primary.span, "its primary");
     }
     if primary_host.name.value != replica_host.name.value {
         let same = format!("`{}` has the same address", replica_host.name.value);
-        finding = finding.related(primary_host.address.span, same);
+        diagnostic = diagnostic.related(primary_host.address.span, same);
     }
     if !others.is_empty() {
         let others: Vec<&str> = others.iter().map(|(_, replica)| replica.id.0.as_str()).collect();
-        finding = finding.note(format!("the same applies to {}", listed(&others)));
+        diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&others)));
     }
     Some(
-        finding
+        diagnostic
             .help("put it on another host, or write `survives = \"nothing\"` if this is intended")
             .note("if the machine fails, both fail")
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 

@@ -3,26 +3,26 @@
 
 use crate::check::failover::{monitored_deployments, sentinel_number, sentinel_suggestion};
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Help, counted};
-use crate::model::{Deployment, Model, Servers, Watch};
+use crate::diagnostic::{Diagnostic, Diagnostics, Help, pluralize};
+use crate::model::{Deployment, Model, NodeGroup, Watch};
 
 rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, _) in monitored_deployments(model) {
-        findings.extend(check_deployment(deployment, watch));
+        diagnostics.extend(check_deployment(deployment, watch));
     }
 }
 
 fn check_deployment(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     const SERVE_STALE: &str = "replica-serve-stale-data";
-    let servers = Servers::of_deployment(deployment);
+    let servers = NodeGroup::from_deployment(deployment);
     let (syncs, span) = sentinel_number(deployment, watch, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let remaining = deployment.nodes.len().saturating_sub(2);
     let refuse_stale_reads =
-        servers.nodes.iter().all(|node| servers.on(node).switch(SERVE_STALE) == Some(false));
+        servers.nodes.iter().all(|node| servers.config_for(node).boolean(SERVE_STALE) == Some(false));
     if remaining < 2 || syncs < remaining || !refuse_stale_reads || !deployment.complete {
         return None;
     }
@@ -34,15 +34,15 @@ fn check_deployment(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic
     Some(
         Diagnostic::new(RULE, span, title)
             .related(
-                servers.on(node).place_or_node(SERVE_STALE),
+                servers.config_for(node).span_or_node(SERVE_STALE),
                 "they refuse queries until they have caught up",
             )
             .help(Help::new(
                 "sync one replica at a time, the default",
                 sentinel_suggestion(watch, "parallel-syncs", 1),
             ))
-            .note(format!("of {}, one is promoted", counted(remaining + 1, "replica")))
-            .of(name),
+            .note(format!("of {}, one is promoted", pluralize(remaining + 1, "replica")))
+            .owned_by(name),
     )
 }
 

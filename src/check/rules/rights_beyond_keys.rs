@@ -2,8 +2,8 @@
 
 use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
-use crate::model::users::Rights;
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use crate::model::users::Permissions;
 use crate::model::{Deployment, Model, User};
 use crate::servers::catalog::acl;
 use crate::servers::text::acl::AclRule;
@@ -27,28 +27,31 @@ const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
     ("shutdown", None),
 ];
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        findings.extend(declared.filter_map(|user| check_user(deployment, user)));
+        diagnostics.extend(declared.filter_map(|user| check_user(deployment, user)));
     }
 }
 
 fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.rights(user);
-    let limited = permissions.all().all(|access| !access.all_keys) && !permissions.root.keys.is_empty();
+    let permissions = deployment.permissions(user);
+    let limited =
+        permissions.all_selectors().all(|access| !access.all_keys) && !permissions.root.keys.is_empty();
     if !limited || !permissions.enabled {
         return None;
     }
     let commands: Vec<String> = GLOBAL_COMMANDS
         .into_iter()
-        .filter(|(name, sub)| permissions.may(name, *sub) && !has_explicit_rule(deployment, user, name, *sub))
+        .filter(|(name, sub)| {
+            permissions.allows(name, *sub) && !has_explicit_rule(deployment, user, name, *sub)
+        })
         .map(|(name, sub)| sub.map_or_else(|| name.to_owned(), |sub| format!("{name}|{sub}")))
         .collect();
     if commands.is_empty() {
         return None;
     }
-    let is_pattern = |rule: &&At<AclRule>| matches!(rule.value, AclRule::KeyPattern { .. });
+    let is_pattern = |rule: &&Spanned<AclRule>| matches!(rule.value, AclRule::KeyPattern { .. });
     let pattern = user.rules.iter().find(is_pattern)?;
     let last = user.rules.last()?;
     let name = &user.name.value;
@@ -57,16 +60,16 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         describe_patterns(permissions),
         short_list(&commands)
     );
-    let mut finding = Diagnostic::new(RULE, pattern.span, title)
+    let mut diagnostic = Diagnostic::new(RULE, pattern.span, title)
         .label("only limits commands that take keys")
         .help("add `-@dangerous` at the end of its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
     // In a text with escapes, the position of a word is not known.
     let width = usize::try_from(last.span.end - last.span.start).unwrap_or_default();
     if format_acl_rule(&last.value).len() == width {
-        finding = finding.guess(Span { start: last.span.end, ..last.span }, " -@dangerous");
+        diagnostic = diagnostic.unsafe_fix(Span { start: last.span.end, ..last.span }, " -@dangerous");
     }
-    Some(finding.of(&deployment.name))
+    Some(diagnostic.owned_by(&deployment.name))
 }
 
 /// Whether a rule allows the command by name, which is intended, or forbids it and is reversed, which `undone-rule`
@@ -86,7 +89,7 @@ fn has_explicit_rule(deployment: &Deployment, user: &User, command: &str, sub: O
 }
 
 /// The key pattern, or the first of several.
-fn describe_patterns(permissions: &Rights) -> String {
+fn describe_patterns(permissions: &Permissions) -> String {
     let first =
         permissions.root.keys.first().map(|(.., pattern)| String::from_utf8_lossy(pattern).into_owned());
     let first = first.unwrap_or_default();

@@ -2,17 +2,17 @@
 
 use crate::check::access::has_invalid_auth_settings;
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics};
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned};
 use crate::model::{Deployment, Model, User};
 use crate::spec::UserPassword;
 
 rule!("same-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for (index, user) in deployment.users.iter().enumerate() {
-            findings.extend(check_duplicate(deployment, user));
-            findings.extend(check_shared(deployment, user, &deployment.users[..index]));
+            diagnostics.extend(check_duplicate(deployment, user));
+            diagnostics.extend(check_shared(deployment, user, &deployment.users[..index]));
         }
     }
 }
@@ -28,13 +28,13 @@ fn check_duplicate(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         Diagnostic::new(RULE, duplicate.span, title)
             .related(first.span, "first used here")
             .help("write the secret of the other password, or remove this one")
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 
 /// Reports a secret that an earlier user has too. Two derived users may share one.
 fn check_shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diagnostic> {
-    let find_password = |other: &User, password: &At<UserPassword>| {
+    let find_password = |other: &User, password: &Spanned<UserPassword>| {
         other.passwords.iter().find(|known| known.value == password.value).map(|known| known.span)
     };
     let (password, other, other_span) = user.passwords.iter().find_map(|password| {
@@ -48,7 +48,7 @@ fn check_shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Optio
             .related(other_span, format!("`{}` has it here", other.name.value))
             .help("give each user its own secret")
             .note("anyone who can log in as one can also log in as the other")
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 

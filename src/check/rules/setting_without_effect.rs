@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::unlimited_memory::lacks_required_limit;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Running, Servers, Setting};
-use crate::servers::catalog::{Group, Kind, in_group};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Setting};
+use crate::servers::catalog::{DirectiveGroup, ValueKind, in_group};
 use crate::servers::value::Value;
 use crate::spec::Purpose;
 
@@ -25,14 +25,15 @@ struct DependentSetting<'m> {
     cause: Option<Span>,
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut by_span: BTreeMap<Span, DependentSetting<'_>> = BTreeMap::new();
     for deployment in &model.deployments {
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         if servers.has_invalid(&PREREQUISITES) {
             continue;
         }
-        for (span, new) in Running::each(servers).flat_map(|running| dependent_settings(deployment, &running))
+        for (span, new) in
+            EffectiveConfig::for_group(servers).flat_map(|server| dependent_settings(deployment, &server))
         {
             let is_used = new.unmet.is_none();
             let dependent = by_span.entry(span).or_insert(new);
@@ -45,29 +46,30 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let Some(unmet) = dependent.unmet else { continue };
         let title =
             format!("`{}` has no effect on `{}`: {}", dependent.name, dependent.deployment, unmet.reason);
-        let mut finding = Diagnostic::new(RULE, span, title).help(format!("remove it, or {}", unmet.remedy));
+        let mut diagnostic =
+            Diagnostic::new(RULE, span, title).help(format!("remove it, or {}", unmet.remedy));
         if let Some(cause) = dependent.cause.filter(|cause| *cause != span) {
-            finding = finding.related(cause, "because of this");
+            diagnostic = diagnostic.related(cause, "because of this");
         }
-        findings.push(finding.of(dependent.deployment));
+        diagnostics.push(diagnostic.owned_by(dependent.deployment));
     }
 }
 
 /// A server's dependent settings, with their spans.
 fn dependent_settings<'m>(
     deployment: &'m Deployment,
-    running: &Running<'m>,
+    server: &EffectiveConfig<'m>,
 ) -> Vec<(Span, DependentSetting<'m>)> {
-    let defragmentation = in_group(running.servers.target, Group::ActiveDefragmentation);
+    let defragmentation = in_group(server.group.target, DirectiveGroup::ActiveDefragmentation);
     let names = DEPENDENT.into_iter().chain(defragmentation.map(|directive| directive.name));
-    let Some(eviction) = eviction(running) else { return Vec::new() };
+    let Some(eviction) = eviction(server) else { return Vec::new() };
     let evaluate = |name| {
-        let setting = running.setting(name)?;
-        let prerequisite = prerequisite(running, setting, eviction)?;
+        let setting = server.setting(name)?;
+        let prerequisite = prerequisite(server, setting, eviction)?;
         // Other rules report some of these already.
         let unmet =
-            prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, running, prerequisite.name));
-        let cause = unmet.and_then(|_| running.place(prerequisite.name));
+            prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, server, prerequisite.name));
+        let cause = unmet.and_then(|_| server.span(prerequisite.name));
         let dependent =
             DependentSetting { deployment: &deployment.name.value, name: &setting.name, unmet, cause };
         Some((setting.origin.span()?, dependent))
@@ -109,11 +111,11 @@ const NO_DEFRAG: UnmetPrerequisite =
     UnmetPrerequisite { reason: "`activedefrag` is off", remedy: "write `activedefrag = true`" };
 
 /// Whether another rule reports what is missing.
-fn is_reported_elsewhere(deployment: &Deployment, running: &Running<'_>, name: &str) -> bool {
+fn is_reported_elsewhere(deployment: &Deployment, server: &EffectiveConfig<'_>, name: &str) -> bool {
     let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
-    let refuses_writes = cache && running.says("maxmemory-policy", "noeviction");
+    let refuses_writes = cache && server.has_flag("maxmemory-policy", "noeviction");
     match name {
-        "maxmemory" => lacks_required_limit(deployment, running),
+        "maxmemory" => lacks_required_limit(deployment, server),
         "maxmemory-policy" => refuses_writes,
         _ => false,
     }
@@ -130,12 +132,12 @@ const DEPENDENT: [&str; 6] = [
 ];
 
 /// The policy, and whether there is a limit.
-fn eviction(running: &Running<'_>) -> Option<(&'static str, bool)> {
-    Some((running.word("maxmemory-policy")?, running.bytes("maxmemory")? > 0))
+fn eviction(server: &EffectiveConfig<'_>) -> Option<(&'static str, bool)> {
+    Some((server.enum_value("maxmemory-policy")?, server.bytes("maxmemory")? > 0))
 }
 
 fn prerequisite(
-    running: &Running<'_>,
+    server: &EffectiveConfig<'_>,
     setting: &Setting,
     (policy, limited): (&'static str, bool),
 ) -> Option<Prerequisite> {
@@ -156,25 +158,25 @@ fn prerequisite(
         }
         "maxmemory-eviction-tenacity" => requires("maxmemory-policy", policy != "noeviction", EVICTS_NOTHING),
         "maxmemory-clients" => {
-            let is_percentage = matches!(running.value("maxmemory-clients"), Some(Value::Percent(_)));
+            let is_percentage = matches!(server.value("maxmemory-clients"), Some(Value::Percent(_)));
             requires("maxmemory", limited || !is_percentage, NO_LIMIT)
         }
-        "io-threads-do-reads" if is_effective_in_version(running, setting) => {
-            let reads = running.is("io-threads-do-reads", true);
-            requires("io-threads", !reads || running.number("io-threads")? > 1, NO_THREADS)
+        "io-threads-do-reads" if is_effective_in_version(server, setting) => {
+            let reads = server.is("io-threads-do-reads", true);
+            requires("io-threads", !reads || server.number("io-threads")? > 1, NO_THREADS)
         }
         name if name.starts_with("active-defrag-") => {
-            requires("activedefrag", running.is("activedefrag", true), NO_DEFRAG)
+            requires("activedefrag", server.is("activedefrag", true), NO_DEFRAG)
         }
         _ => None,
     }
 }
 
 /// Whether the version uses the directive.
-fn is_effective_in_version(running: &Running<'_>, setting: &Setting) -> bool {
-    let version = running.servers.target.versions.last;
+fn is_effective_in_version(server: &EffectiveConfig<'_>, setting: &Setting) -> bool {
+    let version = server.group.target.versions.last;
     let facts = setting.directive.and_then(|directive| directive.at(version));
-    facts.is_some_and(|facts| facts.kind != Kind::Ignored)
+    facts.is_some_and(|facts| facts.kind != ValueKind::Ignored)
 }
 
 #[cfg(test)]

@@ -8,9 +8,9 @@ use crate::spec::Purpose;
 
 rule!("shard-without-replica", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(check_deployment(deployment));
+        diagnostics.extend(check_deployment(deployment));
     }
 }
 
@@ -33,7 +33,7 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
         Diagnostic::new(RULE, shards.unwrap_or(deployment.name.span), title)
             .help("write `replicas = 1`")
             .help("or write `survives = \"nothing\"` if this is intended")
-            .of(name),
+            .owned_by(name),
     )
 }
 

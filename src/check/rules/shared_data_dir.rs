@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::check::nodes::filesystem_id;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Span, listed};
-use crate::model::{Assigned, Model, Node, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Span, quoted_list};
+use crate::model::{Model, Node, NodeGroup, SettingValue};
 use crate::servers::value::Value;
 
 rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Topology);
@@ -31,13 +31,13 @@ struct DataDirUser<'m> {
     machine: &'m str,
     address: &'m str,
     dir: Cow<'m, str>,
-    servers: Servers<'m>,
+    servers: NodeGroup<'m>,
     node: &'m Node,
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut all_servers: Vec<DataDirUser<'_>> = Vec::new();
-    for servers in Servers::all(model) {
+    for servers in NodeGroup::all(model) {
         if !servers.has_invalid(&FILE_DIRECTIVES) {
             all_servers.extend(servers.nodes.iter().filter_map(|node| data_dir_user(model, servers, node)));
         }
@@ -60,12 +60,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
     }
     for pairs in shared.values() {
         if let Some(((first, other), more)) = pairs.split_first() {
-            findings.push(finding(model, first, other, more));
+            diagnostics.push(diagnostic(model, first, other, more));
         }
     }
 }
 
-fn data_dir_user<'m>(model: &'m Model, servers: Servers<'m>, node: &'m Node) -> Option<DataDirUser<'m>> {
+fn data_dir_user<'m>(model: &'m Model, servers: NodeGroup<'m>, node: &'m Node) -> Option<DataDirUser<'m>> {
     let dir = normalize_path(text(&servers, node, "dir")?);
     let (machine, address) = (filesystem_id(model, node.host), model.machine(node.host));
     Some(DataDirUser { machine, address, dir, servers, node })
@@ -80,7 +80,7 @@ fn files(server: &DataDirUser<'_>) -> Vec<String> {
     let name =
         |name, default: &str| text(servers, node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
     let mut files = vec![name("dbfilename", "dump.rdb")];
-    if servers.on(node).is("appendonly", true) {
+    if servers.config_for(node).is("appendonly", true) {
         // Before 7.0, the append-only file is a single file in the data directory (aof.c).
         let is_multi_part = servers.target.versions.first >= crate::servers::catalog::Version::new(7, 0, 0);
         let file = name("appendfilename", "appendonly.aof");
@@ -98,9 +98,9 @@ fn files(server: &DataDirUser<'_>) -> Vec<String> {
     files
 }
 
-fn text<'m>(servers: &Servers<'m>, node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
-    match &servers.on(node).setting(name)?.value {
-        Assigned::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text)),
+fn text<'m>(servers: &NodeGroup<'m>, node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
+    match &servers.config_for(node).setting(name)?.value {
+        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text)),
         _ => None,
     }
 }
@@ -122,7 +122,8 @@ fn clash(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
     // addresses simulate different machines.
     let uses_default_dir = |server: &DataDirUser<'_>| dir_span(server) == server.servers.name.span;
     let ports = |server: &DataDirUser<'_>| {
-        ["port", "tls-port"].map(|name| server.servers.on(server.node).integer(name).unwrap_or(0))
+        ["port", "tls-port"]
+            .map(|name| server.servers.config_for(server.node).configured_integer(name).unwrap_or(0))
     };
     let expected =
         uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b));
@@ -142,10 +143,10 @@ fn is_sentinel_and_server(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
 }
 
 fn dir_span(server: &DataDirUser<'_>) -> Span {
-    server.servers.on(server.node).place_or_node("dir")
+    server.servers.config_for(server.node).span_or_node("dir")
 }
 
-fn finding(
+fn diagnostic(
     model: &Model,
     first: &DataDirUser<'_>,
     other: &DataDirUser<'_>,
@@ -161,22 +162,22 @@ fn finding(
     } else {
         format!("{first_group} and {other_group} share the folder {} of `{host}`", other.dir)
     };
-    let mut finding = Diagnostic::new(RULE, dir_span(other), title).of(other_group.owner());
+    let mut diagnostic = Diagnostic::new(RULE, dir_span(other), title).owned_by(other_group.owner());
     if dir_span(first) != dir_span(other) {
-        finding = finding
+        diagnostic = diagnostic
             .label(format!("the folder of {other_group}"))
             .related(dir_span(first), format!("the folder of {first_group}"));
     }
-    finding = finding.note(if is_sentinel_and_server(first, other) {
+    diagnostic = diagnostic.note(if is_sentinel_and_server(first, other) {
         "a sentinel and a server in the same folder mistake each other's files for their own, and refuse to start"
             .to_owned()
     } else {
-        format!("they overwrite each other's {}", listed(&files))
+        format!("they overwrite each other's {}", quoted_list(&files))
     });
     let first_host = &model.host(first.node.host);
     if first_host.name.value != *host {
         let same = format!("`{}` and `{host}` are one machine, {}", first_host.name.value, first.machine);
-        finding = finding.related(first_host.address.span, same);
+        diagnostic = diagnostic.related(first_host.address.span, same);
     }
     let mut hosts: Vec<&str> =
         more.iter().map(|(_, other)| model.host(other.node.host).name.value.as_str()).collect();
@@ -184,9 +185,9 @@ fn finding(
     hosts.dedup();
     hosts.retain(|other| other != host);
     if !hosts.is_empty() {
-        finding = finding.note(format!("the same happens on {}", listed(&hosts)));
+        diagnostic = diagnostic.note(format!("the same happens on {}", quoted_list(&hosts)));
     }
-    finding.help(if same_group {
+    diagnostic.help(if same_group {
         let table = match other_group.deployment {
             Some(_) => other_group.target.engine.to_string(),
             None => "sentinels".to_owned(),

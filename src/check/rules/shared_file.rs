@@ -7,7 +7,7 @@ use super::shared_data_dir::normalize_path;
 use crate::check::nodes::{filesystem_id, matching_nodes};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Level};
-use crate::model::{Assigned, Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup, SettingValue};
 use crate::servers::value::Value;
 
 rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
@@ -40,20 +40,20 @@ const FILES: [ExclusiveFile; 3] = [
     },
 ];
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for file in FILES {
-        let mut first_users: BTreeMap<(&str, String), Running<'_>> = BTreeMap::new();
+        let mut first_users: BTreeMap<(&str, String), EffectiveConfig<'_>> = BTreeMap::new();
         let mut reported = BTreeSet::new();
-        let uses = |running: &Running<'_>| path(running, file).is_some();
-        for running in Servers::all(model).flat_map(|servers| matching_nodes(servers, uses)) {
-            let Some(path) = path(&running, file) else { continue };
-            match first_users.entry((filesystem_id(model, running.node.host), path)) {
+        let uses = |server: &EffectiveConfig<'_>| path(server, file).is_some();
+        for server in NodeGroup::all(model).flat_map(|servers| matching_nodes(servers, uses)) {
+            let Some(path) = path(&server, file) else { continue };
+            match first_users.entry((filesystem_id(model, server.node.host), path)) {
                 Entry::Vacant(free) => {
-                    free.insert(running);
+                    free.insert(server);
                 }
                 Entry::Occupied(taken) => {
-                    if reported.insert(running.place_or_node(file.directive)) {
-                        findings.push(finding(model, file, taken.get(), &running, &taken.key().1));
+                    if reported.insert(server.span_or_node(file.directive)) {
+                        diagnostics.push(diagnostic(model, file, taken.get(), &server, &taken.key().1));
                     }
                 }
             }
@@ -62,21 +62,21 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 }
 
 /// The absolute path of a server's file. Devices such as `/dev/stdout` may be shared.
-fn path(running: &Running<'_>, file: ExclusiveFile) -> Option<String> {
-    let Assigned::Value(Value::Text(text)) = &running.setting(file.directive)?.value else { return None };
+fn path(server: &EffectiveConfig<'_>, file: ExclusiveFile) -> Option<String> {
+    let SettingValue::Value(Value::Text(text)) = &server.setting(file.directive)?.value else { return None };
     let path = normalize_path(String::from_utf8_lossy(text)).into_owned();
     (path.starts_with('/') && !path.starts_with("/dev/")).then_some(path)
 }
 
-fn finding(
+fn diagnostic(
     model: &Model,
     file: ExclusiveFile,
-    first: &Running<'_>,
-    other: &Running<'_>,
+    first: &EffectiveConfig<'_>,
+    other: &EffectiveConfig<'_>,
     path: &str,
 ) -> Diagnostic {
     let ExclusiveFile { directive, noun, effect } = file;
-    let (first_group, other_group) = (first.servers, other.servers);
+    let (first_group, other_group) = (first.group, other.group);
     let host = &model.host(other.node.host).name.value;
     let same_group = first_group.owner() == other_group.owner();
     let subject = if same_group {
@@ -84,17 +84,18 @@ fn finding(
     } else {
         format!("{first_group} and {other_group}")
     };
-    let (span, related) = (other.place_or_node(directive), first.place_or_node(directive));
-    let mut finding = Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
-        .note(effect)
-        .of(other_group.owner());
+    let (span, related) = (other.span_or_node(directive), first.span_or_node(directive));
+    let mut diagnostic =
+        Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
+            .note(effect)
+            .owned_by(other_group.owner());
     if span != related {
-        finding = finding.related(related, format!("the {noun} of {first_group}"));
+        diagnostic = diagnostic.related(related, format!("the {noun} of {first_group}"));
     }
     if directive == SOCKET {
-        finding.level = Level::Error;
+        diagnostic.level = Level::Error;
     }
-    finding.help(if same_group {
+    diagnostic.help(if same_group {
         format!("give each node its own `{directive}`, under `config` of its table in `nodes`")
     } else {
         format!("give each its own `{directive}`")
@@ -114,7 +115,7 @@ mod tests {
              hosts = [\"a\", \"b\", \"c\"]\nshards = 3\nreplicas = 1\nreplication = {{ password = {{ env = \"P\" }} }}\n{config}\n",
             hosts.concat()
         );
-        diagnose(&spec).iter().map(|finding| (finding.rule.name, finding.level)).collect()
+        diagnose(&spec).iter().map(|diagnostic| (diagnostic.rule.name, diagnostic.level)).collect()
     }
 
     #[test]

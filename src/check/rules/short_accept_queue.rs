@@ -4,7 +4,7 @@ use crate::check::memcached::MemcachedServer;
 use crate::check::nodes::{ServersByMachine, kernel_setting};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{HostId, Model, Running};
+use crate::model::{EffectiveConfig, HostId, Model};
 
 rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
@@ -15,9 +15,10 @@ const MEMCACHED_BACKLOG: &str = "listen-backlog";
 /// The kernel's own default since 5.4.
 const KERNEL_DEFAULT: i128 = 4096;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
-    findings.extend((0..model.hosts.len()).filter_map(|index| finding(model, &machines, HostId(index))));
+    diagnostics
+        .extend((0..model.hosts.len()).filter_map(|index| diagnostic(model, &machines, HostId(index))));
 }
 
 /// The listen backlog that a server requests.
@@ -35,13 +36,13 @@ fn queues(
     machines: &ServersByMachine<'_>,
     host: HostId,
 ) -> impl Iterator<Item = ListenBacklog> {
-    let redis = |running: &Running<'_>| {
+    let redis = |running: &EffectiveConfig<'_>| {
         let length = running.number(REDIS_BACKLOG)?;
         Some(ListenBacklog {
             length,
-            subject: running.servers.to_string(),
+            subject: running.group.to_string(),
             option: REDIS_BACKLOG,
-            span: running.place(REDIS_BACKLOG),
+            span: running.span(REDIS_BACKLOG),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
@@ -58,7 +59,7 @@ fn queues(
     machines.on(host).iter().filter_map(redis).chain(memcacheds)
 }
 
-fn finding(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+fn diagnostic(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, SOMAXCONN)?;
     let limit: i128 = declared.value.trim().parse().ok()?;
     let ListenBacklog { length: requested, subject, option, span } = queues(model, machines, host).max()?;
@@ -70,14 +71,14 @@ fn finding(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Opti
         "`{}` only queues {limit} new connections, but {subject} asks for {requested} (`{option}`)",
         model.host(host).name.value
     );
-    let mut finding = Diagnostic::new(RULE, declared.span, title)
+    let mut diagnostic = Diagnostic::new(RULE, declared.span, title)
         .help(format!("set `{SOMAXCONN}` to {suggested} on the host, and write `{suggested}` here"))
         .note("if many clients reconnect at once, those that do not fit into the queue retry seconds later")
-        .guess(declared.span, suggested);
+        .unsafe_fix(declared.span, suggested);
     if let Some(span) = span {
-        finding = finding.related(span, "requested here");
+        diagnostic = diagnostic.related(span, "requested here");
     }
-    Some(finding)
+    Some(diagnostic)
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Running, Servers};
-use crate::servers::value::size_text;
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup};
+use crate::servers::value::format_size;
 
 rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
@@ -14,56 +14,56 @@ const TTL: &str = "repl-backlog-ttl";
 const TIMEOUT: &str = "repl-timeout";
 const MEGABYTE: i128 = 1 << 20;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.has_replicas()) {
-        findings.extend(check_size(deployment));
-        findings.extend(check_ttl(deployment));
+        diagnostics.extend(check_size(deployment));
+        diagnostics.extend(check_ttl(deployment));
     }
 }
 
 fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(rate) = deployment.write_rate() else { return Vec::new() };
-    let needed = |running: &Running<'_>| Some(i128::from(rate.value) * running.number(TIMEOUT)?);
-    let offending_span = |running: &Running<'_>| {
-        let short = running.number(SIZE)? < needed(running)?;
-        short.then(|| running.place(SIZE).unwrap_or(rate.span))
+    let needed = |server: &EffectiveConfig<'_>| Some(i128::from(rate.value) * server.number(TIMEOUT)?);
+    let offending_span = |server: &EffectiveConfig<'_>| {
+        let short = server.number(SIZE)? < needed(server)?;
+        short.then(|| server.span(SIZE).unwrap_or(rate.span))
     };
-    let finding = |(span, nodes): (Span, Vec<Running<'_>>)| {
-        let running = nodes.first()?;
-        let (size, timeout) = (running.number(SIZE)?, running.number(TIMEOUT)?);
-        let suggested = (needed(running)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
-        let suggested = size_text(u64::try_from(suggested).ok()?);
+    let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
+        let server = nodes.first()?;
+        let (size, timeout) = (server.number(SIZE)?, server.number(TIMEOUT)?);
+        let suggested = (needed(server)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
+        let suggested = format_size(u64::try_from(suggested).ok()?);
         let title = format!(
             "the backlog of {} holds {} of writes, but a broken link is only detected after {timeout} seconds",
             describe_nodes(&nodes),
             describe_capacity(size, i128::from(rate.value))
         );
-        let mut finding = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help(format!("write `{SIZE} = \"{suggested}\"` or more, or lower `{TIMEOUT}`"))
             .note(format!(
                 "{} a second for {timeout} seconds is {suggested}; a replica that misses more than the {} in the backlog needs a full sync",
-                size_text(rate.value),
-                size_text(u64::try_from(size).ok()?)
+                format_size(rate.value),
+                format_size(u64::try_from(size).ok()?)
             ));
         if span != rate.span {
-            finding = finding.related(rate.span, "the write rate is set here");
+            diagnostic = diagnostic.related(rate.span, "the write rate is set here");
         }
-        Some(finding.of(&deployment.name))
+        Some(diagnostic.owned_by(&deployment.name))
     };
-    group_by_span(Servers::of_deployment(deployment), offending_span)
+    group_by_span(NodeGroup::from_deployment(deployment), offending_span)
         .into_iter()
-        .filter_map(finding)
+        .filter_map(diagnostic)
         .collect()
 }
 
 fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
-    let offending_span = |running: &Running<'_>| {
-        let ttl = running.number(TTL)?;
-        running.place(TTL).filter(|_| ttl > 0 && Some(ttl) < running.number(TIMEOUT))
+    let offending_span = |server: &EffectiveConfig<'_>| {
+        let ttl = server.number(TTL)?;
+        server.span(TTL).filter(|_| ttl > 0 && Some(ttl) < server.number(TIMEOUT))
     };
-    let finding = |(span, nodes): (Span, Vec<Running<'_>>)| {
-        let running = nodes.first()?;
-        let (ttl, timeout) = (running.number(TTL)?, running.number(TIMEOUT)?);
+    let diagnostic = |(span, nodes): (Span, Vec<EffectiveConfig<'_>>)| {
+        let server = nodes.first()?;
+        let (ttl, timeout) = (server.number(TTL)?, server.number(TIMEOUT)?);
         let title = format!(
             "{} frees its backlog {ttl} seconds after it loses its last replica, which may only reconnect after {timeout} seconds",
             describe_nodes(&nodes)
@@ -72,12 +72,12 @@ fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
             Diagnostic::new(RULE, span, title)
                 .suggest(format!("use at least {timeout} (`{TIMEOUT}`), such as the default"), TTL, 3600)
                 .note("without the backlog, the replica needs a full sync")
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         )
     };
-    group_by_span(Servers::of_deployment(deployment), offending_span)
+    group_by_span(NodeGroup::from_deployment(deployment), offending_span)
         .into_iter()
-        .filter_map(finding)
+        .filter_map(diagnostic)
         .collect()
 }
 
@@ -109,9 +109,9 @@ mod tests {
 
     #[test]
     fn the_message_has_the_numbers() {
-        let finding = &diagnose(&super::RULE.failing().spec)[0];
-        assert!(finding.title.contains("holds less than a second of writes"), "{}", finding.title);
-        assert!(finding.help[0].text.contains("\"300mb\""), "{:?}", finding.help);
+        let diagnostic = &diagnose(&super::RULE.failing().spec)[0];
+        assert!(diagnostic.title.contains("holds less than a second of writes"), "{}", diagnostic.title);
+        assert!(diagnostic.help[0].text.contains("\"300mb\""), "{:?}", diagnostic.help);
     }
 
     #[test]

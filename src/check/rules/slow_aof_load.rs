@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("slow-aof-load", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "aof-use-rdb-preamble",
@@ -17,5 +17,5 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: true.into(),
         note: Some("measured with small strings: 2.5 times the size, and 1.5 to 1.9 times the loading time"),
     }
-    .check_where(model, findings, |running| running.is("appendonly", true));
+    .check_where(model, diagnostics, |server| server.is("appendonly", true));
 }

@@ -3,34 +3,34 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 use crate::spec::Disk;
 
 rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), syncs_each_write) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), syncs_each_write) {
             let title = format!("every write to {} waits for its slow disk", describe_nodes(&nodes));
-            let finding = Diagnostic::new(RULE, span, title)
+            let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(disk.span, "its disk is slow")
                 .suggest_at(
-                    nodes[0].value_place("appendfsync"),
+                    nodes[0].value_span("appendfsync"),
                     "sync once a second, which loses that much if the machine crashes",
                     "appendfsync",
                     "everysec",
                 )
                 .note("the server calls fsync before it responds, and all other clients wait");
-            findings.push(finding.of(&deployment.name));
+            diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
 /// The span of a setting that syncs each write.
-pub(super) fn syncs_each_write(running: &Running<'_>) -> Option<Span> {
-    let always = running.is("appendonly", true) && running.says("appendfsync", "always");
-    running.place("appendfsync").filter(|_| always)
+pub(super) fn syncs_each_write(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let always = server.is("appendonly", true) && server.has_flag("appendfsync", "always");
+    server.span("appendfsync").filter(|_| always)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use crate::check::nodes::{describe_nodes, durable_purpose, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Running, Servers, Topology};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
 use crate::servers::value::SavePoint;
 
 rule!("snapshots-only", group: Durability, level: Warning, enabled: ByDefault, needs: Spec);
@@ -15,37 +15,45 @@ const RESTART_DELAY_MS: i128 = 5000;
 /// Milliseconds after which Sentinel considers a server down by default (sentinel.c).
 const DEFAULT_DOWN_AFTER_MS: i128 = 30_000;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        findings.extend(check_deployment(deployment));
+        diagnostics.extend(check_deployment(deployment));
     }
 }
 
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
-    let offending_span = |running: &Running<'_>| {
-        let rare = running.only_snapshots() && describe_loss(running.save_points()?).is_some();
-        let span = running.place("save").or_else(|| running.place("appendonly"));
+    let offending_span = |server: &EffectiveConfig<'_>| {
+        let rare = server.only_snapshots() && describe_loss(server.save_points()?).is_some();
+        let span = server.span("save").or_else(|| server.span("appendonly"));
         rare.then(|| span.unwrap_or(purpose.span))
     };
-    let faults = group_by_span(Servers::of_deployment(deployment), offending_span);
-    faults.into_iter().filter_map(|(span, nodes)| finding(deployment, purpose.span, span, &nodes)).collect()
+    let faults = group_by_span(NodeGroup::from_deployment(deployment), offending_span);
+    faults
+        .into_iter()
+        .filter_map(|(span, nodes)| diagnostic(deployment, purpose.span, span, &nodes))
+        .collect()
 }
 
-fn finding(deployment: &Deployment, purpose: Span, span: Span, nodes: &[Running<'_>]) -> Option<Diagnostic> {
+fn diagnostic(
+    deployment: &Deployment,
+    purpose: Span,
+    span: Span,
+    nodes: &[EffectiveConfig<'_>],
+) -> Option<Diagnostic> {
     let lost = describe_loss(nodes.first()?.save_points()?)?;
     let title = format!("a crash of {} loses {lost}: it only saves snapshots", describe_nodes(nodes));
-    let mut finding = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = Diagnostic::new(RULE, span, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
     if span != purpose {
-        finding = finding.related(purpose, "the purpose is set here");
+        diagnostic = diagnostic.related(purpose, "the purpose is set here");
     }
     if let Some(late_detection) = late_detection(deployment, nodes).filter(|_| deployment.has_replicas()) {
-        finding = finding.note(format!(
+        diagnostic = diagnostic.note(format!(
             "its unit restarts it after 5 seconds, but {late_detection}: it comes back with the old snapshot, and its replicas copy that"
         ));
     }
-    Some(finding.of(&deployment.name))
+    Some(diagnostic.owned_by(&deployment.name))
 }
 
 /// Describes what a crash loses; `None` if snapshots are frequent enough.
@@ -63,7 +71,7 @@ fn describe_loss(points: &[SavePoint]) -> Option<String> {
 }
 
 /// Describes the failure detection timeout, if the server restarts before it elapses.
-fn late_detection(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<String> {
+fn late_detection(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<String> {
     let (name, detector, timeout) = match &deployment.topology {
         Topology::Sentinel { watch, .. } => {
             let name = "down-after-milliseconds";

@@ -7,15 +7,15 @@ use crate::model::Model;
 
 rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| server.option("ext_path").is_none()) {
-        for option in server.node.own.list().filter(|option| option.name.starts_with("ext_")) {
+        for option in server.node.overrides.list().filter(|option| option.name.starts_with("ext_")) {
             let span = server.span(option);
             let title = format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.name());
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .suggest("remove the option, or add a storage file", "ext_path", "FILE:SIZE")
-                    .of(server.name()),
+                    .owned_by(server.name()),
             );
         }
     }

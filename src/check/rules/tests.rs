@@ -11,9 +11,9 @@ fn offline_rules() -> impl Iterator<Item = &'static Rule> {
 fn reported(example: &Example) -> Vec<(String, String)> {
     example
         .compile()
-        .findings
+        .diagnostics
         .iter()
-        .map(|finding| (finding.rule.name.to_owned(), finding.title.clone()))
+        .map(|diagnostic| (diagnostic.rule.name.to_owned(), diagnostic.title.clone()))
         .collect()
 }
 
@@ -51,9 +51,9 @@ fn rules_only_report_findings_under_their_own_name() {
     for example in offline_rules().flat_map(|rule| [rule.failing(), rule.passing()]) {
         let Some(model) = example.compile().model else { continue };
         for Check { rule, run } in inventory::iter::<Check> {
-            let mut findings = Diagnostics::default();
-            run(&model, &mut findings);
-            let others: Vec<_> = findings.iter().filter(|finding| finding.rule != *rule).collect();
+            let mut diagnostics = Diagnostics::default();
+            run(&model, &mut diagnostics);
+            let others: Vec<_> = diagnostics.iter().filter(|diagnostic| diagnostic.rule != *rule).collect();
             assert!(others.is_empty(), "{}: {others:#?}", rule.name);
         }
     }

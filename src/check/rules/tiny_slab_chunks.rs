@@ -4,7 +4,7 @@ use crate::check::memcached::MemcachedServer;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::model::Model;
-use crate::servers::catalog::Unit;
+use crate::servers::catalog::ValueUnit;
 use crate::servers::catalog::memcached::OptionValue;
 
 rule!("tiny-slab-chunks", group: Memcached, level: Error, enabled: ByDefault, needs: Settings);
@@ -12,11 +12,11 @@ rule!("tiny-slab-chunks", group: Memcached, level: Error, enabled: ByDefault, ne
 /// Smaller values were most likely meant as kilobytes: in that unit, the maximum is 1024.
 const MIN_CHUNK_BYTES: i64 = 1024;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((bytes, span)) = server.explicit_number("slab_chunk_max") else { continue };
         let in_bytes = server.facts("slab_chunk_max").is_some_and(
-            |facts| matches!(facts.value, OptionValue::Strtol(numeric) if numeric.unit == Unit::Bytes),
+            |facts| matches!(facts.value, OptionValue::Strtol(numeric) if numeric.unit == ValueUnit::Bytes),
         );
         if !in_bytes || !(1..MIN_CHUNK_BYTES).contains(&bytes) {
             continue;
@@ -25,12 +25,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             "`slab_chunk_max = {bytes}` means {bytes} bytes, not kilobytes, in memcached {}",
             server.deployment.target.versions
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .related(server.deployment.version_span, "the version is set here")
                 .suggest("give the size in bytes", "slab_chunk_max", i128::from(bytes) * 1024)
                 .note("with 16 or 32, the server crashes (signal 11) at the first large item; from 1.6.24 on, the number is in kilobytes")
-                .of(server.name()),
+                .owned_by(server.name()),
         );
     }
 }

@@ -3,7 +3,7 @@
 use crate::check::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Deployment, Model, Running, Servers, Topology};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
 
 rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
 
@@ -11,20 +11,20 @@ const NAME: &str = "maxclients";
 /// Connections of a sentinel to a server: for commands and for messages (`sentinelReconnectInstance` in sentinel.c).
 const CONNECTIONS_PER_SENTINEL: usize = 2;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        findings.extend(check_deployment(model, deployment));
+        diagnostics.extend(check_deployment(model, deployment));
     }
 }
 
 fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let Some((peers, description)) = peer_connections(model, deployment) else { return Vec::new() };
-    let too_few = |running: &Running<'_>| {
-        let clients = running.number(NAME)?;
-        (clients <= i128::from(peers)).then(|| running.place(NAME).unwrap_or(deployment.name.span))
+    let too_few = |server: &EffectiveConfig<'_>| {
+        let clients = server.number(NAME)?;
+        (clients <= i128::from(peers)).then(|| server.span(NAME).unwrap_or(deployment.name.span))
     };
-    let finding = |(span, nodes): (_, Vec<Running<'_>>)| {
-        let clients = nodes.first().and_then(|running| running.number(NAME)).unwrap_or_default();
+    let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
+        let clients = nodes.first().and_then(|server| server.number(NAME)).unwrap_or_default();
         let title = format!(
             "no client can connect to {}: `{NAME}` is {clients}, and {description} use {peers}",
             describe_nodes(&nodes)
@@ -32,9 +32,9 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
         Diagnostic::new(RULE, span, title)
             .help(format!("write the number of clients you need plus {peers}"))
             .note("further connections are refused: \"ERR max number of clients reached\"")
-            .of(&deployment.name)
+            .owned_by(&deployment.name)
     };
-    group_by_span(Servers::of_deployment(deployment), too_few).into_iter().map(finding).collect()
+    group_by_span(NodeGroup::from_deployment(deployment), too_few).into_iter().map(diagnostic).collect()
 }
 
 /// The number of connections from other servers, and a description of those servers.

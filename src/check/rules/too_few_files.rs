@@ -4,7 +4,7 @@ use crate::check::memcached::MemcachedServer;
 use crate::check::nodes::{ServersByMachine, kernel_setting};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, HostId, Model, Running, Service};
+use crate::model::{Deployment, EffectiveConfig, HostId, Model, Service};
 
 rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
@@ -14,10 +14,10 @@ const SYSTEM_LIMIT: &str = "fs.file-max";
 const CLIENTS: &str = "maxclients";
 const CONNECTIONS: &str = "conn-limit";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let machines = ServersByMachine::new(model);
     for host in (0..model.hosts.len()).map(HostId) {
-        findings.extend(
+        diagnostics.extend(
             check_process_limit(model, &machines, host)
                 .or_else(|| check_system_limit(model, &machines, host)),
         );
@@ -39,14 +39,14 @@ fn descriptor_demands(
     machines: &ServersByMachine<'_>,
     host: HostId,
 ) -> impl Iterator<Item = DescriptorDemand> {
-    let redis = |running: &Running<'_>| {
-        let links = running.servers.deployment.map_or(0, Deployment::bus_links);
+    let redis = |running: &EffectiveConfig<'_>| {
+        let links = running.group.deployment.map_or(0, Deployment::bus_links);
         let number = running.number(CLIENTS)? + i128::from(Service::RESERVED_FILES + links);
         Some(DescriptorDemand {
             number,
-            subject: running.servers.to_string(),
+            subject: running.group.to_string(),
             option: CLIENTS,
-            span: running.place(CLIENTS),
+            span: running.span(CLIENTS),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
@@ -81,14 +81,14 @@ fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: Hos
     } else {
         format!("the server lowers `{CLIENTS}` to fit, and refuses clients later")
     };
-    let finding = Diagnostic::new(RULE, declared.span, title)
+    let diagnostic = Diagnostic::new(RULE, declared.span, title)
         .help(format!(
             "raise `{PROCESS_LIMIT}` to {needed} or more on the host and here, or lower `{option}`"
         ))
         .note(note);
     Some(match span {
-        Some(span) => finding.related(span, "requested here"),
-        None => finding,
+        Some(span) => diagnostic.related(span, "requested here"),
+        None => diagnostic,
     })
 }
 

@@ -9,7 +9,7 @@ rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: 
 /// The fewest masters that still have a majority when one fails.
 pub(super) const MIN_PRIMARIES: usize = 3;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Cluster { shards } = &deployment.topology else { continue };
         if shards.len() >= MIN_PRIMARIES {
@@ -21,13 +21,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             "the cluster `{}` has {count}, but needs at least {MIN_PRIMARIES}",
             deployment.name.value
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("write `shards = 3` or more, or use `topology = \"sentinel\"` for one data set")
                 .note(
                     "a failover needs a majority of all masters; redis-cli refuses to create such a cluster",
                 )
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

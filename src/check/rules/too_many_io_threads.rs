@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
-use crate::model::{HostId, Model, Node, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use crate::model::{HostId, Model, Node, NodeGroup};
 
 rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
 /// A machine with declared CPUs, and its servers with several threads.
 struct MachineThreads<'m> {
-    cpus: At<i64>,
+    cpus: Spanned<i64>,
     host: HostId,
     servers: Vec<ServerThreads<'m>>,
 }
@@ -21,19 +21,19 @@ struct ServerThreads<'m> {
     span: Span,
 }
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported: BTreeSet<Span> = BTreeSet::new();
     for machine in machines(model).into_values() {
         let sum: i128 = machine.servers.iter().map(|server| server.number).sum();
         let largest = machine.servers.iter().max_by_key(|server| server.number);
         let Some(largest) = largest.filter(|_| sum > i128::from(machine.cpus.value)) else { continue };
         if reported.insert(largest.span) {
-            findings.push(finding(model, &machine, largest, sum));
+            diagnostics.push(diagnostic(model, &machine, largest, sum));
         }
     }
 }
 
-fn finding(
+fn diagnostic(
     model: &Model,
     machine: &MachineThreads<'_>,
     largest: &ServerThreads<'_>,
@@ -58,7 +58,7 @@ fn finding(
             (cpus - 1).max(1)
         )
     };
-    let mut finding =
+    let mut diagnostic =
         Diagnostic::new(RULE, largest.span, title).related(machine.cpus.span, "its CPUs").help(help).note(
             "a thread that waits for a CPU delays all others, so the server is slower than with one thread",
         );
@@ -68,10 +68,10 @@ fn finding(
             .iter()
             .map(|server| format!("{} of `{}`", server.number, server.deployment))
             .collect();
-        finding = finding.note(all.join(", "));
+        diagnostic = diagnostic.note(all.join(", "));
     }
     let owners: BTreeSet<&str> = machine.servers.iter().map(|server| server.deployment).collect();
-    if owners.len() == 1 { finding.of(largest.deployment) } else { finding }
+    if owners.len() == 1 { diagnostic.owned_by(largest.deployment) } else { diagnostic }
 }
 
 fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
@@ -85,14 +85,14 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
         }
     }
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         for node in &deployment.nodes {
             let (Some(machine), Some(number)) =
                 (machines.get_mut(model.machine(node.host)), threads(&servers, node))
             else {
                 continue;
             };
-            let span = servers.on(node).place_or_node("io-threads");
+            let span = servers.config_for(node).span_or_node("io-threads");
             machine.servers.push(ServerThreads { deployment: &deployment.name.value, number, span });
         }
     }
@@ -100,9 +100,9 @@ fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
 }
 
 /// The I/O threads of a server, if it has more than the main one.
-fn threads<'m>(servers: &Servers<'m>, node: &'m Node) -> Option<i128> {
-    let number = servers.on(node).integer("io-threads")?;
-    let facts = servers.on(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
+fn threads<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<i128> {
+    let number = servers.config_for(node).configured_integer("io-threads")?;
+    let facts = servers.config_for(node).setting("io-threads")?.directive?.at(servers.target.versions.last);
     let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));
     (clamped > 1).then_some(clamped)
 }
@@ -142,9 +142,9 @@ mod tests {
 
     #[test]
     fn the_help_has_the_right_number() {
-        let findings = diagnose(&spec(", cpus = 4", REDIS, "\"a\"", 8));
-        assert_eq!(findings[0].help, ["write `io-threads = 3` or less".into()]);
-        let findings = diagnose(&spec(", cpus = 1", REDIS, "\"a\"", 8));
-        assert_eq!(findings[0].help, ["write `io-threads = 1`".into()]);
+        let diagnostics = diagnose(&spec(", cpus = 4", REDIS, "\"a\"", 8));
+        assert_eq!(diagnostics[0].help, ["write `io-threads = 3` or less".into()]);
+        let diagnostics = diagnose(&spec(", cpus = 1", REDIS, "\"a\"", 8));
+        assert_eq!(diagnostics[0].help, ["write `io-threads = 1`".into()]);
     }
 }

@@ -10,7 +10,7 @@ rule!("too-many-workers", group: Memcached, level: Warning, enabled: ByDefault, 
 /// memcached itself warns above this number.
 const MAX_THREADS: i64 = 64;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model) {
         let Some((threads, span)) = server.explicit_number("threads") else { continue };
         let host = model.host(server.node.host);
@@ -27,13 +27,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             ),
             None => format!("`threads = {threads}` of `{}` is more than memcached recommends", server.name()),
         };
-        let mut finding = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = Diagnostic::new(RULE, span, title)
             .help(format!("write {} or fewer", cpus.map_or(MAX_THREADS, |cpus| cpus.value)))
             .note("extra workers do not increase throughput, and wait for each other's locks");
         if let Some(cpus) = cpus {
-            finding = finding.related(cpus.span, "its CPUs");
+            diagnostic = diagnostic.related(cpus.span, "its CPUs");
         }
-        findings.push(finding.of(server.name()));
+        diagnostics.push(diagnostic.owned_by(server.name()));
     }
 }
 

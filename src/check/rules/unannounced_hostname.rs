@@ -1,8 +1,8 @@
 //! Detects a cluster that redirects clients by host name while some nodes announce none.
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
-use crate::model::{Assigned, Model, Node, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use crate::model::{Model, Node, NodeGroup, SettingValue};
 use crate::servers::value::Value;
 
 rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
@@ -13,24 +13,25 @@ const ANNOUNCE_HOSTNAME: &str = "cluster-announce-hostname";
 /// The title names up to this many nodes, and otherwise says how many there are.
 const MAX_LISTED_NODES: usize = 3;
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model).filter(Servers::in_cluster) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model).filter(NodeGroup::in_cluster) {
         if !servers.has_invalid(&[ENDPOINT_TYPE, ANNOUNCE_HOSTNAME, "config", "profiles"]) {
-            findings.extend(check_cluster(&servers));
+            diagnostics.extend(check_cluster(&servers));
         }
     }
 }
 
-fn value<'s>(servers: &'s Servers<'_>, node: &'s Node, name: &str) -> Option<&'s Assigned> {
-    node.own.get(name).or_else(|| servers.shared.get(name)).map(|setting| &setting.value)
+fn value<'s>(servers: &'s NodeGroup<'_>, node: &'s Node, name: &str) -> Option<&'s SettingValue> {
+    node.overrides.get(name).or_else(|| servers.shared.get(name)).map(|setting| &setting.value)
 }
 
-fn check_cluster(servers: &Servers<'_>) -> Option<Diagnostic> {
-    let prefers_hostname =
-        |node: &&Node| value(servers, node, ENDPOINT_TYPE) == Some(&Assigned::Value(Value::Word("hostname")));
+fn check_cluster(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
+    let prefers_hostname = |node: &&Node| {
+        value(servers, node, ENDPOINT_TYPE) == Some(&SettingValue::Value(Value::Word("hostname")))
+    };
     let redirecting = servers.nodes.iter().find(prefers_hostname)?;
     let lacks_hostname = |node: &&Node| match value(servers, node, ANNOUNCE_HOSTNAME) {
-        Some(Assigned::Value(Value::Text(text))) => text.is_empty(),
+        Some(SettingValue::Value(Value::Text(text))) => text.is_empty(),
         Some(_) => false,
         None => true,
     };
@@ -40,17 +41,21 @@ fn check_cluster(servers: &Servers<'_>) -> Option<Diagnostic> {
     let reason = match unannounced.len() {
         all if all == servers.nodes.len() => "no node announces one".to_owned(),
         1..=MAX_LISTED_NODES => {
-            format!("{} announce{} none", listed(&unannounced), if unannounced.len() == 1 { "s" } else { "" })
+            format!(
+                "{} announce{} none",
+                quoted_list(&unannounced),
+                if unannounced.len() == 1 { "s" } else { "" }
+            )
         }
         many => format!("{many} nodes announce none"),
     };
     let title = format!("clients of {servers} are redirected to `?` instead of a host name: {reason}");
     Some(
-        Diagnostic::new(RULE, servers.on(redirecting).place_or_node(ENDPOINT_TYPE), title)
+        Diagnostic::new(RULE, servers.config_for(redirecting).span_or_node(ENDPOINT_TYPE), title)
             .help(format!("set `{ANNOUNCE_HOSTNAME}` under `config` of each node, such as `nodes.{first}`"))
             .help(format!("or remove `{ENDPOINT_TYPE}`: clients then get IP addresses"))
             .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
-            .of(servers.owner()),
+            .owned_by(servers.owner()),
     )
 }
 

@@ -3,7 +3,7 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, OUTPUT_LIMITS, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup, OUTPUT_LIMITS};
 use crate::servers::value::Value;
 
 rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
@@ -11,36 +11,36 @@ rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault
 /// The limit for all clients together, since 7.0.
 const TOTAL_LIMIT: &str = "maxmemory-clients";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(Servers::of_deployment(deployment), unbounded) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), unbounded) {
             let title = format!(
                 "a subscriber that stops reading can use up all memory of {}",
                 describe_nodes(&nodes)
             );
             let limited =
-                nodes.iter().any(|running| running.number("maxmemory").is_some_and(|bytes| bytes > 0));
+                nodes.iter().any(|server| server.number("maxmemory").is_some_and(|bytes| bytes > 0));
             let consequence = if limited {
                 "its unread messages count towards `maxmemory`: the server evicts keys, then refuses writes"
             } else {
                 "there is no `maxmemory`: the server grows until the kernel kills it"
             };
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .help("write `pubsub 32mb 8mb 60`, the default, or a limit that leaves room for the data")
                     .note(consequence)
-                    .of(&deployment.name),
+                    .owned_by(&deployment.name),
             );
         }
     }
 }
 
 /// The span of the setting, if subscribers have no limit of their own and there is none for all clients.
-fn unbounded(running: &Running<'_>) -> Option<Span> {
-    let limit = running.output_limits()?.pubsub?;
-    let has_total_limit = running.knows(TOTAL_LIMIT)
-        && !matches!(running.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
-    running.place(OUTPUT_LIMITS).filter(|_| limit.hard == 0 && limit.soft == 0 && !has_total_limit)
+fn unbounded(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let limit = server.output_limits()?.pubsub?;
+    let has_total_limit = server.supports(TOTAL_LIMIT)
+        && !matches!(server.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
+    server.span(OUTPUT_LIMITS).filter(|_| limit.hard == 0 && limit.soft == 0 && !has_total_limit)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("unchecked-snapshots", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "rdbchecksum",
@@ -17,10 +17,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: true.into(),
         note: None,
     }
-    .check_where(model, findings, |running| {
-        running
-            .servers
+    .check_where(model, diagnostics, |server| {
+        server
+            .group
             .deployment
-            .is_some_and(|deployment| deployment.has_replicas() || running.persists() == Some(true))
+            .is_some_and(|deployment| deployment.has_replicas() || server.persists() == Some(true))
     });
 }

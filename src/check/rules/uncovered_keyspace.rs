@@ -2,22 +2,22 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::users::Needs;
-use crate::model::{Application, Model, Servers};
+use crate::model::users::RequiredPermissions;
+use crate::model::{Application, Model, NodeGroup};
 use crate::servers::catalog::Version;
 
 rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for Application { deployment, user, grants, .. } in model.applications().into_values().flatten() {
         let (permissions, in_cluster) =
-            (deployment.rights(user), Servers::of_deployment(deployment).in_cluster());
+            (deployment.permissions(user), NodeGroup::from_deployment(deployment).in_cluster());
         for grant in grants.into_iter().filter(|_| user.complete) {
-            let needs = Needs::of(grant, &deployment.target, in_cluster);
+            let needs = RequiredPermissions::new(grant, &deployment.target, in_cluster);
             let can_access = |key: &str| {
                 permissions
-                    .all()
-                    .any(|access| access.reaches(key, false) && access.reaches(key, grant.writes))
+                    .all_selectors()
+                    .any(|access| access.allows_key(key, false) && access.allows_key(key, grant.writes))
             };
             let prefix = if grant.writes || deployment.target.versions.first < Version::new(7, 0, 0) {
                 "~"
@@ -33,7 +33,7 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             let commands = needs
                 .commands
                 .iter()
-                .filter(|(name, sub)| grant.keyspace.is_cached() && !permissions.may(name, *sub));
+                .filter(|(name, sub)| grant.keyspace.is_cached() && !permissions.allows(name, *sub));
             let commands =
                 commands.map(|(name, sub)| sub.map_or(format!("+{name}"), |sub| format!("+{name}|{sub}")));
             let missing: Vec<String> = keys.chain(commands).collect();
@@ -42,12 +42,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "the rules of `{}` do not cover `{}`",
                     user.name.value, grant.keyspace.name.value
                 );
-                let finding =
+                let diagnostic =
                     Diagnostic::new(RULE, grant.span, title).help(format!("add `{}`", missing.join(" ")));
-                findings.push(
-                    finding
+                diagnostics.push(
+                    diagnostic
                         .help("or remove `rules`, if it needs nothing but its keyspaces")
-                        .of(&deployment.name),
+                        .owned_by(&deployment.name),
                 );
             }
         }

@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use super::peers_lack_rights::is_reported;
 use crate::check::access::{format_acl_rule, has_invalid_auth_settings, short_list};
 use crate::check::rule;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
 use crate::model::{Deployment, Model, User};
 use crate::servers::catalog::acl;
 use crate::servers::text::acl::AclRule;
 
 rule!("undone-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         for user in deployment.users.iter().filter(|user| user.derived.is_none() && user.complete) {
-            findings.append(check_order(model, deployment, user));
-            findings.extend(check_nopass(deployment, user));
-            findings.extend(check_enabled_conflict(deployment, user));
+            diagnostics.append(check_order(model, deployment, user));
+            diagnostics.extend(check_nopass(deployment, user));
+            diagnostics.extend(check_enabled_conflict(deployment, user));
         }
     }
 }
@@ -35,7 +35,7 @@ fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnosti
     }
     cancelled_by
         .into_iter()
-        .filter_map(|(cancelling, cancelled)| finding(deployment, user, cancelling, &cancelled))
+        .filter_map(|(cancelling, cancelled)| diagnostic(deployment, user, cancelling, &cancelled))
         .collect()
 }
 
@@ -114,8 +114,8 @@ fn forbidden_again(user: &User, index: usize, category: &str) -> bool {
 /// The commands of a forbidden category that a later rule allows, as far as the user has them.
 fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_rule: &AclRule) -> Vec<String> {
     let target = deployment.target;
-    let permissions = deployment.rights(user);
-    let in_both = |command: &&'static acl::Command| {
+    let permissions = deployment.permissions(user);
+    let in_both = |command: &&'static acl::CatalogCommand| {
         let Some(facts) = command.at(target.versions.first) else { return false };
         let granted = match later_rule {
             AclRule::Category { name, .. } => facts.categories.contains(&name.as_str()),
@@ -123,7 +123,7 @@ fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_ru
         };
         granted && facts.categories.contains(&forbidden)
     };
-    let has_explicit_rule = |command: &acl::Command| {
+    let has_explicit_rule = |command: &acl::CatalogCommand| {
         user.rules.iter().any(|rule| match &rule.value {
             AclRule::Command { name, sub, .. } => {
                 let full = sub.as_ref().map_or_else(|| name.clone(), |sub| format!("{name}|{sub}"));
@@ -133,12 +133,12 @@ fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_ru
         })
     };
     let commands = acl::commands(target).iter().filter(in_both).filter(|command| !has_explicit_rule(command));
-    let is_allowed = |command: &&acl::Command| {
+    let is_allowed = |command: &&acl::CatalogCommand| {
         let (name, sub) = match command.name.split_once('|') {
             Some((name, sub)) => (name, Some(sub)),
             None => (command.name, None),
         };
-        permissions.root.may(name, sub)
+        permissions.root.allows(name, sub)
     };
     commands.filter(is_allowed).map(|command| command.name.to_owned()).collect()
 }
@@ -152,7 +152,7 @@ fn covers(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>
             name == other && (other_sub.is_none() || other_sub.as_deref() == sub)
         }
         AclRule::Category { name: category, .. } => {
-            let in_category = |command: &acl::Command| {
+            let in_category = |command: &acl::CatalogCommand| {
                 let facts = command.at(target.versions.first);
                 facts.is_some_and(|facts| facts.categories.contains(&category.as_str()))
             };
@@ -174,7 +174,7 @@ fn grants(rule: &AclRule) -> bool {
     )
 }
 
-fn finding(
+fn diagnostic(
     deployment: &Deployment,
     user: &User,
     cancelling: usize,
@@ -225,19 +225,19 @@ fn finding(
             reorder_help,
         ),
     };
-    let mut finding = Diagnostic::new(RULE, first.span, title);
+    let mut diagnostic = Diagnostic::new(RULE, first.span, title);
     // In a text with escapes, both spans are the whole text.
     if later_rule.span != first.span {
-        finding = finding.related(later_rule.span, "this comes later and wins");
+        diagnostic = diagnostic.related(later_rule.span, "this comes later and wins");
     }
-    Some(finding.help(help).note("servers read rules from left to right").of(&deployment.name))
+    Some(diagnostic.help(help).note("servers read rules from left to right").owned_by(&deployment.name))
 }
 
 /// `nopass` of a user with passwords.
 fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let password = user.passwords.first()?;
-    if !deployment.rights(user).free {
+    if !deployment.permissions(user).nopass {
         return None;
     }
     let name = &user.name.value;
@@ -247,16 +247,16 @@ fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
             .related(password.span, "the password")
             .help("remove `nopass`, or remove `passwords` if anyone may log in as this user")
             .note("a password after `nopass` cancels it")
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 
 /// An `on` or `off` in the rules that contradicts `enabled`.
 fn check_enabled_conflict(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let declared: At<bool> = deployment.spec.users.get(&user.name)?.enabled?;
-    let is_state = |rule: &&At<AclRule>| matches!(rule.value, AclRule::On | AclRule::Off);
+    let declared: Spanned<bool> = deployment.spec.users.get(&user.name)?.enabled?;
+    let is_state = |rule: &&Spanned<AclRule>| matches!(rule.value, AclRule::On | AclRule::Off);
     let state = user.rules.iter().skip(1).rfind(is_state)?;
-    if deployment.rights(user).enabled == declared.value {
+    if deployment.permissions(user).enabled == declared.value {
         return None;
     }
     let (name, rule_text) = (&user.name.value, format_acl_rule(&state.value));
@@ -270,7 +270,7 @@ fn check_enabled_conflict(deployment: &Deployment, user: &User) -> Option<Diagno
         Diagnostic::new(RULE, span, title)
             .related(declared.span, "declared here")
             .help(format!("remove `{rule_text}` from the rules"))
-            .of(&deployment.name),
+            .owned_by(&deployment.name),
     )
 }
 
@@ -288,9 +288,9 @@ mod tests {
         );
         diagnose(&spec)
             .into_iter()
-            .map(|finding| {
-                assert_eq!(finding.rule.name, "undone-rule", "{user}: {}", finding.title);
-                finding.title
+            .map(|diagnostic| {
+                assert_eq!(diagnostic.rule.name, "undone-rule", "{user}: {}", diagnostic.title);
+                diagnostic.title
             })
             .collect()
     }
@@ -383,7 +383,7 @@ mod tests {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
              users.app = { passwords = { env = \"P\" }, rules = \"+info -@dangerous +nope\" }\n";
-        let names: Vec<_> = diagnose(spec).iter().map(|finding| finding.rule.name).collect();
+        let names: Vec<_> = diagnose(spec).iter().map(|diagnostic| diagnostic.rule.name).collect();
         assert_eq!(names, ["invalid-acl"]);
     }
 }

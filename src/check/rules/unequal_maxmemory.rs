@@ -4,14 +4,14 @@ use crate::check::failover::can_be_primary;
 use crate::check::footprint::shards;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Node, Servers, Topology};
-use crate::servers::value::rounded;
+use crate::model::{Deployment, Model, Node, NodeGroup, Topology};
+use crate::servers::value::format_size_rounded;
 
 rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
-        let servers = Servers::of_deployment(deployment);
+        let servers = NodeGroup::from_deployment(deployment);
         let invalid = ["replica-priority", "cluster-replica-no-failover"];
         if servers.has_invalid(&invalid) {
             continue;
@@ -19,10 +19,10 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         let mut reported: Vec<Span> = Vec::new();
         for shard in shards(deployment) {
             for (primary, replica) in smaller_replicas(deployment, &servers, &shard) {
-                let span = servers.on(replica).place_or_node("maxmemory");
+                let span = servers.config_for(replica).span_or_node("maxmemory");
                 if !reported.contains(&span) {
                     reported.push(span);
-                    findings.push(finding(deployment, &servers, primary, replica));
+                    diagnostics.push(diagnostic(deployment, &servers, primary, replica));
                 }
             }
         }
@@ -32,11 +32,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 /// Nodes that can be promoted but have a lower limit than the first primary of their shard, each with that primary.
 fn smaller_replicas<'m>(
     deployment: &'m Deployment,
-    servers: &Servers<'m>,
+    servers: &NodeGroup<'m>,
     shard: &[&'m Node],
 ) -> Vec<(&'m Node, &'m Node)> {
     let limit = |node: &'m Node| {
-        servers.on(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
+        servers.config_for(node).bytes("maxmemory").map(|bytes| if bytes == 0 { u64::MAX } else { bytes })
     };
     let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
     let Some(primary_limit) = limit(primary) else { return Vec::new() };
@@ -45,16 +45,16 @@ fn smaller_replicas<'m>(
     replicas.iter().filter(is_smaller).filter(may_lead).map(|node| (primary, *node)).collect()
 }
 
-fn finding<'m>(
+fn diagnostic<'m>(
     deployment: &Deployment,
-    servers: &Servers<'m>,
+    servers: &NodeGroup<'m>,
     primary: &'m Node,
     replica: &'m Node,
 ) -> Diagnostic {
     let name = &deployment.name.value;
-    let limit = |node: &'m Node| match servers.on(node).bytes("maxmemory") {
+    let limit = |node: &'m Node| match servers.config_for(node).bytes("maxmemory") {
         Some(0) | None => "no limit".to_owned(),
-        Some(bytes) => rounded(bytes),
+        Some(bytes) => format_size_rounded(bytes),
     };
     let title = format!(
         "`{}` can become primary of `{name}`, but its `maxmemory` is {} instead of {}",
@@ -66,15 +66,16 @@ fn finding<'m>(
         Topology::Cluster { .. } => "cluster-replica-no-failover = true",
         _ => "replica-priority = 0",
     };
-    let mut finding = Diagnostic::new(RULE, servers.on(replica).place_or_node("maxmemory"), title);
-    let primary_span = servers.on(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
+    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(replica).span_or_node("maxmemory"), title);
+    let primary_span =
+        servers.config_for(primary).setting("maxmemory").and_then(|setting| setting.origin.span());
     if let Some(primary_span) = primary_span {
-        finding = finding.related(primary_span, format!("the limit of `{}`", primary.id));
+        diagnostic = diagnostic.related(primary_span, format!("the limit of `{}`", primary.id));
     }
-    finding
+    diagnostic
         .help(format!("write the same `maxmemory` for both, or `{disable_promotion}` for `{}`", replica.id))
         .note("as soon as it is promoted, it evicts keys or refuses writes")
-        .of(name)
+        .owned_by(name)
 }
 
 #[cfg(test)]

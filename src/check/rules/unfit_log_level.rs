@@ -3,16 +3,16 @@
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 const NAME: &str = "loglevel";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         for (span, nodes) in group_by_span(servers, offending_span) {
-            let silent = nodes.first().is_some_and(|running| running.says(NAME, "nothing"));
+            let silent = nodes.first().is_some_and(|server| server.has_flag(NAME, "nothing"));
             let (problem, note) = if silent {
                 ("logs nothing", "it does not even log why it stopped")
             } else {
@@ -21,17 +21,17 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "one line for each client that connects or disconnects, and in a cluster for each packet",
                 )
             };
-            let finding = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
-                .suggest_at(nodes[0].value_place(NAME), "use the default", NAME, "notice")
+            let diagnostic = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
+                .suggest_at(nodes[0].value_span(NAME), "use the default", NAME, "notice")
                 .note(note);
-            findings.push(finding.of(servers.owner()));
+            diagnostics.push(diagnostic.owned_by(servers.owner()));
         }
     }
 }
 
-fn offending_span(running: &Running<'_>) -> Option<Span> {
-    let is_extreme = running.says(NAME, "debug") || running.says(NAME, "nothing");
-    running.place(NAME).filter(|_| is_extreme)
+fn offending_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let is_extreme = server.has_flag(NAME, "debug") || server.has_flag(NAME, "nothing");
+    server.span(NAME).filter(|_| is_extreme)
 }
 
 #[cfg(test)]

@@ -2,33 +2,32 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::users::Access;
+use crate::model::users::AclSelector;
 use crate::model::{Deployment, Model, User};
 use crate::spec::SecretRef;
 
 rule!("unfit-mcp-user", group: Security, level: Error, enabled: Always, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let Some(name) = model.mcp.as_ref().and_then(|mcp| mcp.user.as_ref()) else { return };
     let users: Vec<_> = model
         .deployments
         .iter()
         .filter_map(|deployment| Some((deployment, deployment.user(name)?)))
         .collect();
-    let finding = |reason: &str| {
+    let diagnostic = |reason: &str| {
         Diagnostic::new(RULE, name.span, format!("the MCP user `{}` {reason}", name.value)).help(
             "declare it with a password from `env`, and `rules = \"~* +@read -@dangerous +ping +info\"`",
         )
     };
     if users.is_empty() {
-        findings.push(finding("is not a user of any deployment"));
+        diagnostics.push(diagnostic("is not a user of any deployment"));
     }
     for (deployment, user) in users {
         let reason = unsuitable_reason(deployment, user);
-        findings
-            .extend(reason.map(|reason| {
-                finding(&reason).related(user.name.span, "declared here").of(&deployment.name)
-            }));
+        diagnostics.extend(reason.map(|reason| {
+            diagnostic(&reason).related(user.name.span, "declared here").owned_by(&deployment.name)
+        }));
     }
 }
 
@@ -37,7 +36,7 @@ fn unsuitable_reason(deployment: &Deployment, user: &User) -> Option<String> {
         return Some("has no password in an environment variable".to_owned());
     }
     let is_mutating = |categories: &[&str]| categories.contains(&"write") || categories.contains(&"admin");
-    let mut commands = deployment.rights(user).all().flat_map(Access::commands);
+    let mut commands = deployment.permissions(user).all_selectors().flat_map(AclSelector::commands);
     let version = deployment.target.versions.first;
     let command =
         commands.find(|command| command.at(version).is_some_and(|facts| is_mutating(facts.categories)))?;

@@ -2,25 +2,25 @@
 
 use crate::check::nodes::matching_nodes;
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
-use crate::model::{Deployment, Model, Origin, Running, Servers};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Origin};
 use crate::spec::Purpose;
 
 rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        let unlimited = matching_nodes(Servers::of_deployment(deployment), |running| {
-            lacks_required_limit(deployment, running)
+        let unlimited = matching_nodes(NodeGroup::from_deployment(deployment), |server| {
+            lacks_required_limit(deployment, server)
         });
-        findings.extend(finding(deployment, &unlimited));
+        diagnostics.extend(diagnostic(deployment, &unlimited));
     }
 }
 
 /// Whether a server has no limit, although its purpose or policy needs one.
-pub(super) fn lacks_required_limit(deployment: &Deployment, running: &Running<'_>) -> bool {
+pub(super) fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
     let grows = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
-    running.bytes("maxmemory") == Some(0) && (grows || eviction_policy(running).is_some())
+    server.bytes("maxmemory") == Some(0) && (grows || eviction_policy(server).is_some())
 }
 
 fn purpose(deployment: &Deployment) -> Option<Purpose> {
@@ -28,15 +28,15 @@ fn purpose(deployment: &Deployment) -> Option<Purpose> {
 }
 
 /// The policy that evicts keys once there is a limit.
-fn eviction_policy(running: &Running<'_>) -> Option<&'static str> {
-    running.word("maxmemory-policy").filter(|policy| *policy != "noeviction")
+fn eviction_policy(server: &EffectiveConfig<'_>) -> Option<&'static str> {
+    server.enum_value("maxmemory-policy").filter(|policy| *policy != "noeviction")
 }
 
-fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Diagnostic> {
-    let running = nodes.first()?;
+fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
+    let server = nodes.first()?;
     let name = &deployment.name.value;
-    let origin = |name: &str| running.setting(name).map(|setting| setting.origin);
-    let policy = eviction_policy(running);
+    let origin = |name: &str| server.setting(name).map(|setting| setting.origin);
+    let policy = eviction_policy(server);
     let title = match policy {
         Some(policy) => format!("the policy `{policy}` of `{name}` has no effect: there is no `maxmemory`"),
         None if purpose(deployment) == Some(Purpose::Queue) => {
@@ -55,22 +55,22 @@ fn finding(deployment: &Deployment, nodes: &[Running<'_>]) -> Option<Diagnostic>
     let policy_span =
         policy_origin.filter(|origin| !matches!(origin, Origin::Profile(_))).and_then(Origin::span);
     let span = zero_span.or(policy_span).or(purpose).unwrap_or(deployment.name.span);
-    let mut finding = Diagnostic::new(RULE, span, title);
+    let mut diagnostic = Diagnostic::new(RULE, span, title);
     if zero_span.is_some() {
-        finding = finding.label("0 means no limit");
+        diagnostic = diagnostic.label("0 means no limit");
     }
     if let Some(policy) = policy_origin.and_then(Origin::span).filter(|policy| *policy != span) {
-        finding = finding.related(policy, "the policy");
+        diagnostic = diagnostic.related(policy, "the policy");
     }
     if nodes.len() < deployment.nodes.len() {
-        let names: Vec<&str> = nodes.iter().map(|running| running.node.id.0.as_str()).collect();
-        finding = finding.note(format!("there is none on {}", listed(&names)));
+        let names: Vec<&str> = nodes.iter().map(|server| server.node.id.0.as_str()).collect();
+        diagnostic = diagnostic.note(format!("there is none on {}", quoted_list(&names)));
     }
     Some(
-        finding
+        diagnostic
             .help("set `maxmemory`, and leave room for the memory that a server needs on top of it")
             .note("the kernel kills a server that uses up all memory (\"Out of memory: Killed process\")")
-            .of(name),
+            .owned_by(name),
     )
 }
 

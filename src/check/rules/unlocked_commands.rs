@@ -4,7 +4,7 @@ use crate::check::access::{Reach, reach, refuses_other_hosts};
 use crate::check::nodes::group_by_span;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Assigned, Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup, SettingValue};
 use crate::servers::value::Value;
 
 rule!("unlocked-commands", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
@@ -20,31 +20,31 @@ const SWITCHES: [(&str, &str, &str); 3] = [
     ),
 ];
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         for (name, commands, note) in SWITCHES {
-            let unlocked = |running: &Running<'_>| {
-                let yes = Assigned::Value(Value::Word("yes"));
-                running.setting(name).filter(|setting| setting.value == yes)?;
-                let reachable_from = reach(model, servers.shared, running.node)?;
-                let refused = running
-                    .servers
+            let unlocked = |server: &EffectiveConfig<'_>| {
+                let yes = SettingValue::Value(Value::Word("yes"));
+                server.setting(name).filter(|setting| setting.value == yes)?;
+                let reachable_from = reach(model, servers.shared, server.node)?;
+                let refused = server
+                    .group
                     .deployment
-                    .is_some_and(|deployment| refuses_other_hosts(deployment, running.node));
-                (reachable_from > Reach::Host && !refused).then(|| running.place_or_node(name))
+                    .is_some_and(|deployment| refuses_other_hosts(deployment, server.node));
+                (reachable_from > Reach::Host && !refused).then(|| server.span_or_node(name))
             };
             for (span, nodes) in group_by_span(servers, unlocked) {
                 let title = format!("`{name}` of {servers} lets clients on other hosts use {commands}");
-                let finding = Diagnostic::new(RULE, span, title)
+                let diagnostic = Diagnostic::new(RULE, span, title)
                     .suggest_at(
-                        nodes[0].value_place(name),
+                        nodes[0].value_span(name),
                         "remove the line, or allow it only for clients on the same host",
                         name,
                         "local",
                     )
                     .note(note)
-                    .of(servers.owner());
-                findings.push(finding);
+                    .owned_by(servers.owner());
+                diagnostics.push(diagnostic);
             }
         }
     }

@@ -1,12 +1,12 @@
 //! Detects a cluster in which only some nodes are pinned, so that the others can move when the spec changes.
 
 use crate::check::rule;
-use crate::diagnostic::{Diagnostic, Diagnostics, listed};
+use crate::diagnostic::{Diagnostic, Diagnostics, quoted_list};
 use crate::model::{Model, Topology};
 
 rule!("unpinned-node", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let pins = &deployment.spec.pins;
         let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
@@ -20,12 +20,12 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             continue;
         }
         let verb = if unpinned.len() == 1 { "is" } else { "are" };
-        let title = format!("{} of `{}` {verb} not pinned", listed(&unpinned), deployment.name.value);
-        findings.push(
+        let title = format!("{} of `{}` {verb} not pinned", quoted_list(&unpinned), deployment.name.value);
+        diagnostics.push(
             Diagnostic::new(RULE, deployment.name.span, title)
                 .related(first.name.span, "other nodes are pinned")
                 .help("run `cachewright place --write` and commit what it writes")
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use crate::check::failover::monitored_deployments;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Assigned, HostId, Model, Node, Origin, Servers};
+use crate::model::{HostId, Model, Node, NodeGroup, Origin, SettingValue};
 use crate::servers::catalog::Version;
 use crate::servers::value::Value;
 
@@ -15,11 +15,11 @@ rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, nee
 /// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
 const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut reported = BTreeSet::new();
-    for servers in Servers::all(model) {
+    for servers in NodeGroup::all(model) {
         let explicit = |node: &&Node| {
-            let setting = servers.on(node).setting("bind");
+            let setting = servers.config_for(node).setting("bind");
             setting.is_some_and(|setting| !matches!(setting.origin, Origin::Derived(..)))
         };
         // Looking up the peers is slow and almost never needed.
@@ -29,18 +29,18 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             continue;
         }
         let peers = peers(model, &servers);
-        findings.extend(explicit.find_map(|node| check_bind(model, &servers, node, &peers)));
+        diagnostics.extend(explicit.find_map(|node| check_bind(model, &servers, node, &peers)));
         let remote = peers.iter().find(|peer| !model.host(**peer).is_loopback());
         if let (Some(local), Some(remote)) = (local, remote)
             && reported.insert(local)
         {
-            findings.push(loopback_host_diagnostic(model, &servers, local, *remote));
+            diagnostics.push(loopback_host_diagnostic(model, &servers, local, *remote));
         }
     }
 }
 
 /// The hosts of all peers that the servers and their sentinels connect to.
-fn peers(model: &Model, servers: &Servers<'_>) -> Vec<HostId> {
+fn peers(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
     let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
     for (deployment, _, set) in monitored_deployments(model) {
         if servers.deployment.is_some_and(|current| current.name.value == deployment.name.value) {
@@ -57,9 +57,9 @@ fn peers(model: &Model, servers: &Servers<'_>) -> Vec<HostId> {
     if standalone { Vec::new() } else { hosts }
 }
 
-fn check_bind(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
-    let setting = node.own.get("bind").or_else(|| servers.shared.get("bind"))?;
-    let Assigned::Value(Value::Addresses(addresses)) = &setting.value else { return None };
+fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[HostId]) -> Option<Diagnostic> {
+    let setting = node.overrides.get("bind").or_else(|| servers.shared.get("bind"))?;
+    let SettingValue::Value(Value::Addresses(addresses)) = &setting.value else { return None };
     let (machine, host) = (model.machine(node.host), model.host(node.host));
     let peer = peers.iter().find(|peer| model.machine(**peer) != machine)?;
     let first = addresses.first().filter(|first| is_loopback(first))?;
@@ -82,20 +82,20 @@ fn check_bind(model: &Model, servers: &Servers<'_>, node: &Node, peers: &[HostId
         )
     };
     let span = setting.origin.span().unwrap_or(node.span);
-    let finding = Diagnostic::new(RULE, span, title)
+    let diagnostic = Diagnostic::new(RULE, span, title)
         .related(host.address.span, format!("other hosts reach `{}` at this address", host.name.value));
-    let finding = if loopback_only {
-        finding.help("remove the line: cachewright sets `bind` to the host's address")
+    let diagnostic = if loopback_only {
+        diagnostic.help("remove the line: cachewright sets `bind` to the host's address")
     } else {
-        finding.help(format!("write {address} first, or remove the line"))
+        diagnostic.help(format!("write {address} first, or remove the line"))
     };
-    Some(finding.of(servers.owner()))
+    Some(diagnostic.owned_by(servers.owner()))
 }
 
 /// A host with a loopback address, although other hosts need to reach it.
 fn loopback_host_diagnostic(
     model: &Model,
-    servers: &Servers<'_>,
+    servers: &NodeGroup<'_>,
     local: HostId,
     remote: HostId,
 ) -> Diagnostic {
@@ -106,7 +106,7 @@ fn loopback_host_diagnostic(
     Diagnostic::new(RULE, local.address.span, title)
         .related(remote.address.span, format!("`{peer_name}` is another machine"))
         .help(format!("write the address that other hosts use to reach `{host_name}`"))
-        .of(servers.owner())
+        .owned_by(servers.owner())
 }
 
 /// Whether an address is a loopback one, with or without the dash that makes it optional.

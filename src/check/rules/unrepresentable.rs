@@ -8,7 +8,7 @@ use crate::servers::text::sentinel::survives_rewrite;
 rule!(builtin::UNREPRESENTABLE);
 
 /// Values that redis.conf and ACL files cannot hold are reported under this rule during lowering.
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
         let Err(error) = survives_rewrite(watch.master_name.as_bytes()) else { continue };
@@ -19,11 +19,11 @@ fn check(model: &Model, findings: &mut Diagnostics) {
             watch.master_name.escape_debug(),
             error.reason
         );
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(RULE, span, title)
                 .help("use letters, digits, `-`, `_` and `.`")
                 .note("Sentinel rewrites its file without quotes at its first start, and refuses it at the next")
-                .of(&deployment.name),
+                .owned_by(&deployment.name),
         );
     }
 }

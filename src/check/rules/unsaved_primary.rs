@@ -5,46 +5,47 @@ use std::collections::BTreeSet;
 use crate::check::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::model::{Deployment, Model, Running, Servers, Topology};
+use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
 use crate::spec::Purpose;
 
 rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
         if !cache && deployment.has_replicas() {
-            findings.extend(check_deployment(deployment));
+            diagnostics.extend(check_deployment(deployment));
         }
     }
 }
 
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let any_with_persistence = |wanted| {
-        Running::each(Servers::of_deployment(deployment)).any(|running| running.persists() == Some(wanted))
+        EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
+            .any(|server| server.persists() == Some(wanted))
     };
     if !(any_with_persistence(true) && any_with_persistence(false)) {
         return Vec::new();
     }
     let mut offenders = BTreeSet::new();
     for group in replica_sets(deployment) {
-        let saved = |running: &Running<'_>| running.persists() == Some(true);
+        let saved = |server: &EffectiveConfig<'_>| server.persists() == Some(true);
         if !group.iter().any(saved) {
             continue;
         }
         let candidates = group
             .iter()
             .enumerate()
-            .filter(|(index, running)| can_be_primary(deployment, running, *index == 0));
-        let unsaved = candidates.filter(|(_, running)| running.persists() == Some(false));
-        offenders.extend(unsaved.map(|(_, running)| &running.node.id));
+            .filter(|(index, server)| can_be_primary(deployment, server, *index == 0));
+        let unsaved = candidates.filter(|(_, server)| server.persists() == Some(false));
+        offenders.extend(unsaved.map(|(_, server)| &server.node.id));
     }
-    let offending_span = |running: &Running<'_>| {
-        let setting_span = running.place("save").or_else(|| running.place("appendonly"));
-        offenders.contains(&running.node.id).then(|| setting_span.unwrap_or(running.node.span))
+    let offending_span = |server: &EffectiveConfig<'_>| {
+        let setting_span = server.span("save").or_else(|| server.span("appendonly"));
+        offenders.contains(&server.node.id).then(|| setting_span.unwrap_or(server.node.span))
     };
-    let faults = group_by_span(Servers::of_deployment(deployment), offending_span);
-    let finding = |(span, nodes): (_, Vec<Running<'_>>)| {
+    let faults = group_by_span(NodeGroup::from_deployment(deployment), offending_span);
+    let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
         let title =
             format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
         let alternative = match deployment.topology {
@@ -57,19 +58,19 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
         Diagnostic::new(RULE, span, title)
             .help(format!("let it save too, with `appendonly = true` or `save` points{alternative}"))
             .note("if it restarts empty, its replicas copy that and overwrite what they saved")
-            .of(&deployment.name)
+            .owned_by(&deployment.name)
     };
-    faults.into_iter().map(finding).collect()
+    faults.into_iter().map(diagnostic).collect()
 }
 
 /// Whether a node is the initial primary, or can be promoted automatically.
-fn can_be_primary(deployment: &Deployment, running: &Running<'_>, is_initial_primary: bool) -> bool {
+fn can_be_primary(deployment: &Deployment, server: &EffectiveConfig<'_>, is_initial_primary: bool) -> bool {
     is_initial_primary
         || match deployment.topology {
             Topology::Sentinel { .. } => {
-                running.number("replica-priority").is_some_and(|priority| priority != 0)
+                server.number("replica-priority").is_some_and(|priority| priority != 0)
             }
-            Topology::Cluster { .. } => running.is("cluster-replica-no-failover", false),
+            Topology::Cluster { .. } => server.is("cluster-replica-no-failover", false),
             Topology::Standalone | Topology::Replicated { .. } => false,
         }
 }

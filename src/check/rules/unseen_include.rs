@@ -4,28 +4,28 @@ use super::relative_path::first_relative;
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Model, Running, Servers};
+use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
 const NAME: &str = "include";
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
         // `relative-path` reports relative ones.
-        let includes = |running: &Running<'_>| -> Option<Span> {
-            running.place(NAME).filter(|_| first_relative(running, NAME).is_none())
+        let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
+            server.span(NAME).filter(|_| first_relative(server, NAME).is_none())
         };
         for (span, nodes) in group_by_span(servers, includes) {
             let title = format!(
                 "cachewright cannot check the settings that `{NAME}` adds to {}",
                 describe_nodes(&nodes)
             );
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(RULE, span, title)
                     .help("move the settings into the spec: you can share them with profiles and layers (`extends`)")
                     .note("a failover or CONFIG REWRITE writes the included values to the server's own file: changes to the included one then have no effect")
-                    .of(servers.owner()),
+                    .owned_by(servers.owner()),
             );
         }
     }

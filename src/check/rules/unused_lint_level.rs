@@ -18,7 +18,7 @@ fn is_for_analyze(name: &str) -> bool {
 
 /// The entries in the spec's own text that silence nothing. `silenced` has the spans of those that do.
 pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
-    let mut findings = Diagnostics::default();
+    let mut diagnostics = Diagnostics::default();
     for (deployment, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
             let allows = lint.level.is_some_and(|level| level.value == LintLevel::Allow);
@@ -26,20 +26,20 @@ pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<S
             // The first two could only silence themselves. `drift` uses the third: it knows the patch releases that run.
             let used = [RULE.name, RULE.group.name(), crate::check::rules::exposed_version::RULE.name];
             let used = used.contains(&name.value.as_str()) || is_for_analyze(name);
-            if !allows || lint.is_over(today) || in_other_file || used || silenced.contains(&name.span) {
+            if !allows || lint.is_expired(today) || in_other_file || used || silenced.contains(&name.span) {
                 continue;
             }
             let prefix = if RuleGroup::from_name(name).is_some() { "the group " } else { "" };
             let scope = deployment.map_or("this spec".to_owned(), |deployment| format!("`{deployment}`"));
             let title = format!("{prefix}`{}` is silenced, but reports nothing for {scope}", name.value);
-            let finding = Diagnostic::new(RULE, name.span, title)
+            let diagnostic = Diagnostic::new(RULE, name.span, title)
                 .help("remove the line: it would hide future findings")
                 .fix_by_removing(name.span);
-            findings.push(match deployment {
-                Some(deployment) => finding.of(deployment),
-                None => finding,
+            diagnostics.push(match deployment {
+                Some(deployment) => diagnostic.owned_by(deployment),
+                None => diagnostic,
             });
         }
     }
-    findings
+    diagnostics
 }

@@ -7,7 +7,7 @@ use crate::model::Model;
 
 rule!("watchdog-left-on", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
         rule: RULE,
         setting: "watchdog-period",
@@ -17,5 +17,5 @@ fn check(model: &Model, findings: &mut Diagnostics) {
         suggested: 0.into(),
         note: Some("it interrupts the server with signals, and is only meant for debugging"),
     }
-    .check(model, findings);
+    .check(model, diagnostics);
 }

@@ -2,18 +2,18 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Assigned, Model, Node, Servers};
+use crate::model::{Model, Node, NodeGroup, SettingValue};
 use crate::servers::value::Value;
 
 rule!("weak-tls", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
-    for servers in Servers::all(model) {
-        findings.append(check_servers(&servers));
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    for servers in NodeGroup::all(model) {
+        diagnostics.append(check_servers(&servers));
     }
     for deployment in &model.memcached {
         let mut reported: Vec<Span> = Vec::new();
-        for option in deployment.nodes.iter().filter_map(|node| node.own.get("ssl_min_version")) {
+        for option in deployment.nodes.iter().filter_map(|node| node.overrides.get("ssl_min_version")) {
             let version = match option.text().map(str::trim) {
                 Some("0" | "tlsv1.0") => "1.0",
                 Some("1" | "tlsv1.1") => "1.1",
@@ -26,25 +26,25 @@ fn check(model: &Model, findings: &mut Diagnostics) {
                     "`ssl_min_version` of `{}` allows TLS {version}, which is deprecated",
                     deployment.name.value
                 );
-                findings.push(
+                diagnostics.push(
                     Diagnostic::new(RULE, span, title)
                         .help("write 2 for TLS 1.2 and later, which is the default, or 3 for TLS 1.3 only")
-                        .of(&deployment.name),
+                        .owned_by(&deployment.name),
                 );
             }
         }
     }
 }
 
-fn check_servers(servers: &Servers<'_>) -> Diagnostics {
-    let mut findings = Diagnostics::default();
+fn check_servers(servers: &NodeGroup<'_>) -> Diagnostics {
+    let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<(&str, Span)> = Vec::new();
     for node in servers.nodes {
         for (name, weak) in
             [("tls-protocols", weak_protocols as fn(&str) -> Vec<String>), ("tls-ciphers", weak_ciphers)]
         {
             let Some(text) = text(servers, node, name) else { continue };
-            let (weak, span) = (weak(&text), servers.on(node).place_or_node(name));
+            let (weak, span) = (weak(&text), servers.config_for(node).span_or_node(name));
             if weak.is_empty() || reported.contains(&(name, span)) {
                 continue;
             }
@@ -62,17 +62,18 @@ fn check_servers(servers: &Servers<'_>) -> Diagnostics {
                     "attackers can read or change data that these ciphers protect (RFC 7465, RFC 9325)",
                 )
             };
-            findings.push(Diagnostic::new(RULE, span, title).help(help).note(note).of(servers.owner()));
+            diagnostics
+                .push(Diagnostic::new(RULE, span, title).help(help).note(note).owned_by(servers.owner()));
         }
     }
-    findings
+    diagnostics
 }
 
 /// The text of a setting, if the servers use TLS.
-fn text(servers: &Servers<'_>, node: &Node, name: &str) -> Option<String> {
+fn text(servers: &NodeGroup<'_>, node: &Node, name: &str) -> Option<String> {
     servers.tls_spec?;
-    match &servers.on(node).setting(name)?.value {
-        Assigned::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text).into_owned()),
+    match &servers.config_for(node).setting(name)?.value {
+        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text).into_owned()),
         _ => None,
     }
 }

@@ -2,16 +2,16 @@
 
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Servers, Topology};
+use crate::model::{Deployment, Model, NodeGroup, Topology};
 
 rule!("writable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let replicates =
             matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
         if replicates && deployment.complete && deployment.nodes.len() > 1 {
-            findings.append(check_deployment(deployment));
+            diagnostics.append(check_deployment(deployment));
         }
     }
 }
@@ -19,29 +19,29 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 /// Reports each spec line once. The primary's setting counts too, because it may become a replica.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
     const NAME: &str = "replica-read-only";
-    let servers = Servers::of_deployment(deployment);
-    let mut findings = Diagnostics::default();
+    let servers = NodeGroup::from_deployment(deployment);
+    let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
-        let span = servers.on(node).place_or_node(NAME);
-        if servers.on(node).switch(NAME) != Some(false) || reported.contains(&span) {
+        let span = servers.config_for(node).span_or_node(NAME);
+        if servers.config_for(node).boolean(NAME) != Some(false) || reported.contains(&span) {
             continue;
         }
         reported.push(span);
         let name = &deployment.name.value;
-        let problem = if node.own.get(NAME).is_some() {
+        let problem = if node.overrides.get(NAME).is_some() {
             format!("as a replica, `{}` of `{name}` accepts writes and loses them", node.id)
         } else {
             format!("replicas of `{name}` accept writes and lose them")
         };
         let title = format!("{problem}: `{NAME}` is off");
-        let finding = Diagnostic::new(RULE, span, title)
-            .suggest_at(servers.on(node).value_place(NAME), "use the default", NAME, true)
+        let diagnostic = Diagnostic::new(RULE, span, title)
+            .suggest_at(servers.config_for(node).value_span(NAME), "use the default", NAME, true)
             .note("the writes stay on that replica until its next full sync discards them")
-            .of(name);
-        findings.push(finding);
+            .owned_by(name);
+        diagnostics.push(diagnostic);
     }
-    findings
+    diagnostics
 }
 
 #[cfg(test)]

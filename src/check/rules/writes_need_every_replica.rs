@@ -6,16 +6,16 @@ use crate::check::failover::{
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
-use crate::model::{Deployment, Model, Servers, Topology};
+use crate::model::{Deployment, Model, NodeGroup, Topology};
 
 rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
-fn check(model: &Model, findings: &mut Diagnostics) {
+fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         // `does-not-survive` checks what a deployment promises to survive.
         let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
         if deployment.complete && !declared && requires_replicas_to_write(deployment) {
-            findings.append(check_deployment(deployment));
+            diagnostics.append(check_deployment(deployment));
         }
     }
 }
@@ -23,13 +23,13 @@ fn check(model: &Model, findings: &mut Diagnostics) {
 /// Reports each spec line that sets the number once.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
     const NAME: &str = "min-replicas-to-write";
-    let servers = Servers::of_deployment(deployment);
-    let mut findings = Diagnostics::default();
+    let servers = NodeGroup::from_deployment(deployment);
+    let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replicas) in possible_primaries(deployment) {
-        let span = servers.on(node).place_or_node(NAME);
+        let span = servers.config_for(node).span_or_node(NAME);
         let required =
-            replicas_to_write(&servers.on(node)).and_then(|required| usize::try_from(required).ok());
+            replicas_to_write(&servers.config_for(node)).and_then(|required| usize::try_from(required).ok());
         if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
             continue;
         }
@@ -43,13 +43,13 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
             1 => "add a replica".to_owned(),
             _ => format!("write `{NAME} = {}`, or add a replica", replicas - 1),
         };
-        let mut finding = Diagnostic::new(RULE, span, title).help(help);
+        let mut diagnostic = Diagnostic::new(RULE, span, title).help(help);
         if !matches!(deployment.topology, Topology::Replicated { .. }) {
-            finding = finding.note("after a failover, the new primary has one replica fewer and refuses writes until the old one is back");
+            diagnostic = diagnostic.note("after a failover, the new primary has one replica fewer and refuses writes until the old one is back");
         }
-        findings.push(finding.of(name));
+        diagnostics.push(diagnostic.owned_by(name));
     }
-    findings
+    diagnostics
 }
 
 #[cfg(test)]

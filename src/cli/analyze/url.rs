@@ -1,22 +1,22 @@
 //! Servers that are given by their URL. No message repeats a URL, because it may have a password.
 
-use crate::cli::args::AccessArgs;
+use crate::cli::args::ConnectionArgs;
 use crate::cli::drift::access::{password, tls};
-use crate::live::{Address, Login, LoginSource, PasswordSource, Route, Server, TlsClient};
+use crate::live::{Address, ConnectOptions, Credentials, LoginSource, PasswordSource, Route, TlsClient};
 use crate::pipeline::measure::Endpoint;
 
 /// The servers as one deployment, named after the first.
-pub(super) fn endpoints(urls: &[String], args: &AccessArgs) -> Result<Vec<Endpoint<'static>>, String> {
+pub(super) fn endpoints(urls: &[String], args: &ConnectionArgs) -> Result<Vec<Endpoint<'static>>, String> {
     let mut endpoints: Vec<Endpoint<'_>> = Vec::new();
     for url in urls {
         let (address, user, has_tls) = parse(url)?;
         let user = user.map(str::to_owned).or(args.user.clone());
-        let server = Server {
-            login: password().map(|password| Login { user: user.clone(), password }),
+        let server = ConnectOptions {
+            login: password().map(|password| Credentials { user: user.clone(), password }),
             tls: if has_tls { Some(TlsClient::new(&tls(&args.tls)?)?) } else { None },
-            ..Server::at(&address)
+            ..ConnectOptions::new(&address)
         };
-        let login = Some(LoginSource { user, password: PasswordSource::Given });
+        let login = Some(LoginSource { user, password: PasswordSource::Override });
         endpoints.push(Endpoint {
             group: endpoints.first().map_or(address.to_string(), |first| first.group.clone()),
             name: address.to_string(),

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use super::super::args::{AccessArgs, TlsArgs, Via};
+use super::super::args::{ConnectionArgs, TlsArgs, Via};
 use super::via;
 use crate::files::LocalSecrets;
 use crate::files::{read_argument, read_unconfined};
-use crate::live::{Access, GivenLogin, Limits, TlsSettings};
+use crate::live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use crate::model::{AnyNode, Model};
 use crate::servers::text::acl::Sensitive;
 
@@ -16,7 +16,7 @@ pub(in crate::cli) fn password() -> Option<Sensitive<Vec<u8>>> {
     Some(Sensitive(password.into_encoded_bytes()))
 }
 
-impl AccessArgs {
+impl ConnectionArgs {
     /// The paths of all files that the arguments name.
     pub(in crate::cli) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let via =
@@ -24,26 +24,26 @@ impl AccessArgs {
         [&mut self.tls.cacert, &mut self.tls.cert, &mut self.tls.key].into_iter().flatten().chain(via)
     }
 
-    pub(in crate::cli) fn limits(&self) -> Limits {
-        Limits { connect: self.connect_timeout, answer: self.timeout, retries: self.retries }
+    pub(in crate::cli) fn limits(&self) -> Timeouts {
+        Timeouts { connect: self.connect_timeout, reply: self.timeout, retries: self.retries }
     }
 }
 
 /// How to reach the chosen nodes of a model.
 pub(in crate::cli) fn access<'s>(
-    args: &AccessArgs,
+    args: &ConnectionArgs,
     model: &Model,
     nodes: &[AnyNode<'_>],
     secrets: &'s LocalSecrets,
-) -> Result<Access<'s>, String> {
+) -> Result<FleetAccess<'s>, String> {
     let password = password();
-    let login = (args.user.is_some() || password.is_some()).then(|| GivenLogin {
+    let login = (args.user.is_some() || password.is_some()).then(|| LoginOverride {
         user: args.user.clone(),
         password,
         // If servers are selected too, it is their password.
         for_sentinels: nodes.iter().all(|node| matches!(node, AnyNode::Sentinel(..))),
     });
-    Ok(Access {
+    Ok(FleetAccess {
         login,
         tls: tls(&args.tls)?,
         tls_options: tls_options(&args.tls),
@@ -52,7 +52,7 @@ pub(in crate::cli) fn access<'s>(
         secrets,
         read: &|path: &Path| read_unconfined(path).ok(),
         limits: args.limits(),
-        at_once: args.parallel.into(),
+        concurrency: args.parallel.into(),
     })
 }
 
@@ -83,7 +83,7 @@ pub(in crate::cli) fn tls(args: &TlsArgs) -> Result<TlsSettings, String> {
         certificate: read(&args.cert)?,
         key: read(&args.key)?,
         name: args.sni.clone(),
-        any_name: args.no_verify_name,
+        skip_name_check: args.no_verify_name,
         insecure: args.insecure,
     })
 }

@@ -8,10 +8,10 @@ use super::super::exit::Exit;
 use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;
-use crate::diagnostic::counted;
+use crate::diagnostic::pluralize;
 use crate::files::{read_argument, write_atomic};
-use crate::report::drift::Report;
-use crate::report::{self, Options};
+use crate::report::drift::DriftReport;
+use crate::report::{self, PrintOptions};
 use crate::spec::secrets;
 
 const DEFAULT_VALIDITY_DAYS: i64 = 90;
@@ -45,18 +45,18 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
         Err(error) if is_overwriting && error.is_not_found() => return Ok(None),
         Err(error) => return Err(format!("cannot read {name}: {error}").into()),
     };
-    if is_overwriting && !Baseline::is_ours(&bytes) {
+    if is_overwriting && !Baseline::is_generated(&bytes) {
         let message = "was not written by `drift --write-baseline`: choose another file";
         return Err(format!("{name} {message}").into());
     }
     let text = String::from_utf8(bytes).map_err(|_| format!("{name} is not UTF-8 text"))?;
     match Baseline::read(&name, &text) {
         Ok(baseline) => Ok(Some((name, baseline))),
-        Err((sources, findings)) => {
+        Err((sources, diagnostics)) => {
             let redact: Vec<_> =
                 sources.with_ids().flat_map(|(id, source)| secrets::in_layer(id, source)).collect();
-            let options = Options { color: output.color_err(), redact: &redact };
-            output.err(report::human::render(&findings, &sources, &options));
+            let options = PrintOptions { color: output.color_err(), redact: &redact };
+            output.eprint(report::human::render(&diagnostics, &sources, &options));
             Err(Abort::Reported(Exit::Usage))
         }
     }
@@ -66,18 +66,18 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
 pub(super) fn write(
     path: &Path,
     previous: Option<&Baseline>,
-    report: &Report<'_>,
+    report: &DriftReport<'_>,
     output: &mut Output,
 ) -> Result<(), String> {
-    let (text, count) = Baseline::text(
+    let (text, count) = Baseline::generate(
         previous,
         report.model,
         report.nodes,
-        report.deny_moved,
+        report.deny_expected,
         in_days(DEFAULT_VALIDITY_DAYS),
     );
     write_atomic(path, text.as_bytes(), 0o644)?;
-    let mut line = format!("{} accepts {}", path.display(), counted(count, "difference"));
+    let mut line = format!("{} accepts {}", path.display(), pluralize(count, "difference"));
     match text.lines().filter(|line| *line == "reason = \"\"").count() {
         0 => {}
         1 => line.push_str("; one entry needs a reason before it can be used"),
@@ -85,6 +85,6 @@ pub(super) fn write(
             let _ = write!(line, "; {missing} entries need a reason before it can be used");
         }
     }
-    output.err(format!("{line}\n"));
+    output.eprint(format!("{line}\n"));
     Ok(())
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::super::args::{Via, parse_address_pair};
-use crate::diagnostic::nearest;
+use crate::diagnostic::closest_match;
 use crate::files::read_argument;
-use crate::live::{Address, address_of};
+use crate::live::{Address, declared_address};
 use crate::model::{AnyNode, Model};
 
 /// Where an override was written, and its (declared, actual) addresses.
@@ -21,13 +21,14 @@ pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, 
             Via::File(path) => list.extend(read_mappings(path)?),
         }
     }
-    let known: Vec<String> = AnyNode::all(model).map(|node| address_of(model, &node).to_string()).collect();
+    let known: Vec<String> =
+        AnyNode::all(model).map(|node| declared_address(model, &node).to_string()).collect();
     let mut addresses = BTreeMap::new();
     let mut errors = Vec::new();
     for (location, (from, to)) in list {
         let from = from.to_string();
         if !known.contains(&from) {
-            let near = nearest(&from, known.iter().map(String::as_str));
+            let near = closest_match(&from, known.iter().map(String::as_str));
             let hint = near.map_or_else(String::new, |near| format!("; did you mean `{near}`?"));
             errors.push(format!("{location}: no node of the spec has the address `{from}`{hint}"));
         } else if addresses.insert(from.clone(), to).is_some() {

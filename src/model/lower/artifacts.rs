@@ -2,15 +2,15 @@
 
 use super::Lowering;
 use super::references::MAX_LISTED_NAMES;
-use crate::diagnostic::{At, Diagnostic, builtin, listed, nearest};
-use crate::model::artifacts::{OwnArtifact, OwnTemplates};
-use crate::spec::raw::Raw;
-use crate::spec::{ArtifactSpec, Layers, Per};
+use crate::diagnostic::{Diagnostic, Spanned, builtin, closest_match, quoted_list};
+use crate::model::artifacts::{CustomArtifact, CustomTemplates};
+use crate::spec::raw::RawValue;
+use crate::spec::{ArtifactScope, ArtifactSpec, Layers};
 
 const DEFAULT_MODE: u32 = 0o644;
 
 /// Resolves the artifacts. Those that cannot be rendered are reported and left out.
-pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> OwnTemplates {
+pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> CustomTemplates {
     let spec = lowering.spec;
     let folder = layers.templates.clone();
     let mut artifacts = Vec::new();
@@ -18,25 +18,25 @@ pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> 
         artifacts.extend(lower_artifact(lowering, layers, name, artifact));
     }
     let declared = match layers.root.get("artifacts").map(|node| &node.value) {
-        Some(Raw::Table(table)) => table.entries.len(),
+        Some(RawValue::Table(table)) => table.entries.len(),
         Some(_) => usize::MAX,
         None => 0,
     };
-    let incomplete = lowering.lossy || folder.lossy || artifacts.len() < declared;
-    OwnTemplates { folder, artifacts, incomplete }
+    let incomplete = lowering.lossy || folder.is_partial || artifacts.len() < declared;
+    CustomTemplates { dir: folder, artifacts, incomplete }
 }
 
 fn lower_artifact(
     lowering: &mut Lowering<'_>,
     layers: &Layers,
-    name: &At<String>,
+    name: &Spanned<String>,
     artifact: &ArtifactSpec,
-) -> Option<OwnArtifact> {
+) -> Option<CustomArtifact> {
     let has_template =
         artifact.template.as_ref().is_some_and(|template| check_template(lowering, layers, template));
     let filters_valid = check_filters(lowering, name, artifact);
     let deployments = deployments(lowering, artifact);
-    let lowered = OwnArtifact {
+    let lowered = CustomArtifact {
         name: name.clone(),
         template: artifact.template.clone()?,
         per: artifact.per?.value,
@@ -49,33 +49,33 @@ fn lower_artifact(
 }
 
 /// Returns whether the template exists, and reports it if not.
-fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &At<String>) -> bool {
+fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &Spanned<String>) -> bool {
     let dir = &layers.templates;
     if dir.get(template).is_some() {
         return true;
     }
-    let Some(dir_path) = &dir.place else {
-        if !layers.lossy && !layers.root.entries.contains_key("templates") {
+    let Some(dir_path) = &dir.path else {
+        if !layers.is_partial && !layers.root.entries.contains_key("templates") {
             let title = format!("`{}` needs a template folder", template.value.escape_debug());
-            lowering.findings.push(
+            lowering.diagnostics.push(
                 Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
                     .help("set the folder at the top of the spec: `templates = \"templates\"`"),
             );
         }
         return false;
     };
-    if !dir.lossy {
+    if !dir.is_partial {
         let title = format!("there is no file `{}` in `{}`", template.value.escape_debug(), dir_path.value);
         let names = || dir.files.iter().map(|file| file.name.as_str());
-        let finding = Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
+        let diagnostic = Diagnostic::new(builtin::UNDEFINED_TEMPLATE, template.span, title)
             .related(dir_path.span, "the folder");
         let known: Vec<&str> = names().take(MAX_LISTED_NAMES).collect();
-        lowering.findings.push(match nearest(template, names()) {
-            Some(similar) => finding
+        lowering.diagnostics.push(match closest_match(template, names()) {
+            Some(similar) => diagnostic
                 .help(format!("did you mean `{similar}`?"))
-                .guess(template.span, format!("\"{similar}\"")),
-            None if known.is_empty() => finding.help("add the file: the folder has no templates yet"),
-            None => finding.help(format!("add the file, or use one of {}", listed(&known))),
+                .unsafe_fix(template.span, format!("\"{similar}\"")),
+            None if known.is_empty() => diagnostic.help("add the file: the folder has no templates yet"),
+            None => diagnostic.help(format!("add the file, or use one of {}", quoted_list(&known))),
         });
     }
     false
@@ -83,8 +83,10 @@ fn check_template(lowering: &mut Lowering<'_>, layers: &Layers, template: &At<St
 
 /// Reports `engines` and `deployments` filters on an artifact that covers all deployments. Returns whether there are
 /// none.
-fn check_filters(lowering: &mut Lowering<'_>, name: &At<String>, artifact: &ArtifactSpec) -> bool {
-    let Some(per) = artifact.per.filter(|per| matches!(per.value, Per::Architecture | Per::User)) else {
+fn check_filters(lowering: &mut Lowering<'_>, name: &Spanned<String>, artifact: &ArtifactSpec) -> bool {
+    let Some(per) =
+        artifact.per.filter(|per| matches!(per.value, ArtifactScope::Architecture | ArtifactScope::User))
+    else {
         return true;
     };
     let engines = artifact.engines.as_ref().map(|engines| ("engines", engines.span));
@@ -94,7 +96,7 @@ fn check_filters(lowering: &mut Lowering<'_>, name: &At<String>, artifact: &Arti
         filters_valid = false;
         let title =
             format!("`{key}` of `{}` has no meaning with `per = \"{}\"`", name.value, per.value.name());
-        lowering.findings.push(
+        lowering.diagnostics.push(
             Diagnostic::new(builtin::MISPLACED_KEY, span, title)
                 .related(per.span, "one file for all deployments")
                 .help("remove it, and filter in the template: it has all deployments"),

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use super::Lowering;
 use super::nodes::{BareNode, report_no_hosts};
 use super::redis::{DEFAULT_PORT, NodeLayout, required};
-use crate::diagnostic::{At, Diagnostic, Span, builtin};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
 use crate::model::placement::{self, Placement, PlacementHost, PlacementProblem, PlacementRequest};
 use crate::model::topology::{NodeId, Shard, ShardId, Topology};
 use crate::spec::{RedisSpec, Replicas, Survives, TopologyKind};
 
 pub(super) fn place(
     lowering: &mut Lowering<'_>,
-    name: &At<String>,
+    name: &Spanned<String>,
     spec: &RedisSpec,
-    topology: At<TopologyKind>,
+    topology: Spanned<TopologyKind>,
 ) -> Option<NodeLayout> {
     let hosts = required(lowering, spec.hosts.as_ref(), "hosts", name, topology);
     let shards = required(lowering, spec.shards.as_ref(), "shards", name, topology);
@@ -49,26 +49,28 @@ pub(super) fn place(
         let reported_by_rule = matches!(problem, PlacementProblem::SharedZone { .. });
         let is_allowed = colocation_allowed && matches!(problem, PlacementProblem::SharedMachine { .. });
         if !reported_by_rule && !is_allowed {
-            lowering.findings.extend(problem.finding(name, hosts?.span, &names));
+            lowering.diagnostics.extend(problem.diagnostic(name, hosts?.span, &names));
         }
     }
     if placement.nodes.is_empty() {
         return None;
     }
-    let base = At::new(request.port, spec.port.map_or(hosts?.span, |port| port.span));
+    let base = Spanned::new(request.port, spec.port.map_or(hosts?.span, |port| port.span));
     Some(node_layout(&placement, &known.iter().map(|(name, _)| *name).collect::<Vec<_>>(), base, lowering))
 }
 
-fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &At<String>) -> Option<u16> {
+fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &Spanned<String>) -> Option<u16> {
     match &spec.replicas {
         None if lowering.has_raw_key(name, "replicas") => None,
         None => Some(0),
-        Some(At { value: Replicas::PerShard(number), .. }) => Some(*number),
-        Some(At { value: Replicas::Hosts(_), span }) => {
+        Some(Spanned { value: Replicas::PerShard(number), .. }) => Some(*number),
+        Some(Spanned { value: Replicas::Hosts(_), span }) => {
             let title = format!("`replicas` of the cluster `{}` must be a number", name.value);
-            let finding = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
-            lowering.findings.push(
-                finding.help("write how many replicas each shard has; `hosts` lists them all").of(name),
+            let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
+            lowering.diagnostics.push(
+                diagnostic
+                    .help("write how many replicas each shard has; `hosts` lists them all")
+                    .owned_by(name),
             );
             None
         }
@@ -77,8 +79,8 @@ fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &At<String>) ->
 
 fn node_layout(
     placement: &Placement,
-    hosts: &[&At<String>],
-    base: At<u16>,
+    hosts: &[&Spanned<String>],
+    base: Spanned<u16>,
     lowering: &Lowering<'_>,
 ) -> NodeLayout {
     let port_span = base.span;

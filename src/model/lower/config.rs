@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::resolve::{self, ResolvedName};
 use super::setting;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Owner, Sources, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, Spanned, builtin};
 use crate::model::origin::Origin;
-use crate::model::settings::{Assigned, Setting, Settings};
+use crate::model::settings::{Setting, SettingValue, Settings};
 use crate::servers::catalog::Target;
-use crate::servers::catalog::sentinel::Scope;
-use crate::spec::{Config, ConfigEntry, SecretRef};
+use crate::servers::catalog::sentinel::SentinelScope;
+use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
 
 /// Which `config` table a setting comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,11 +32,11 @@ impl ConfigLevel {
 
 /// The kind of settings in a `config` table.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum ConfigKind<'a> {
+pub(super) enum ConfigScope<'a> {
     /// Directives of redis.conf.
     Server,
     /// `sentinel` directives of one scope, for the named sentinel set.
-    Sentinel(&'a str, Scope),
+    Sentinel(&'a str, SentinelScope),
     /// Options of memcached.
     Memcached,
 }
@@ -48,32 +48,32 @@ pub(super) struct ConfigContext<'a> {
     pub(super) target: &'a Target,
     pub(super) version_span: Span,
     pub(super) sources: &'a Sources,
-    pub(super) kind: ConfigKind<'a>,
+    pub(super) kind: ConfigScope<'a>,
 }
 
 impl ConfigContext<'_> {
     /// The product that reads the settings, for messages.
     pub(super) fn product(&self) -> &'static str {
         match self.kind {
-            ConfigKind::Sentinel(..) => "Sentinel",
-            ConfigKind::Server | ConfigKind::Memcached => self.target.engine.title(),
+            ConfigScope::Sentinel(..) => "Sentinel",
+            ConfigScope::Server | ConfigScope::Memcached => self.target.engine.title(),
         }
     }
 
     /// The product's term for a setting.
     pub(super) fn setting_noun(&self) -> &'static str {
         match self.kind {
-            ConfigKind::Server => "directive",
-            ConfigKind::Sentinel(..) => "setting",
-            ConfigKind::Memcached => "option",
+            ConfigScope::Server => "directive",
+            ConfigScope::Sentinel(..) => "setting",
+            ConfigScope::Memcached => "option",
         }
     }
 
     /// The diagnostic label for `version_span`.
     pub(super) fn version_label(&self) -> &'static str {
         match self.kind {
-            ConfigKind::Sentinel(..) => "the version of the sentinels is set here",
-            ConfigKind::Server | ConfigKind::Memcached => "the version is set here",
+            ConfigScope::Sentinel(..) => "the version of the sentinels is set here",
+            ConfigScope::Server | ConfigScope::Memcached => "the version is set here",
         }
     }
 }
@@ -91,9 +91,9 @@ pub(super) struct MergedConfig {
 }
 
 impl MergedConfig {
-    pub(super) fn requirepass(&self) -> Option<At<SecretRef>> {
+    pub(super) fn requirepass(&self) -> Option<Spanned<SecretRef>> {
         let setting = self.settings.get("requirepass")?;
-        Some(At::new(setting.secret()?.clone(), setting.value_span?))
+        Some(Spanned::new(setting.secret()?.clone(), setting.value_span?))
     }
 }
 
@@ -102,9 +102,9 @@ pub(super) fn merge_config(
     merged: &mut MergedConfig,
     parent: Option<&Settings>,
     level: ConfigLevel,
-    config: &Config,
+    config: &ConfigTable,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) {
     for unset in &config.unset {
         let known = resolve::canonical_name(&unset.name, context);
@@ -113,16 +113,16 @@ pub(super) fn merge_config(
         let inherited = parent.is_some_and(|parent| parent.get(name).is_some());
         if !removed && !inherited && !unset.used {
             let title = format!("`unset` removes `{}`, but nothing sets it", unset.name.value);
-            let finding = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
+            let diagnostic = Diagnostic::new(builtin::UNSET_WITHOUT_EFFECT, unset.name.span, title)
                 .help("remove the name, or correct its spelling")
-                .of(context.owner);
+                .owned_by(context.owner);
             let is_known = known.is_some();
-            findings.push(if is_known { finding.fix_by_removing(unset.name.span) } else { finding });
+            diagnostics.push(if is_known { diagnostic.fix_by_removing(unset.name.span) } else { diagnostic });
         }
     }
     let mut seen: BTreeMap<String, &ConfigEntry> = BTreeMap::new();
     for entry in &config.entries {
-        let resolved = match resolve::resolve(&entry.name, context, findings) {
+        let resolved = match resolve::resolve(&entry.name, context, diagnostics) {
             Ok(resolved) => resolved,
             Err(name) => {
                 merged.invalid.insert(name);
@@ -131,14 +131,14 @@ pub(super) fn merge_config(
         };
         if let Some(other) = seen.insert(resolved.name().to_owned(), entry) {
             let both = [Some(entry.name.span), Some(other.name.span)];
-            findings.retain_mut(|found| {
+            diagnostics.retain_mut(|found| {
                 found.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&found.span())
             });
-            findings.push(alias_conflict(entry, other, context));
+            diagnostics.push(alias_conflict(entry, other, context));
             merged.invalid.insert(resolved.name().to_owned());
             continue;
         }
-        merge_entry(merged, parent, level, entry, &resolved, context, findings);
+        merge_entry(merged, parent, level, entry, &resolved, context, diagnostics);
     }
 }
 
@@ -149,10 +149,10 @@ fn merge_entry(
     entry: &ConfigEntry,
     resolved: &ResolvedName,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) {
     let name = resolved.name().to_owned();
-    let Some(value) = setting::value(entry, resolved, context, findings) else {
+    let Some(value) = setting::value(entry, resolved, context, diagnostics) else {
         merged.invalid.insert(name);
         return;
     };
@@ -171,7 +171,7 @@ fn merge_entry(
     merged.misread.remove(&name);
     merged.misread.extend(value.misread.map(|span| (name.clone(), span)));
     // A memcached flag set to `false` is left off the command line.
-    if value.assigned == Assigned::Lines(Vec::new()) {
+    if value.assigned == SettingValue::Lines(Vec::new()) {
         return;
     }
     merged.settings.set(Setting {
@@ -180,21 +180,21 @@ fn merge_entry(
         value: value.assigned,
         origin: level.origin(entry.name.span),
         value_span: Some(entry.value.span),
-        overrode,
+        overridden: overrode,
     });
 }
 
 fn alias_conflict(entry: &ConfigEntry, other: &ConfigEntry, context: ConfigContext<'_>) -> Diagnostic {
     let title = format!("`{}` and `{}` are the same directive", other.name.value, entry.name.value);
     let canonical = resolve::canonical_name(&entry.name, context).unwrap_or(&entry.name);
-    let finding = Diagnostic::new(builtin::ALIAS_CONTRADICTION, entry.name.span, title)
+    let diagnostic = Diagnostic::new(builtin::ALIAS_CONTRADICTION, entry.name.span, title)
         .related(other.name.span, "also set here")
         .help(format!("keep one of them, preferably `{canonical}`"))
         .note("in a file, the last line would win, but a table has no order")
-        .of(context.owner);
+        .owned_by(context.owner);
     let same = entry.value.value == other.value.value;
     match [entry, other].into_iter().find(|candidate| same && candidate.name.value != canonical) {
-        Some(redundant) => finding.fix_by_removing(redundant.name.span),
-        None => finding,
+        Some(redundant) => diagnostic.fix_by_removing(redundant.name.span),
+        None => diagnostic,
     }
 }

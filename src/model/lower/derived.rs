@@ -8,9 +8,9 @@ use super::Lowering;
 use super::config::{ConfigContext, MergedConfig};
 use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use crate::model::origin::{Derivation, Origin};
-use crate::model::settings::{Assigned, Setting};
+use crate::model::settings::{Setting, SettingValue};
 use crate::model::topology::{Host, Login, Tls, User};
 use crate::servers::catalog::{self, Target};
 use crate::servers::value::{Value, fold_lines};
@@ -43,7 +43,7 @@ fn args<A: Into<String>>(
     DerivedSetting { name, value, derivation, span, is_default: false }
 }
 
-fn secret(name: &'static str, secret: &At<SecretRef>, derivation: Derivation) -> DerivedSetting {
+fn secret(name: &'static str, secret: &Spanned<SecretRef>, derivation: Derivation) -> DerivedSetting {
     DerivedSetting {
         name,
         value: DerivedValue::Secret(secret.value.clone()),
@@ -56,7 +56,7 @@ fn secret(name: &'static str, secret: &At<SecretRef>, derivation: Derivation) ->
 /// What all nodes of a deployment share.
 pub(super) fn shared(
     spec: &RedisSpec,
-    topology: At<TopologyKind>,
+    topology: Spanned<TopologyKind>,
     replication: Option<&Login>,
     tls: Option<&Tls>,
 ) -> Vec<DerivedSetting> {
@@ -125,7 +125,7 @@ pub(super) struct NodeInputs<'a> {
     pub(super) bare: &'a BareNode,
     pub(super) host: &'a Host,
     pub(super) tls: Option<(&'a Tls, &'a TlsSpec)>,
-    pub(super) data_dir: At<String>,
+    pub(super) data_dir: Spanned<String>,
 }
 
 /// `bind`, `dir` and the ports of a server or sentinel.
@@ -140,7 +140,7 @@ pub(super) fn listening(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
     match tls {
         None => settings.push(port("port", node_port, bare.port_span)),
         Some((tls, spec)) => match spec.port {
-            Some(tls_port) if tls.plain_too => {
+            Some(tls_port) if tls.has_plain_port => {
                 // Uses the same offset as the plain port. Validation reports a result above 65535.
                 let number = u32::from(tls_port.value.0) + u32::from(bare.port_offset);
                 settings.push(port("port", node_port, bare.port_span));
@@ -190,7 +190,7 @@ pub(super) fn first_user_span(users: &[User]) -> Option<Span> {
 }
 
 /// The `aclfile` directive. `users` is the span that it is attributed to.
-pub(super) fn acl_file(data_dir: &At<String>, users: Span) -> DerivedSetting {
+pub(super) fn acl_file(data_dir: &Spanned<String>, users: Span) -> DerivedSetting {
     let path = format!("{}/users.acl", data_dir.value.trim_end_matches('/'));
     args("aclfile", [path], Derivation::Users, users)
 }
@@ -208,18 +208,18 @@ impl DerivedCache {
         &mut self,
         derived: &DerivedSetting,
         context: ConfigContext<'_>,
-        findings: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Arc<Setting>> {
         let origin = Origin::Derived(derived.derivation, derived.span);
         let DerivedValue::Args(args) = &derived.value else {
-            return validate(derived, context, findings).map(Arc::new);
+            return validate(derived, context, diagnostics).map(Arc::new);
         };
         let by_args = self.0.entry((*context.target, derived.name)).or_default();
         match by_args.get(args) {
             Some(cached) if cached.origin == origin => Some(cached.clone()),
             Some(cached) => Some(Arc::new(Setting { origin, ..(**cached).clone() })),
             None => {
-                let setting = Arc::new(validate(derived, context, findings)?);
+                let setting = Arc::new(validate(derived, context, diagnostics)?);
                 by_args.insert(args.clone(), setting.clone());
                 Some(setting)
             }
@@ -237,10 +237,10 @@ pub(super) fn add(
 
     context: ConfigContext<'_>,
 ) {
-    let Lowering { derived_cache: cache, findings, .. } = lowering;
+    let Lowering { derived_cache: cache, diagnostics, .. } = lowering;
     for derived in derived {
-        let Some(setting) = cache.setting(&derived, context, findings) else { continue };
-        add_setting(merged, explicit, setting, derived.is_default, context, findings);
+        let Some(setting) = cache.setting(&derived, context, diagnostics) else { continue };
+        add_setting(merged, explicit, setting, derived.is_default, context, diagnostics);
     }
 }
 
@@ -251,7 +251,7 @@ pub(super) fn add_setting(
     setting: Arc<Setting>,
     is_default: bool,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) {
     let name = &setting.name;
     if explicit.iter().any(|layer| layer.invalid.contains(name)) {
@@ -261,7 +261,7 @@ pub(super) fn add_setting(
     match explicit.iter().find_map(|layer| layer.settings.get(name)) {
         Some(written) if forced || written.value == setting.value => return,
         // Keep the derived value, so that nothing else is reported about the manual one.
-        Some(written) => findings.extend(conflict(written, &setting, context)),
+        Some(written) => diagnostics.extend(conflict(written, &setting, context)),
         None => {}
     }
     if is_default {
@@ -276,10 +276,10 @@ pub(super) fn text(name: &str, value: String, derivation: Derivation, span: Span
     Setting {
         name: name.to_owned(),
         directive: None,
-        value: Assigned::Lines(vec![vec![value]]),
+        value: SettingValue::Lines(vec![vec![value]]),
         origin: Origin::Derived(derivation, span),
         value_span: None,
-        overrode: Vec::new(),
+        overridden: Vec::new(),
     }
 }
 
@@ -290,8 +290,8 @@ pub(super) fn check_explicit_tls(
     context: ConfigContext<'_>,
 ) -> Option<Diagnostic> {
     let is_on = |setting: &Setting| match &setting.value {
-        Assigned::Value(Value::Integer(port)) => *port != 0,
-        value => *value == Assigned::Value(Value::Bool(true)),
+        SettingValue::Value(Value::Integer(port)) => *port != 0,
+        value => *value == SettingValue::Value(Value::Bool(true)),
     };
     let written: Vec<(String, Span)> = ["tls-port", "tls-replication", "tls-cluster"]
         .into_iter()
@@ -301,22 +301,22 @@ pub(super) fn check_explicit_tls(
         .collect();
     let ((name, span), others) = written.split_first()?;
     let title = format!("`{name}` follows from the `tls` table, and `{}` has none", context.owner);
-    let mut finding = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
+    let mut diagnostic = Diagnostic::new(builtin::DERIVED_BY_HAND, *span, title)
         .help("declare `tls = { cert-file = …, key-file = …, ca-cert-file = … }`, and remove the line; `port = …` in it opens a TLS port beside the plain one")
         .help("or insist on it with `{ override = … }`")
         .note("the port that sentinels watch and the links of the bootstrap script follow the table: they would not speak TLS")
-        .of(context.owner);
+        .owned_by(context.owner);
     for (name, span) in others {
-        finding = finding.related(*span, format!("`{name}` follows from it too"));
+        diagnostic = diagnostic.related(*span, format!("`{name}` follows from it too"));
     }
     explicit.invalid.extend(written.into_iter().map(|(name, _)| name));
-    Some(finding)
+    Some(diagnostic)
 }
 
 fn conflict(written: &Setting, derived: &Setting, context: ConfigContext<'_>) -> Option<Diagnostic> {
     let Origin::Derived(derivation, source_span) = derived.origin else { return None };
     let value = match &derived.value {
-        Assigned::Secret(_) => "another secret".to_owned(),
+        SettingValue::Secret(_) => "another secret".to_owned(),
         value => format!("`{value}`"),
     };
     let title = format!("`{}` follows from {derivation}: it is {value}", written.name);
@@ -324,37 +324,39 @@ fn conflict(written: &Setting, derived: &Setting, context: ConfigContext<'_>) ->
         Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(source_span), title)
             .related(source_span, "it follows from this")
             .help("remove the line, or insist on it with `{ override = … }`")
-            .of(context.owner),
+            .owned_by(context.owner),
     )
 }
 
 fn validate(
     derived: &DerivedSetting,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Setting> {
     let target = context.target;
     let directive = catalog::directive(target, derived.name)?;
-    if let Err(finding) = check_derived_available(directive, derived.span, context) {
-        findings.push(*finding);
+    if let Err(diagnostic) = check_derived_available(directive, derived.span, context) {
+        diagnostics.push(*diagnostic);
         return None;
     }
     let facts = newest_facts(directive, target)?;
     let value = match &derived.value {
-        DerivedValue::Secret(secret) => Assigned::Secret(secret.clone()),
+        DerivedValue::Secret(secret) => SettingValue::Secret(secret.clone()),
         DerivedValue::Args(args) => {
             let line: Vec<&[u8]> = args.iter().map(String::as_bytes).collect();
             let folded = fold_lines(directive, &[line], target);
-            if let Some((_, reason)) = folded.judgements.first().and_then(|validation| validation.refusal()) {
+            if let Some((_, reason)) =
+                folded.validations.first().and_then(|validation| validation.rejection())
+            {
                 let title = format!("`{}` would be `{}`: {reason}", facts.name, args.join(" "));
-                findings.push(
+                diagnostics.push(
                     Diagnostic::new(builtin::INVALID_VALUE, derived.span, title)
                         .note(format!("the value follows from {}", derived.derivation))
-                        .of(context.owner),
+                        .owned_by(context.owner),
                 );
                 return None;
             }
-            Assigned::Value(folded.values.into_iter().next_back()?)
+            SettingValue::Value(folded.values.into_iter().next_back()?)
         }
     };
     Some(Setting {
@@ -363,7 +365,7 @@ fn validate(
         value,
         origin: Origin::Derived(derived.derivation, derived.span),
         value_span: None,
-        overrode: Vec::new(),
+        overridden: Vec::new(),
     })
 }
 

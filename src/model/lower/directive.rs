@@ -4,46 +4,54 @@ use super::config::ConfigContext;
 use super::resolve::{
     ResolvedName, check_available, check_old_name, report_unknown, short_version, startup_failure_note,
 };
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
-use crate::servers::catalog::{self, Directive, Engine, Facts, Kind, Owner, Target, WithoutFeature};
-use crate::servers::value::{Unknown, unknown_directive};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
+use crate::servers::catalog::{
+    self, Directive, DirectiveFacts, Engine, SettingOwner, Target, ValueKind, WithoutFeature,
+};
+use crate::servers::value::{UnknownDirectiveOutcome, unknown_directive};
 
 /// The facts of the newest version of the target that has the directive.
-pub(super) fn newest_facts(directive: &'static Directive, target: &Target) -> Option<&'static Facts> {
+pub(super) fn newest_facts(
+    directive: &'static Directive,
+    target: &Target,
+) -> Option<&'static DirectiveFacts> {
     directive.within(target.versions).last()
 }
 
 /// Finds the directive, or reports why the target has none; the error is the invalid name.
 pub(super) fn resolve(
-    name: &At<String>,
+    name: &Spanned<String>,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
     let target = context.target;
     let Some(directive) = catalog::directive(target, name) else {
-        if unknown_directive(name, 1, target) == Unknown::PerhapsAModules {
+        if unknown_directive(name, 1, target) == UnknownDirectiveOutcome::MaybeModuleSetting {
             return Ok(ResolvedName::Unchecked(name.value.clone()));
         }
-        return report_unknown(name, &catalog::suggest(target, target.versions, name), context, findings);
+        return report_unknown(name, &catalog::suggest(target, target.versions, name), context, diagnostics);
     };
-    let (invalid, finding) = match check_available(directive, name, context).and_then(|facts| {
-        missing_feature(directive, facts, name, context).map_or(Ok(facts), |finding| Err(Box::new(finding)))
+    let (invalid, diagnostic) = match check_available(directive, name, context).and_then(|facts| {
+        missing_feature(directive, facts, name, context)
+            .map_or(Ok(facts), |diagnostic| Err(Box::new(diagnostic)))
     }) {
-        Ok(facts) if directive.owner == Owner::Server => (facts.name, managed_by_server(name)),
+        Ok(facts) if directive.owner == SettingOwner::Server => (facts.name, managed_by_server(name)),
         Ok(facts) => {
-            findings.extend(check_deprecated(facts, name, context).map(|finding| finding.of(context.owner)));
+            diagnostics.extend(
+                check_deprecated(facts, name, context).map(|diagnostic| diagnostic.owned_by(context.owner)),
+            );
             return Ok(ResolvedName::Directive(directive, facts));
         }
-        Err(finding) => {
-            (newest_facts(directive, target).map_or(directive.name, |facts| facts.name), *finding)
+        Err(diagnostic) => {
+            (newest_facts(directive, target).map_or(directive.name, |facts| facts.name), *diagnostic)
         }
     };
-    findings.push(finding.of(context.owner));
+    diagnostics.push(diagnostic.owned_by(context.owner));
     Err(invalid.to_owned())
 }
 
 /// `replicaof` and the like change while servers run, so a file must not set them.
-fn managed_by_server(name: &At<String>) -> Diagnostic {
+fn managed_by_server(name: &Spanned<String>) -> Diagnostic {
     Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, format!("`{}` cannot be set by hand", name.value))
         .help("set the initial roles with `initial-primary` and `replicas`")
         .note("servers change it at every failover; a fixed value would demote a promoted primary")
@@ -67,18 +75,18 @@ pub(super) fn check_derived_available(
     let (engine, since) = (target.engine.title(), short_version(later.since));
     let title =
         format!("{spec_key} needs {engine} {since}, and `{}` runs {}", context.owner, target.versions);
-    let finding = Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, key, title)
+    let diagnostic = Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, key, title)
         .related(context.version_span, "the version is set here")
         .help(format!("raise `version` to {since} or later, or remove it"))
         .note(format!("it sets `{}`: {}", directive.name, startup_failure_note(context)));
-    Err(Box::new(finding.of(context.owner)))
+    Err(Box::new(diagnostic.owned_by(context.owner)))
 }
 
 /// Reports a directive that the build does not know.
 fn missing_feature(
     directive: &'static Directive,
-    last: &'static Facts,
-    name: &At<String>,
+    last: &'static DirectiveFacts,
+    name: &Spanned<String>,
     context: ConfigContext<'_>,
 ) -> Option<Diagnostic> {
     let target = context.target;
@@ -93,24 +101,24 @@ fn missing_feature(
 
 /// Reports a directive that the target ignores or has renamed.
 fn check_deprecated(
-    facts: &'static Facts,
-    name: &At<String>,
+    facts: &'static DirectiveFacts,
+    name: &Spanned<String>,
     context: ConfigContext<'_>,
 ) -> Option<Diagnostic> {
     let engine = context.target.engine.title();
     let versions = context.target.versions;
-    if facts.kind != Kind::Ignored {
+    if facts.kind != ValueKind::Ignored {
         let note = format!("{engine} {versions} accepts and shows both names");
-        return check_old_name(facts, name).map(|finding| finding.note(note));
+        return check_old_name(facts, name).map(|diagnostic| diagnostic.note(note));
     }
     let title = format!("{engine} {versions} accepts `{}` and ignores it", name.value);
-    let finding = Diagnostic::new(builtin::IGNORED_DIRECTIVE, name.span, title);
+    let diagnostic = Diagnostic::new(builtin::IGNORED_DIRECTIVE, name.span, title);
     Some(match (facts.renamed, facts.instead) {
-        (Some(renamed), _) => finding.help(format!("use `{renamed}` instead")),
+        (Some(renamed), _) => diagnostic.help(format!("use `{renamed}` instead")),
         (None, Some(instead)) => {
-            finding.help(format!("remove it, and use `{instead}` instead")).fix_by_removing(name.span)
+            diagnostic.help(format!("remove it, and use `{instead}` instead")).fix_by_removing(name.span)
         }
-        (None, None) => finding.help("remove it").fix_by_removing(name.span),
+        (None, None) => diagnostic.help("remove it").fix_by_removing(name.span),
     })
 }
 
@@ -119,7 +127,7 @@ pub(super) fn other_engine_with(name: &str, context: ConfigContext<'_>) -> Optio
     let mut others =
         [Engine::Redis, Engine::Valkey].into_iter().filter(|other| *other != context.target.engine);
     others.find(|other| {
-        matches!(context.kind, super::config::ConfigKind::Server)
+        matches!(context.kind, super::config::ConfigScope::Server)
             && catalog::directive(*other, name).is_some()
     })
 }
@@ -127,7 +135,7 @@ pub(super) fn other_engine_with(name: &str, context: ConfigContext<'_>) -> Optio
 #[cfg(test)]
 mod tests {
     use crate::pipeline::example::compile_example;
-    use crate::render::{RenderOptions, emit};
+    use crate::render::{RenderOptions, render_all};
 
     #[test]
     fn unknown_settings_of_a_newer_version_are_rendered_verbatim() {
@@ -138,14 +146,14 @@ mod tests {
             [memcached.m]\nversion = \"1.9\"\nhosts = [\"a\"]\nconfig = { frob_size = 5, frob-mode = \"z\", frob_on = true }\n";
         let compiled = compile_example(text, &[]);
         let unknown: Vec<&str> = compiled
-            .findings
+            .diagnostics
             .iter()
-            .filter(|finding| finding.rule.name == "unverified-version")
-            .filter_map(|finding| finding.title.split('`').nth(1))
+            .filter(|diagnostic| diagnostic.rule.name == "unverified-version")
+            .filter_map(|diagnostic| diagnostic.title.split('`').nth(1))
             .collect();
         assert_eq!(unknown, ["frob-watch", "frob-server", "frob-all", "frob_size", "frob-mode", "frob_on"]);
-        let checked = compiled.checked().unwrap_or_else(|| panic!("{:?}", compiled.findings));
-        let artifacts = emit(&checked, &RenderOptions::default()).unwrap();
+        let checked = compiled.checked().unwrap_or_else(|| panic!("{:?}", compiled.diagnostics));
+        let artifacts = render_all(&checked, &RenderOptions::default()).unwrap();
         let text: String =
             artifacts.iter().map(|artifact| String::from_utf8_lossy(&artifact.bytes)).collect();
         for line in [

@@ -3,9 +3,11 @@
 use serde_json::{Map, Value};
 
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
-use crate::servers::catalog::{Catalog, Changes, Engine, Learned, Version, VersionRange, supported};
-use crate::spec::raw::{Node, Raw};
-use crate::spec::{Config, FactsSpec, Layers};
+use crate::servers::catalog::{
+    Catalog, Engine, FactChanges, LearnedFacts, Version, VersionRange, supported_minors,
+};
+use crate::spec::raw::{RawNode, RawValue};
+use crate::spec::{ConfigTable, FactsSpec, Layers};
 
 /// One catalog for each facts file.
 #[derive(Debug, Default)]
@@ -17,10 +19,10 @@ pub(super) struct LearnedCatalogs {
 
 impl LearnedCatalogs {
     /// Merges each file into the built-in facts.
-    pub(super) fn read(layers: &Layers, findings: &mut Diagnostics) -> Self {
-        let before = findings.len();
-        let learned = layers.facts.iter().filter_map(|file| catalog(file, findings)).collect();
-        LearnedCatalogs { learned, incomplete: layers.facts_lost || findings.len() > before }
+    pub(super) fn read(layers: &Layers, diagnostics: &mut Diagnostics) -> Self {
+        let before = diagnostics.len();
+        let learned = layers.facts.iter().filter_map(|file| catalog(file, diagnostics)).collect();
+        LearnedCatalogs { learned, incomplete: layers.has_invalid_facts || diagnostics.len() > before }
     }
 
     /// The catalog of the newest learned release in `versions`, or else the built-in one.
@@ -34,33 +36,36 @@ impl LearnedCatalogs {
 }
 
 /// The built-in facts merged with those of a file; `None` if it has mistakes, which are reported.
-fn catalog(file: &FactsSpec, findings: &mut Diagnostics) -> Option<(Version, Catalog)> {
+fn catalog(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<(Version, Catalog)> {
     let (engine, declared) = (Engine::from(file.engine.as_ref()?.value), file.version.as_ref()?);
     let version = declared.value.first;
     if version != declared.value.last {
         let title = format!("facts are about one release, but {} has several", declared.value);
-        let finding = Diagnostic::new(builtin::INVALID_FIELD, declared.span, title);
-        findings.push(finding.help(format!("write the version with its patch, such as `\"{version}\"`")));
+        let diagnostic = Diagnostic::new(builtin::INVALID_FIELD, declared.span, title);
+        diagnostics
+            .push(diagnostic.help(format!("write the version with its patch, such as `\"{version}\"`")));
         return None;
     }
-    let oldest = supported(engine).first().map(|minor| minor.range);
+    let oldest = supported_minors(engine).first().map(|minor| minor.range);
     if let Some(oldest) = oldest.filter(|oldest| version < oldest.first) {
         let title = format!("{} {version} is older than all supported versions", engine.title());
-        let finding = Diagnostic::new(builtin::UNSUPPORTED_VERSION, declared.span, title);
-        findings.push(finding.help(format!("the oldest supported version is {oldest}")));
+        let diagnostic = Diagnostic::new(builtin::UNSUPPORTED_VERSION, declared.span, title);
+        diagnostics.push(diagnostic.help(format!("the oldest supported version is {oldest}")));
         return None;
     }
-    let before = findings.len();
-    let settings = changes(file.settings.as_ref().map(|table| &table.value), findings, |value| match value {
-        Raw::Table(_) => json(value).as_object().cloned(),
-        _ => None,
-    });
-    let commands = changes(file.commands.as_ref().map(|table| &table.value), findings, |value| match value {
-        Raw::Text(_) => Some(Map::from_iter([("categories".to_owned(), json(value))])),
-        _ => None,
-    });
-    match Catalog::with(&Learned { engine, version, settings, commands }) {
-        Ok(catalog) => (findings.len() == before).then_some((version, catalog)),
+    let before = diagnostics.len();
+    let settings =
+        changes(file.settings.as_ref().map(|table| &table.value), diagnostics, |value| match value {
+            RawValue::Table(_) => json(value).as_object().cloned(),
+            _ => None,
+        });
+    let commands =
+        changes(file.commands.as_ref().map(|table| &table.value), diagnostics, |value| match value {
+            RawValue::Text(_) => Some(Map::from_iter([("categories".to_owned(), json(value))])),
+            _ => None,
+        });
+    match Catalog::with_learned(&LearnedFacts { engine, version, settings, commands }) {
+        Ok(catalog) => (diagnostics.len() == before).then_some((version, catalog)),
         Err(problems) => {
             for problem in problems {
                 let entries = file.settings.iter().flat_map(|settings| &settings.value.entries);
@@ -68,7 +73,7 @@ fn catalog(file: &FactsSpec, findings: &mut Diagnostics) -> Option<(Version, Cat
                 let unknown_field = problem.message.strip_prefix("unknown field `");
                 let unknown_field = unknown_field.and_then(|rest| rest.split('`').next());
                 let key = entry.and_then(|entry| match &entry.value.value {
-                    Raw::Table(table) => table.entries.get(unknown_field?).map(|field| field.key),
+                    RawValue::Table(table) => table.entries.get(unknown_field?).map(|field| field.key_span),
                     _ => None,
                 });
                 let span = key.or(entry.map(|entry| entry.name.span)).unwrap_or(declared.span);
@@ -80,7 +85,7 @@ fn catalog(file: &FactsSpec, findings: &mut Diagnostics) -> Option<(Version, Cat
                 };
                 let help =
                     "facts have `kind`, `default`, `runtime` and the other fields of schemas/directives.toml";
-                findings.push(Diagnostic::new(code, span, title).help(help));
+                diagnostics.push(Diagnostic::new(code, span, title).help(help));
             }
             None
         }
@@ -89,20 +94,21 @@ fn catalog(file: &FactsSpec, findings: &mut Diagnostics) -> Option<(Version, Cat
 
 /// The differences by name; `false` means that the release does not have it.
 fn changes(
-    entries: Option<&Config>,
-    findings: &mut Diagnostics,
-    fields: impl Fn(&Raw) -> Option<Map<String, Value>>,
-) -> Changes {
-    let mut changes = Changes::new();
+    entries: Option<&ConfigTable>,
+    diagnostics: &mut Diagnostics,
+    fields: impl Fn(&RawValue) -> Option<Map<String, Value>>,
+) -> FactChanges {
+    let mut changes = FactChanges::new();
     for entry in entries.iter().flat_map(|config| &config.entries) {
         let change = match &entry.value.value {
-            Raw::Bool(false) => None,
+            RawValue::Bool(false) => None,
             value => match fields(value) {
                 Some(fields) => Some(fields),
                 None => {
-                    let title = format!("`{}` cannot be {}", entry.name.value, value.what());
+                    let title = format!("`{}` cannot be {}", entry.name.value, value.type_name());
                     let help = "write the differences, or `false` if the release does not have it";
-                    findings.push(Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title).help(help));
+                    diagnostics
+                        .push(Diagnostic::new(builtin::WRONG_TYPE, entry.value.span, title).help(help));
                     continue;
                 }
             },
@@ -112,16 +118,16 @@ fn changes(
     changes
 }
 
-fn json(value: &Raw) -> Value {
-    let convert = |node: &Node| json(&node.value);
+fn json(value: &RawValue) -> Value {
+    let convert = |node: &RawNode| json(&node.value);
     match value {
-        Raw::Null => Value::Null,
-        Raw::Bool(flag) => (*flag).into(),
-        Raw::Integer(number) => (*number).into(),
-        Raw::Float(number) => (*number).into(),
-        Raw::Text(text) | Raw::Datetime(text) => text.as_str().into(),
-        Raw::List(items) => items.iter().map(convert).collect(),
-        Raw::Table(table) => Value::Object(
+        RawValue::Null => Value::Null,
+        RawValue::Bool(flag) => (*flag).into(),
+        RawValue::Integer(number) => (*number).into(),
+        RawValue::Float(number) => (*number).into(),
+        RawValue::Text(text) | RawValue::Datetime(text) => text.as_str().into(),
+        RawValue::List(items) => items.iter().map(convert).collect(),
+        RawValue::Table(table) => Value::Object(
             table.entries.iter().map(|(key, entry)| (key.clone(), convert(&entry.value))).collect(),
         ),
     }
@@ -139,11 +145,11 @@ mod tests {
 
     fn rules_and_lines(config: &str, facts: &str) -> Vec<(&'static str, String)> {
         let compiled = compile_example(&format!("{SPEC}{config}"), &[("redis.toml", facts)]);
-        let location = |finding: &crate::diagnostic::Diagnostic| {
-            let location = compiled.sources.locate(finding.span().unwrap());
-            format!("{}:{}", location.file, location.at.line)
+        let location = |diagnostic: &crate::diagnostic::Diagnostic| {
+            let location = compiled.sources.locate(diagnostic.span().unwrap());
+            format!("{}:{}", location.file, location.start.line)
         };
-        compiled.findings.iter().map(|finding| (finding.rule.name, location(finding))).collect()
+        compiled.diagnostics.iter().map(|diagnostic| (diagnostic.rule.name, location(diagnostic))).collect()
     }
 
     #[test]

@@ -1,17 +1,17 @@
 //! Resolves hosts and validates their addresses.
 
-use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
 use crate::model::topology::Host;
 use crate::spec::Spec;
 
 /// The hosts that have an address, sorted by name. Invalid addresses are reported.
-pub(super) fn hosts(spec: &Spec, findings: &mut Diagnostics) -> Vec<Host> {
+pub(super) fn hosts(spec: &Spec, diagnostics: &mut Diagnostics) -> Vec<Host> {
     let mut hosts = Vec::new();
     for (name, host) in spec.hosts.iter() {
         let Some(address) = &host.address else { continue };
         if let Some(help) = address_error(address) {
             let title = format!("`{}` is not an address", address.value.escape_debug());
-            findings.push(Diagnostic::new(builtin::INVALID_FIELD, address.span, title).help(help));
+            diagnostics.push(Diagnostic::new(builtin::INVALID_FIELD, address.span, title).help(help));
         }
         hosts.push(Host { name: name.clone(), address: address.clone(), spec: host.value.clone() });
     }
@@ -19,7 +19,7 @@ pub(super) fn hosts(spec: &Spec, findings: &mut Diagnostics) -> Vec<Host> {
 }
 
 /// Returns help if the address is neither an IP address nor a host name (RFC 1123, plus `_`, which resolvers accept).
-fn address_error(address: &At<String>) -> Option<&'static str> {
+fn address_error(address: &Spanned<String>) -> Option<&'static str> {
     let text = address.value.as_str();
     if text.parse::<std::net::IpAddr>().is_ok() {
         return None;
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn only_addresses_and_host_names_are_accepted() {
-        let is_valid = |text: &str| address_error(&At::new(text.to_owned(), Span::default())).is_none();
+        let is_valid = |text: &str| address_error(&Spanned::new(text.to_owned(), Span::default())).is_none();
         for good in
             ["10.0.0.1", "::1", "fd00::11", "cache-a1.internal", "localhost", "a_b.c.", "1password.example"]
         {

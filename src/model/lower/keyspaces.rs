@@ -1,9 +1,9 @@
 //! Keyspaces: looks up their deployments, and the names that refer to them.
 
 use super::Lowering;
-use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use crate::model::keyspace::{Keyspace, Tag, identifier};
-use crate::spec::raw::Raw;
+use crate::spec::raw::RawValue;
 use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, Spec, Strategy};
 
 /// The keyspaces without errors.
@@ -16,40 +16,52 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
     }
     for (deployment, record) in spec.redis.iter().chain(spec.valkey.iter()) {
         let names = record.users.iter().flat_map(|(_, user)| user.keyspace_names());
-        lowering.findings.extend(names.filter_map(|name| undefined(spec, &all, name, deployment)));
+        lowering.diagnostics.extend(names.filter_map(|name| undefined(spec, &all, name, deployment)));
     }
     for keyspace in &all {
         let names = keyspace.spec.atomic_with.iter().flat_map(|names| &names.value);
-        lowering.findings.extend(names.filter_map(|name| undefined(spec, &all, name, &keyspace.deployment)));
+        lowering
+            .diagnostics
+            .extend(names.filter_map(|name| undefined(spec, &all, name, &keyspace.deployment)));
     }
     all
 }
 
-fn keyspace(lowering: &mut Lowering<'_>, name: &At<String>, spec: &KeyspaceSpec) -> Option<Keyspace> {
+fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &KeyspaceSpec) -> Option<Keyspace> {
     let deployment = spec.deployment.clone().filter(|deployment| lowering.has_deployment(deployment))?;
     let key = spec.key.clone().filter(|_| !has_errors(lowering, name))?;
-    let kind = spec.r#type.unwrap_or(At::new(DataType::String, name.span));
+    let kind = spec.r#type.unwrap_or(Spanned::new(DataType::String, name.span));
     let default = if matches!(kind.value, DataType::String | DataType::Hash) {
         Strategy::CacheAside
     } else {
         Strategy::None
     };
-    let strategy = spec.strategy.unwrap_or(At::new(default, name.span));
+    let strategy = spec.strategy.unwrap_or(Spanned::new(default, name.span));
     let tags =
         spec.tags.iter().flat_map(|tags| &tags.value).map(|template| tag(template.clone(), &key)).collect();
-    Some(Keyspace { name: name.clone(), deployment, key, kind, strategy, tags, spec: spec.clone() })
+    Some(Keyspace {
+        name: name.clone(),
+        deployment,
+        key,
+        data_type: kind,
+        strategy,
+        tags,
+        spec: spec.clone(),
+    })
 }
 
 /// Whether a key of the keyspace is misspelled or invalid. Rules would wrongly treat that key as unset.
 fn has_errors(lowering: &Lowering<'_>, name: &str) -> bool {
-    let Some(Raw::Table(all)) = lowering.root.get("keyspaces").map(|node| &node.value) else { return true };
-    let Some(Raw::Table(table)) = all.get(name).map(|node| &node.value) else { return true };
+    let Some(RawValue::Table(all)) = lowering.root.get("keyspaces").map(|node| &node.value) else {
+        return true;
+    };
+    let Some(RawValue::Table(table)) = all.get(name).map(|node| &node.value) else { return true };
     let is_in_table =
-        |span: Span| table.entries.values().any(|entry| span == entry.key || span == entry.value.span);
-    lowering.lossy || lowering.findings.iter().filter_map(Diagnostic::span).any(is_in_table)
+        |span: Span| table.entries.values().any(|entry| span == entry.key_span || span == entry.value.span);
+    lowering.lossy || lowering.diagnostics.iter().filter_map(Diagnostic::span).any(is_in_table)
 }
 
-fn tag(mut tag: At<KeyTemplate>, key: &KeyTemplate) -> Tag {
+fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate) -> Tag {
     for part in &mut tag.value.0 {
         if let KeyPart::Parameter { name, is_int } = part {
             *is_int |= key.parameters().any(|parameter| parameter == (name, true));
@@ -59,8 +71,8 @@ fn tag(mut tag: At<KeyTemplate>, key: &KeyTemplate) -> Tag {
 }
 
 /// Reports a reference to a keyspace that is undefined or belongs to another deployment.
-fn undefined(spec: &Spec, all: &[Keyspace], name: &At<String>, deployment: &str) -> Option<Diagnostic> {
-    let finding = |problem: String| {
+fn undefined(spec: &Spec, all: &[Keyspace], name: &Spanned<String>, deployment: &str) -> Option<Diagnostic> {
+    let diagnostic = |problem: String| {
         Diagnostic::new(
             builtin::UNDEFINED_KEYSPACE,
             name.span,
@@ -69,9 +81,9 @@ fn undefined(spec: &Spec, all: &[Keyspace], name: &At<String>, deployment: &str)
     };
     if !spec.keyspaces.declares(name) {
         let similar =
-            nearest(name, spec.keyspaces.names()).map(|similar| format!("did you mean `{similar}`?"));
+            closest_match(name, spec.keyspaces.names()).map(|similar| format!("did you mean `{similar}`?"));
         return Some(
-            finding("not a declared keyspace".to_owned())
+            diagnostic("not a declared keyspace".to_owned())
                 .help(similar.unwrap_or("declare it under [keyspaces]".to_owned())),
         );
     }
@@ -79,7 +91,7 @@ fn undefined(spec: &Spec, all: &[Keyspace], name: &At<String>, deployment: &str)
         .iter()
         .find(|keyspace| keyspace.name.value == name.value && keyspace.deployment.value != deployment)?
         .deployment;
-    let finding = finding(format!("a keyspace of `{}`, not of `{deployment}`", actual.value))
+    let diagnostic = diagnostic(format!("a keyspace of `{}`, not of `{deployment}`", actual.value))
         .related(actual.span, "set here");
-    Some(finding.help("name it in its own deployment; users of the same name share one client"))
+    Some(diagnostic.help("name it in its own deployment; users of the same name share one client"))
 }

@@ -6,13 +6,13 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::config::{ConfigContext, ConfigKind, ConfigLevel, merge_config};
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
 use super::redis::profile_configs;
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, memcached_option};
-use crate::diagnostic::{At, Diagnostic, Span, builtin};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
 use crate::model::origin::Derivation;
 use crate::model::settings::Setting;
 use crate::model::topology::{Host, Memcached, Node};
@@ -33,7 +33,11 @@ pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Memcached> {
     all
 }
 
-fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSpec) -> Option<Memcached> {
+fn deployment(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    spec: &MemcachedSpec,
+) -> Option<Memcached> {
     // Look up names even if the version is unknown, so that their hosts count as used.
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
@@ -44,18 +48,18 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
     let profiles = profile_configs(lowering, spec.profiles.as_ref().map_or(&[][..], |names| &names.value));
     let version = spec.version?;
     let build = spec.build.as_ref().map(|build| &build.value);
-    let target = target(Engine::Memcached, version, build, &lowering.facts, lowering.findings)?;
+    let target = target(Engine::Memcached, version, build, &lowering.facts, lowering.diagnostics)?;
     let (bare_nodes, complete) = bare_nodes?;
     let context = ConfigContext {
         owner: name.into(),
         target: &target,
         version_span: version.span,
         sources: lowering.sources,
-        kind: ConfigKind::Memcached,
+        kind: ConfigScope::Memcached,
     };
-    let mut shared = lowering.profile_cache.merge(&profiles, context, lowering.findings);
+    let mut shared = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
     if let Some(config) = &spec.config {
-        merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.findings);
+        merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
     }
     let mut invalid = shared.invalid.clone();
     let mut doubtful = BTreeSet::new();
@@ -64,10 +68,10 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
         let mut explicit = shared.clone();
         if let Some(node_spec) = spec.nodes.get(&bare.id.0) {
             if let Some(config) = &node_spec.config {
-                merge_config(&mut explicit, None, ConfigLevel::Node, config, context, lowering.findings);
+                merge_config(&mut explicit, None, ConfigLevel::Node, config, context, lowering.diagnostics);
             }
             if let Some(dir) = &node_spec.data_dir {
-                lowering.findings.push(no_data_dir(dir.span, context));
+                lowering.diagnostics.push(no_data_dir(dir.span, context));
             }
         }
         let mut merged = explicit.clone();
@@ -79,10 +83,10 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
                 setting.into(),
                 false,
                 context,
-                lowering.findings,
+                lowering.diagnostics,
             );
         }
-        memcached_option::report_conflicts(&merged, context, lowering.findings);
+        memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
         invalid.extend(merged.invalid);
         doubtful.extend(merged.misread.into_keys());
         let port = merged.settings.get("port").and_then(|port| port.text()?.parse().ok());
@@ -91,7 +95,7 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
             host: bare.host,
             span: bare.span,
             port: port.unwrap_or(bare.port),
-            own: merged.settings,
+            overrides: merged.settings,
         });
     }
     if complete {
@@ -114,13 +118,13 @@ fn deployment(lowering: &mut Lowering<'_>, name: &At<String>, spec: &MemcachedSp
         nodes,
         spec: Arc::new(spec.clone()),
         invalid,
-        doubtful,
+        misread: doubtful,
     })
 }
 
 /// The `user` option, if all nodes agree on it. The service then runs as this user.
 fn common_user(nodes: &[Node]) -> Option<String> {
-    let user = |node: &Node| node.own.get("user")?.text().map(str::to_owned);
+    let user = |node: &Node| node.overrides.get("user")?.text().map(str::to_owned);
     let first = user(nodes.first()?)?;
     nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
 }
@@ -128,7 +132,7 @@ fn common_user(nodes: &[Node]) -> Option<String> {
 fn no_data_dir(span: Span, context: ConfigContext<'_>) -> Diagnostic {
     Diagnostic::new(builtin::MISPLACED_KEY, span, "memcached has no data folder")
         .help("remove `data-dir`; for storage on disk, use `ext_path` under `config`")
-        .of(context.owner)
+        .owned_by(context.owner)
 }
 
 /// The options derived from the host's address and the node's port.

@@ -31,22 +31,22 @@ pub(super) use resolve::{last_known, unverified_name};
 
 use super::keyspace::Keyspace;
 use super::topology::{Host, HostId, Model, SentinelSet};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin, nearest};
-use crate::spec::raw::{Raw, Table};
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin, closest_match};
+use crate::spec::raw::{RawTable, RawValue};
 use crate::spec::{Layers, RedisSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
 /// Resolves a spec. The model contains what could be resolved; the rest is reported.
-pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model {
+pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Model {
     let span = layers.main.map(Span::start_only).unwrap_or_default();
-    let hosts = hosts::hosts(spec, findings);
-    let facts = LearnedCatalogs::read(layers, findings);
+    let hosts = hosts::hosts(spec, diagnostics);
+    let facts = LearnedCatalogs::read(layers, diagnostics);
     let mut lowering = Lowering {
         spec,
         facts,
         sources: &layers.sources,
-        findings,
-        lossy: layers.lossy,
-        existing: layers.existing,
+        diagnostics,
+        lossy: layers.is_partial,
+        existing: layers.is_imported,
         root: &layers.root,
         hosts,
         keyspaces: Vec::new(),
@@ -66,18 +66,18 @@ pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model 
         // Skip findings that are only caused by the missing facts.
         let consequences =
             [builtin::UNVERIFIED_VERSION, builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE];
-        lowering.findings.retain_mut(|finding| !consequences.contains(&finding.rule));
+        lowering.diagnostics.retain_mut(|diagnostic| !consequences.contains(&diagnostic.rule));
     }
     let integrations = spec.integrations.as_ref();
     Model {
-        has_spec: !layers.existing,
+        has_spec: !layers.is_imported,
         name: spec.name.as_ref().map(|name| name.value.0.clone()).unwrap_or_default(),
         hosts: lowering.hosts,
         deployments,
         sentinels,
         memcached,
         keyspaces: lowering.keyspaces,
-        own,
+        templates: own,
         monitoring: integrations.and_then(|all| all.monitoring).is_some_and(|on| on.value),
         mcp: integrations.and_then(|all| Some(all.mcp.clone()?.value)),
         lints: spec.lints.clone(),
@@ -89,12 +89,12 @@ pub fn lower(spec: &Spec, layers: &Layers, findings: &mut Diagnostics) -> Model 
 struct Lowering<'a> {
     spec: &'a Spec,
     sources: &'a Sources,
-    findings: &'a mut Diagnostics,
+    diagnostics: &'a mut Diagnostics,
     /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
     lossy: bool,
     /// The spec was built from an existing server's configuration, so nothing is derived.
     existing: bool,
-    root: &'a Table,
+    root: &'a RawTable,
     facts: LearnedCatalogs,
     /// The hosts that have an address, sorted by name.
     hosts: Vec<Host>,
@@ -109,33 +109,34 @@ struct Lowering<'a> {
 
 impl Lowering<'_> {
     /// Looks up a host and records the reference. Undefined hosts are reported at the end.
-    fn host(&mut self, name: &At<String>) -> Option<HostId> {
+    fn host(&mut self, name: &Spanned<String>) -> Option<HostId> {
         self.references.record(ReferenceKind::Host, name);
         self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok().map(HostId)
     }
 
     /// Whether a deployment's table has a key, even if it is invalid or misspelled. It is then not reported as
     /// missing.
-    fn has_raw_key(&self, deployment: &At<String>, key: &str) -> bool {
+    fn has_raw_key(&self, deployment: &Spanned<String>, key: &str) -> bool {
         let keys = || RedisSpec::RECORD.fields.iter().map(|field| field.key);
-        let is_misspelling =
-            |written: &String| !keys().any(|key| key == written) && nearest(written, keys()) == Some(key);
+        let is_misspelling = |written: &String| {
+            !keys().any(|key| key == written) && closest_match(written, keys()) == Some(key)
+        };
         self.raw_deployment(deployment)
             .is_some_and(|table| table.get(key).is_some() || table.entries.keys().any(is_misspelling))
     }
 
     /// Whether a deployment has a `survives` that could not be read.
-    fn survives_unreadable(&self, deployment: &At<String>, spec: &RedisSpec) -> bool {
+    fn survives_unreadable(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> bool {
         spec.survives.is_none() && (self.lossy || self.has_raw_key(deployment, "survives"))
     }
 
     /// Whether a deployment has `replicas` that could not be read.
-    fn replicas_unreadable(&self, deployment: &At<String>, spec: &RedisSpec) -> bool {
+    fn replicas_unreadable(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> bool {
         spec.replicas.is_none() && (self.lossy || self.has_raw_key(deployment, "replicas"))
     }
 
     /// The first key that affects authentication and could not be read.
-    fn unreadable_auth_key(&self, deployment: &At<String>, spec: &RedisSpec) -> Option<String> {
+    fn unreadable_auth_key(&self, deployment: &Spanned<String>, spec: &RedisSpec) -> Option<String> {
         let undecoded = spec.users.entries().any(|entry| match &entry.value {
             Some(user) => self.user_unreadable(deployment, &entry.name, &user.value),
             None => true,
@@ -161,7 +162,7 @@ impl Lowering<'_> {
     }
 
     /// Whether a user has a password, rules or a state that could not be read.
-    fn user_unreadable(&self, deployment: &At<String>, name: &At<String>, user: &UserSpec) -> bool {
+    fn user_unreadable(&self, deployment: &Spanned<String>, name: &Spanned<String>, user: &UserSpec) -> bool {
         let read = [
             ("passwords", user.passwords.is_some()),
             ("rules", user.rules.is_some()),
@@ -172,26 +173,30 @@ impl Lowering<'_> {
             ("processes", user.processes.is_some()),
         ];
         let users = self.raw_deployment(deployment).and_then(|table| table.get("users"));
-        let Some(Raw::Table(users)) = users.map(|node| &node.value) else { return self.lossy };
-        let Some(Raw::Table(record)) = users.get(name).map(|node| &node.value) else { return self.lossy };
+        let Some(RawValue::Table(users)) = users.map(|node| &node.value) else { return self.lossy };
+        let Some(RawValue::Table(record)) = users.get(name).map(|node| &node.value) else {
+            return self.lossy;
+        };
         // An unknown key may be a misspelling of any of them.
         let has_unknown_key = record.entries.keys().any(|key| read.iter().all(|(known, _)| known != key));
         read.iter().any(|(key, read)| !read && (has_unknown_key || record.get(key).is_some()))
     }
 
     /// Whether a set of sentinels has an `auth` that could not be read.
-    fn auth_unreadable(&self, set: &At<String>, spec: &SentinelsSpec) -> bool {
-        let Some(Raw::Table(sets)) = self.root.get("sentinels").map(|node| &node.value) else { return false };
-        let Some(Raw::Table(record)) = sets.get(set).map(|node| &node.value) else { return false };
+    fn auth_unreadable(&self, set: &Spanned<String>, spec: &SentinelsSpec) -> bool {
+        let Some(RawValue::Table(sets)) = self.root.get("sentinels").map(|node| &node.value) else {
+            return false;
+        };
+        let Some(RawValue::Table(record)) = sets.get(set).map(|node| &node.value) else { return false };
         spec.auth.is_none() && (self.lossy || record.get("auth").is_some())
     }
 
-    fn raw_deployment(&self, deployment: &At<String>) -> Option<&Table> {
+    fn raw_deployment(&self, deployment: &Spanned<String>) -> Option<&RawTable> {
         ["redis", "valkey"].iter().find_map(|engine| {
-            let Raw::Table(deployments) = &self.root.get(engine)?.value else { return None };
+            let RawValue::Table(deployments) = &self.root.get(engine)?.value else { return None };
             let entry = deployments.entries.get(&deployment.value)?;
             match &entry.value.value {
-                Raw::Table(table) if entry.key == deployment.span => Some(table),
+                RawValue::Table(table) if entry.key_span == deployment.span => Some(table),
                 _ => None,
             }
         })
@@ -200,14 +205,14 @@ impl Lowering<'_> {
     /// Deployment names become output directories, so they must be unique across engines and sentinel sets.
     fn report_duplicate_names(&mut self) {
         let spec = self.spec;
-        let mut names: Vec<&At<String>> = spec.redis.entries().map(|entry| &entry.name).collect();
+        let mut names: Vec<&Spanned<String>> = spec.redis.entries().map(|entry| &entry.name).collect();
         names.extend(spec.valkey.entries().map(|entry| &entry.name));
         names.extend(spec.memcached.entries().map(|entry| &entry.name));
         names.sort();
         for pair in names.windows(2) {
             if pair[0].value == pair[1].value {
                 let title = format!("two deployments are called `{}`", pair[1].value);
-                self.findings.push(
+                self.diagnostics.push(
                     Diagnostic::new(builtin::DUPLICATE_NAME, pair[1].span, title)
                         .related(pair[0].span, "the other deployment")
                         .help("rename one: each deployment has its own folder in the output"),
@@ -215,10 +220,10 @@ impl Lowering<'_> {
             }
         }
         for set in spec.sentinels.entries() {
-            let dir = SentinelSet::folder(&set.name);
+            let dir = SentinelSet::dir_name(&set.name);
             for name in names.iter().filter(|name| name.value == dir) {
                 let title = format!("`{dir}` is the folder of the sentinels `{}`", set.name.value);
-                self.findings.push(
+                self.diagnostics.push(
                     Diagnostic::new(builtin::DUPLICATE_NAME, name.span, title)
                         .related(set.name.span, "the sentinels")
                         .help("rename the deployment: each has its own folder in the output"),
@@ -237,15 +242,17 @@ impl Lowering<'_> {
         let undecoded = spec.redis.entries().chain(spec.valkey.entries()).any(|entry| entry.value.is_none())
             || spec.memcached.entries().any(|entry| entry.value.is_none())
             || spec.sentinels.entries().any(|entry| entry.value.is_none());
-        self.references.report(spec, !undecoded && !self.unreadable_references, self.findings);
+        self.references.report(spec, !undecoded && !self.unreadable_references, self.diagnostics);
     }
 }
 
 /// Whether something that could refer to hosts, profiles or sentinels is missing or invalid.
 fn has_unreadable_references(spec: &Spec, layers: &Layers) -> bool {
-    let unreadable = |table: &str, name: &At<String>, key: &str, decoded: bool| {
-        let Some(Raw::Table(records)) = layers.root.get(table).map(|node| &node.value) else { return false };
-        let Some(Raw::Table(record)) = records.get(name).map(|node| &node.value) else { return false };
+    let unreadable = |table: &str, name: &Spanned<String>, key: &str, decoded: bool| {
+        let Some(RawValue::Table(records)) = layers.root.get(table).map(|node| &node.value) else {
+            return false;
+        };
+        let Some(RawValue::Table(record)) = records.get(name).map(|node| &node.value) else { return false };
         !decoded && record.get(key).is_some()
     };
     let redis = [("redis", &spec.redis), ("valkey", &spec.valkey)];

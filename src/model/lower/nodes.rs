@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Lowering;
-use crate::diagnostic::{At, Diagnostic, Span, builtin};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
 use crate::model::topology::{Host, HostId, NodeId};
 use crate::spec::{DataDir, Named, NodeSpec, Port};
 
@@ -22,7 +22,7 @@ pub(super) struct BareNode {
 
 impl BareNode {
     /// The node's data directory: the deployment's, or a subdirectory of it if the node's name includes a port.
-    pub(super) fn data_dir(&self, data_dir: &At<DataDir>, host: &Host) -> At<String> {
+    pub(super) fn data_dir(&self, data_dir: &Spanned<DataDir>, host: &Host) -> Spanned<String> {
         if self.id.0 == host.name.value {
             return data_dir.clone().map(|dir| dir.0);
         }
@@ -33,8 +33,8 @@ impl BareNode {
 /// Creates a node for each entry of `hosts`. A host listed several times gets consecutive ports.
 pub(super) fn bare_nodes(
     lowering: &mut Lowering<'_>,
-    hosts: &[At<String>],
-    port: Option<At<Port>>,
+    hosts: &[Spanned<String>],
+    port: Option<Spanned<Port>>,
     default_port: u16,
     specs: &Named<NodeSpec>,
 ) -> Vec<BareNode> {
@@ -57,7 +57,7 @@ pub(super) fn bare_nodes(
         else {
             let title = format!("there is no port left for node {} on `{}`", nth + 1, host.value);
             lowering
-                .findings
+                .diagnostics
                 .push(Diagnostic::new(builtin::INVALID_FIELD, host.span, title).help("lower `port`"));
             continue;
         };
@@ -81,12 +81,16 @@ pub(super) fn bare_nodes(
 }
 
 /// Reports an empty list of hosts.
-pub(super) fn report_no_hosts(lowering: &mut Lowering<'_>, name: &At<String>, hosts: &At<Vec<At<String>>>) {
+pub(super) fn report_no_hosts(
+    lowering: &mut Lowering<'_>,
+    name: &Spanned<String>,
+    hosts: &Spanned<Vec<Spanned<String>>>,
+) {
     if hosts.value.is_empty() {
         let title = format!("`{}` has no hosts", name.value);
-        lowering
-            .findings
-            .push(Diagnostic::new(builtin::INVALID_FIELD, hosts.span, title).help("add hosts").of(name));
+        lowering.diagnostics.push(
+            Diagnostic::new(builtin::INVALID_FIELD, hosts.span, title).help("add hosts").owned_by(name),
+        );
     }
 }
 
@@ -101,13 +105,13 @@ pub(super) fn report_undefined(
         let name = &entry.name;
         if !names.contains(&name.value.as_str()) {
             let title = format!("`{deployment}` has no node `{}`", name.value);
-            let help = match crate::diagnostic::nearest(name, names.iter().copied()) {
+            let help = match crate::diagnostic::closest_match(name, names.iter().copied()) {
                 Some(similar) => format!("did you mean `{similar}`?"),
-                None => format!("its nodes are {}", crate::diagnostic::listed(names)),
+                None => format!("its nodes are {}", crate::diagnostic::quoted_list(names)),
             };
-            let finding =
-                Diagnostic::new(builtin::UNDEFINED_NODE, name.span, title).help(help).of(deployment);
-            lowering.findings.push(finding);
+            let diagnostic =
+                Diagnostic::new(builtin::UNDEFINED_NODE, name.span, title).help(help).owned_by(deployment);
+            lowering.diagnostics.push(diagnostic);
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::config::{ConfigContext, ConfigLevel, MergedConfig, merge_config};
 use crate::diagnostic::Diagnostics;
 use crate::servers::catalog::Target;
-use crate::spec::Config;
+use crate::spec::ConfigTable;
 
 #[derive(Debug, Default)]
 pub(super) struct ProfileCache<'a> {
@@ -13,7 +13,7 @@ pub(super) struct ProfileCache<'a> {
 
 #[derive(Debug)]
 struct CachedProfiles<'a> {
-    profiles: Vec<&'a Config>,
+    profiles: Vec<&'a ConfigTable>,
     target: Target,
     merged: MergedConfig,
 }
@@ -23,9 +23,9 @@ impl<'a> ProfileCache<'a> {
     /// that uses the profiles.
     pub(super) fn merge(
         &mut self,
-        profiles: &[&'a Config],
+        profiles: &[&'a ConfigTable],
         context: ConfigContext<'_>,
-        findings: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) -> MergedConfig {
         let same = |cached: &&CachedProfiles<'_>| {
             let mut pairs = cached.profiles.iter().zip(profiles);
@@ -45,7 +45,7 @@ impl<'a> ProfileCache<'a> {
             let (profiles, target) = (profiles.to_vec(), *context.target);
             self.cached.push(CachedProfiles { profiles, target, merged: merged.clone() });
         }
-        findings.append(new_findings);
+        diagnostics.append(new_findings);
         merged
     }
 }
@@ -81,6 +81,6 @@ mod tests {
         assert!(shared(0, 1, "timeout") && shared(0, 2, "timeout") && shared(0, 2, "hz"));
         assert!(!shared(0, 3, "timeout"), "another version has its own settings");
         assert_ne!(setting(0, "hz").value, setting(1, "hz").value);
-        assert_eq!(setting(1, "hz").overrode, [setting(0, "hz").origin]);
+        assert_eq!(setting(1, "hz").overridden, [setting(0, "hz").origin]);
     }
 }

@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::config::{ConfigContext, ConfigKind, ConfigLevel, MergedConfig, merge_config};
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived};
-use crate::diagnostic::{At, Diagnostic, Span, builtin};
-use crate::model::settings::{Assigned, Settings};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
+use crate::model::settings::{SettingValue, Settings};
 use crate::model::topology::{Deployment, Login, Node, Tls, Topology, Watch};
 use crate::model::users::{UserInputs, users};
 use crate::servers::catalog::{Engine, Target};
 use crate::servers::value::Value;
-use crate::spec::{Credentials, ObserverSpec, RedisSpec, Replicas, TopologyKind};
+use crate::spec::{CredentialsSpec, ObserverSpec, RedisSpec, Replicas, TopologyKind};
 
 pub(super) const DEFAULT_PORT: u16 = 6379;
 
@@ -35,8 +35,8 @@ pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
 fn deployment(
     lowering: &mut Lowering<'_>,
     engine: Engine,
-    name: &At<String>,
-    record: &At<RedisSpec>,
+    name: &Spanned<String>,
+    record: &Spanned<RedisSpec>,
 ) -> Option<Deployment> {
     let spec = &record.value;
     let version = spec.version;
@@ -47,7 +47,7 @@ fn deployment(
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
     let build = spec.build.as_ref().map(|build| &build.value);
-    let target = target(engine, version?, build, &lowering.facts, lowering.findings);
+    let target = target(engine, version?, build, &lowering.facts, lowering.diagnostics);
     let (target, version_span) = (target?, version?.span);
 
     // Mistakes in settings are reported even if the nodes are unknown.
@@ -56,11 +56,11 @@ fn deployment(
         target: &target,
         version_span,
         sources: lowering.sources,
-        kind: ConfigKind::Server,
+        kind: ConfigScope::Server,
     };
-    let mut explicit = lowering.profile_cache.merge(&profiles, context, lowering.findings);
+    let mut explicit = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
     if let Some(config) = &spec.config {
-        merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.findings);
+        merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
     }
     let (topology, layout) = (spec.topology?, layout?);
 
@@ -69,8 +69,8 @@ fn deployment(
     let observer = spec.observer.as_ref().and_then(observer);
 
     if needs_tls_table(lowering, name, spec, topology, &target) {
-        let finding = derived::check_explicit_tls(&mut explicit, context);
-        lowering.findings.extend(finding);
+        let diagnostic = derived::check_explicit_tls(&mut explicit, context);
+        lowering.diagnostics.extend(diagnostic);
     }
     let sentinel = spec.sentinel.as_ref().and_then(|sentinel| sentinel.set.as_ref());
     let sentinel = sentinel.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
@@ -91,7 +91,7 @@ fn deployment(
             deployment: name,
             sources: lowering.sources,
         },
-        lowering.findings,
+        lowering.diagnostics,
     );
     let mut shared = explicit.clone();
     let mut derived_settings = derived::shared(spec, topology, replication.as_ref(), tls.as_ref());
@@ -137,10 +137,10 @@ fn deployment(
     })
 }
 
-fn tls(spec: &RedisSpec, topology: At<TopologyKind>, target: &Target) -> Option<Tls> {
+fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
     // A TLS table for a build without TLS is reported once, without its consequences.
     spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
-        plain_too: tls.port.is_some(),
+        has_plain_port: tls.port.is_some(),
         replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
         cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
         span: tls.span,
@@ -151,9 +151,9 @@ fn tls(spec: &RedisSpec, topology: At<TopologyKind>, target: &Target) -> Option<
 /// Invalid tables and builds without TLS are reported elsewhere.
 fn needs_tls_table(
     lowering: &Lowering<'_>,
-    name: &At<String>,
+    name: &Spanned<String>,
     spec: &RedisSpec,
-    topology: At<TopologyKind>,
+    topology: Spanned<TopologyKind>,
     target: &Target,
 ) -> bool {
     let has_no_table = spec.tls.is_none() && !lowering.lossy && !lowering.has_raw_key(name, "tls");
@@ -163,31 +163,34 @@ fn needs_tls_table(
 /// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
 fn channels_open(settings: &Settings) -> Option<bool> {
     match &settings.get("acl-pubsub-default")?.value {
-        Assigned::Value(Value::Word(word)) => Some(*word == "allchannels"),
+        SettingValue::Value(Value::Word(word)) => Some(*word == "allchannels"),
         _ => None,
     }
 }
 
 /// The user that servers log in as.
-pub(super) fn login(credentials: &At<Credentials>) -> Option<Login> {
+pub(super) fn login(credentials: &Spanned<CredentialsSpec>) -> Option<Login> {
     Some(Login { user: credentials.user.clone(), password: credentials.password.clone()? })
 }
 
 /// The user that drift logs in as.
-pub(super) fn observer(credentials: &At<ObserverSpec>) -> Option<Login> {
+pub(super) fn observer(credentials: &Spanned<ObserverSpec>) -> Option<Login> {
     Some(Login { user: Some(credentials.user.clone()?), password: credentials.password.clone()? })
 }
 
 /// The `config` tables of the profiles that a deployment names.
-pub(super) fn profiles<'a>(lowering: &mut Lowering<'a>, spec: &RedisSpec) -> Vec<&'a crate::spec::Config> {
+pub(super) fn profiles<'a>(
+    lowering: &mut Lowering<'a>,
+    spec: &RedisSpec,
+) -> Vec<&'a crate::spec::ConfigTable> {
     profile_configs(lowering, spec.profiles.as_ref().map_or(&[][..], |names| &names.value))
 }
 
 /// The `config` tables of profiles by name. Undefined profiles are reported.
 pub(super) fn profile_configs<'a>(
     lowering: &mut Lowering<'a>,
-    names: &[At<String>],
-) -> Vec<&'a crate::spec::Config> {
+    names: &[Spanned<String>],
+) -> Vec<&'a crate::spec::ConfigTable> {
     let mut configs = Vec::new();
     let spec = lowering.spec;
     for name in names {
@@ -209,13 +212,13 @@ pub(super) struct NodeLayout {
 
 fn place(
     lowering: &mut Lowering<'_>,
-    name: &At<String>,
-    record: &At<RedisSpec>,
-    topology: At<TopologyKind>,
+    name: &Spanned<String>,
+    record: &Spanned<RedisSpec>,
+    topology: Spanned<TopologyKind>,
 ) -> Option<NodeLayout> {
     report_misplaced_keys(lowering, name, record, topology);
     let spec = &record.value;
-    let hosts: Vec<At<String>> = match topology.value {
+    let hosts: Vec<Spanned<String>> = match topology.value {
         TopologyKind::Standalone => {
             let hosts = required(lowering, spec.hosts.as_ref(), "hosts", name, topology)?;
             report_no_hosts(lowering, name, hosts);
@@ -226,11 +229,13 @@ fn place(
             let primary =
                 required(lowering, spec.initial_primary.as_ref(), "initial-primary", name, topology);
             let replicas = match &spec.replicas {
-                Some(At { value: Replicas::Hosts(hosts), .. }) => hosts.clone(),
-                Some(At { value: Replicas::PerShard(_), span }) => {
+                Some(Spanned { value: Replicas::Hosts(hosts), .. }) => hosts.clone(),
+                Some(Spanned { value: Replicas::PerShard(_), span }) => {
                     let title = format!("`replicas` of `{}` must be a list of hosts", name.value);
-                    let finding = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
-                    lowering.findings.push(finding.help("a number of replicas is for clusters").of(name));
+                    let diagnostic = Diagnostic::new(builtin::WRONG_TYPE, *span, title);
+                    lowering
+                        .diagnostics
+                        .push(diagnostic.help("a number of replicas is for clusters").owned_by(name));
                     return None;
                 }
                 None => Vec::new(),
@@ -258,18 +263,18 @@ fn place(
 /// Returns `field`, and reports it if it is missing.
 pub(super) fn required<'s, T>(
     lowering: &mut Lowering<'_>,
-    field: Option<&'s At<T>>,
+    field: Option<&'s Spanned<T>>,
     key: &str,
-    name: &At<String>,
-    topology: At<TopologyKind>,
-) -> Option<&'s At<T>> {
+    name: &Spanned<String>,
+    topology: Spanned<TopologyKind>,
+) -> Option<&'s Spanned<T>> {
     if field.is_none() && !lowering.lossy && !lowering.has_raw_key(name, key) {
         let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
-        lowering.findings.push(
+        lowering.diagnostics.push(
             Diagnostic::new(builtin::MISSING_KEY, name.span, title)
                 .related(topology.span, "the topology is set here")
                 .help(format!("add `{key}`"))
-                .of(name),
+                .owned_by(name),
         );
     }
     field
@@ -278,9 +283,9 @@ pub(super) fn required<'s, T>(
 /// Reports keys that do not apply to this topology.
 fn report_misplaced_keys(
     lowering: &mut Lowering<'_>,
-    name: &At<String>,
-    record: &At<RedisSpec>,
-    topology: At<TopologyKind>,
+    name: &Spanned<String>,
+    record: &Spanned<RedisSpec>,
+    topology: Spanned<TopologyKind>,
 ) {
     use TopologyKind::{Cluster, Replicated, Sentinel, Standalone};
 
@@ -297,20 +302,20 @@ fn report_misplaced_keys(
         let Some(span) = span.filter(|_| !topologies.contains(&topology.value)) else { continue };
         let words: Vec<&str> = topologies.iter().map(|topology| topology.name()).collect();
         let title = format!("`{key}` has no meaning with `topology = \"{}\"`", topology.value.name());
-        lowering.findings.push(
+        lowering.diagnostics.push(
             Diagnostic::new(builtin::MISPLACED_KEY, span, title)
                 .related(topology.span, "the topology is set here")
-                .help(format!("remove it: it is only for {}", crate::diagnostic::listed(&words)))
-                .of(name),
+                .help(format!("remove it: it is only for {}", crate::diagnostic::quoted_list(&words)))
+                .owned_by(name),
         );
     }
 }
 
 fn watch(
     lowering: &mut Lowering<'_>,
-    name: &At<String>,
+    name: &Spanned<String>,
     spec: &RedisSpec,
-    topology: At<TopologyKind>,
+    topology: Spanned<TopologyKind>,
 ) -> Option<Watch> {
     let table = required(lowering, spec.sentinel.as_ref(), "sentinel", name, topology)?;
     let set = table.set.clone()?;
@@ -321,9 +326,9 @@ fn watch(
 /// What the nodes of one deployment share while they are lowered.
 struct NodeContext<'a> {
     spec: &'a RedisSpec,
-    topology: At<TopologyKind>,
+    topology: Spanned<TopologyKind>,
     tls: Option<&'a Tls>,
-    name: &'a At<String>,
+    name: &'a Spanned<String>,
     target: &'a Target,
     version_span: Span,
     explicit: &'a MergedConfig,
@@ -344,7 +349,7 @@ fn node(
         target,
         version_span,
         sources: lowering.sources,
-        kind: ConfigKind::Server,
+        kind: ConfigScope::Server,
     };
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut node_explicit = MergedConfig::default();
@@ -355,19 +360,19 @@ fn node(
             ConfigLevel::Node,
             config,
             context,
-            lowering.findings,
+            lowering.diagnostics,
         );
     }
     if needs_tls_table(lowering, name, spec, topology, target) {
-        let finding = derived::check_explicit_tls(&mut node_explicit, context);
-        lowering.findings.extend(finding);
+        let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
+        lowering.diagnostics.extend(diagnostic);
     }
     invalid.extend(node_explicit.invalid.iter().cloned());
     let host = &lowering.hosts[bare.host.0];
     let explicit_dir = node_spec.and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
     let data_dir =
         explicit_dir.or_else(|| spec.data_dir.as_ref().map(|dir| bare.data_dir(dir, host))).unwrap_or_else(
-            || At::new(format!("/var/lib/{}/{}-{}", target.engine, name.value, bare.port), name.span),
+            || Spanned::new(format!("/var/lib/{}/{}-{}", target.engine, name.value, bare.port), name.span),
         );
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
@@ -376,7 +381,7 @@ fn node(
     derived_settings.retain(|_| !lowering.existing);
     let mut own = node_explicit.clone();
     derived::add(lowering, &mut own, &[&node_explicit, explicit], derived_settings, context);
-    Node { id: bare.id.clone(), host: bare.host, span: bare.span, port: bare.port, own: own.settings }
+    Node { id: bare.id.clone(), host: bare.host, span: bare.span, port: bare.port, overrides: own.settings }
 }
 
 #[cfg(test)]

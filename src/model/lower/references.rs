@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strum::IntoEnumIterator as _;
 
 use super::Lowering;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Rule, Span, builtin, listed, nearest};
+use crate::diagnostic::{Diagnostic, Diagnostics, Rule, Span, Spanned, builtin, closest_match, quoted_list};
 use crate::spec::{Spec, literal_secret, literal_secrets};
 
 /// Longer lists of alternatives would drown the message.
@@ -67,13 +67,13 @@ pub(super) struct References {
 }
 
 impl References {
-    pub(super) fn record(&mut self, kind: ReferenceKind, name: &At<String>) {
+    pub(super) fn record(&mut self, kind: ReferenceKind, name: &Spanned<String>) {
         self.spans.entry((kind, name.value.clone())).or_default().insert(name.span);
     }
 
     /// Reports undefined names and, if `all_seen`, unused declarations. A typo makes one name undefined and another
     /// one unused. It is reported once, at its first use.
-    pub(super) fn report(&self, spec: &Spec, all_seen: bool, findings: &mut Diagnostics) {
+    pub(super) fn report(&self, spec: &Spec, all_seen: bool, diagnostics: &mut Diagnostics) {
         for kind in ReferenceKind::iter() {
             let declared = kind.declared(spec);
             let mut unused: BTreeMap<&str, Span> = declared
@@ -83,15 +83,15 @@ impl References {
                 .collect();
             for ((_, name), spans) in self.spans.iter().filter(|((other, _), _)| *other == kind) {
                 if !declared.contains_key(name.as_str()) {
-                    findings.extend(undefined(kind, name, spans, &declared, &mut unused));
+                    diagnostics.extend(undefined(kind, name, spans, &declared, &mut unused));
                 }
             }
             if kind == ReferenceKind::Profile {
-                findings.extend(unused.keys().flat_map(|name| literal_secrets_in_profile(spec, name)));
+                diagnostics.extend(unused.keys().flat_map(|name| literal_secrets_in_profile(spec, name)));
             }
             for (name, span) in unused.into_iter().filter(|_| all_seen) {
                 let title = format!("nothing uses the {kind} `{name}`");
-                findings.push(Diagnostic::new(kind.unused(), span, title).help("use it or remove it"));
+                diagnostics.push(Diagnostic::new(kind.unused(), span, title).help("use it or remove it"));
             }
         }
     }
@@ -99,7 +99,7 @@ impl References {
 
 impl Lowering<'_> {
     /// Whether a deployment is declared. Reports it if not.
-    pub(super) fn has_deployment(&mut self, name: &At<String>) -> bool {
+    pub(super) fn has_deployment(&mut self, name: &Spanned<String>) -> bool {
         let spec = self.spec;
         let mut known: Vec<&str> =
             spec.redis.names().chain(spec.valkey.names()).chain(spec.memcached.names()).collect();
@@ -107,16 +107,17 @@ impl Lowering<'_> {
         let is_known = known.contains(&name.as_str());
         if !is_known && !self.lossy {
             let title = format!("`{}` is not a declared deployment", name.escape_debug());
-            let help = match nearest(name, known.iter().copied()) {
+            let help = match closest_match(name, known.iter().copied()) {
                 _ if spec.sentinels.declares(name) => {
                     "it is a set of sentinels: artifacts select those with `engines = [\"sentinel\"]`"
                         .to_owned()
                 }
                 Some(similar) => format!("did you mean `{similar}`?"),
                 None if known.is_empty() => "the spec has no deployment".to_owned(),
-                None => format!("the deployments are {}", listed(&known)),
+                None => format!("the deployments are {}", quoted_list(&known)),
             };
-            self.findings.push(Diagnostic::new(builtin::UNDEFINED_DEPLOYMENT, name.span, title).help(help));
+            self.diagnostics
+                .push(Diagnostic::new(builtin::UNDEFINED_DEPLOYMENT, name.span, title).help(help));
         }
         is_known
     }
@@ -127,7 +128,7 @@ fn literal_secrets_in_profile(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
     let config = spec.profiles.get(profile).and_then(|profile| profile.config.as_ref());
     let entries = config.map_or(&[][..], |config| &config.value.entries);
     let secrets = entries.iter().flat_map(|entry| literal_secrets(&entry.name.value, &entry.value));
-    secrets.map(|span| literal_secret(At::new("a password", span))).collect()
+    secrets.map(|span| literal_secret(Spanned::new("a password", span))).collect()
 }
 
 fn undefined(
@@ -139,25 +140,29 @@ fn undefined(
 ) -> Option<Diagnostic> {
     let (first, others) = (spans.first()?, spans.iter().skip(1));
     let title = format!("`{name}` is not a declared {kind}");
-    let mut finding = Diagnostic::new(kind.undefined(), *first, title);
+    let mut diagnostic = Diagnostic::new(kind.undefined(), *first, title);
     for other in others.take(MAX_RELATED_SPANS) {
-        finding = finding.related(*other, "also used here");
+        diagnostic = diagnostic.related(*other, "also used here");
     }
-    if let Some(intended) = nearest(name, unused.keys().copied())
+    if let Some(intended) = closest_match(name, unused.keys().copied())
         && let Some(span) = unused.remove(intended)
     {
         let label = format!("`{intended}` is declared here but not used");
-        return Some(finding.related(span, label).help(format!("did you mean `{intended}`?")));
+        return Some(diagnostic.related(span, label).help(format!("did you mean `{intended}`?")));
     }
     let known: Vec<&str> = declared.keys().copied().collect();
-    Some(match nearest(name, known.iter().copied()) {
+    Some(match closest_match(name, known.iter().copied()) {
         Some(similar) => {
             let declare = format!("declare it under {}", kind.table());
-            finding.help(format!("did you mean `{similar}`? If not, {declare}"))
+            diagnostic.help(format!("did you mean `{similar}`? If not, {declare}"))
         }
         None if known.is_empty() || known.len() > MAX_LISTED_NAMES => {
-            finding.help(format!("declare it under {}", kind.table()))
+            diagnostic.help(format!("declare it under {}", kind.table()))
         }
-        None => finding.help(format!("declare it under {}, or use one of {}", kind.table(), listed(&known))),
+        None => diagnostic.help(format!(
+            "declare it under {}, or use one of {}",
+            kind.table(),
+            quoted_list(&known)
+        )),
     })
 }

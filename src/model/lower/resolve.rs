@@ -1,17 +1,17 @@
 //! Resolves a key of a `config` table to a directive, a Sentinel setting or a memcached option of the target version.
 
-use super::config::{ConfigContext, ConfigKind};
+use super::config::{ConfigContext, ConfigScope};
 use super::{directive, memcached_option, sentinel_setting};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
 use crate::servers::catalog::memcached::{self, MemcachedOption};
 use crate::servers::catalog::sentinel::{self, SentinelDirective, SentinelFacts};
-use crate::servers::catalog::{self, Directive, Facts, Revision, Target, Version, Versioned};
-use crate::servers::value::{Unknown, unknown_directive};
+use crate::servers::catalog::{self, Directive, DirectiveFacts, Revision, Target, Version, Versioned};
+use crate::servers::value::{UnknownDirectiveOutcome, unknown_directive};
 
 /// A catalog entry, with its facts in the newest target version.
 #[derive(Debug, Clone)]
 pub(super) enum ResolvedName {
-    Directive(&'static Directive, &'static Facts),
+    Directive(&'static Directive, &'static DirectiveFacts),
     Sentinel(&'static SentinelDirective, &'static SentinelFacts),
     Option(&'static MemcachedOption),
     /// A setting that is not in the catalog, but may belong to a module or a newer version.
@@ -46,14 +46,16 @@ impl ResolvedName {
 
 /// Resolves a key. If the target has no such setting, reports it and returns the name to mark as invalid.
 pub(super) fn resolve(
-    name: &At<String>,
+    name: &Spanned<String>,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
     match context.kind {
-        ConfigKind::Server => directive::resolve(name, context, findings),
-        ConfigKind::Sentinel(set, scope) => sentinel_setting::resolve(name, set, scope, context, findings),
-        ConfigKind::Memcached => memcached_option::resolve(name, context, findings),
+        ConfigScope::Server => directive::resolve(name, context, diagnostics),
+        ConfigScope::Sentinel(set, scope) => {
+            sentinel_setting::resolve(name, set, scope, context, diagnostics)
+        }
+        ConfigScope::Memcached => memcached_option::resolve(name, context, diagnostics),
     }
 }
 
@@ -64,18 +66,18 @@ pub(super) fn canonical_name(name: &str, context: ConfigContext<'_>) -> Option<&
     }
     let target = context.target;
     match context.kind {
-        ConfigKind::Server => catalog::directive(target, name).map(|definition| newest(definition, target)),
-        ConfigKind::Sentinel(..) => {
+        ConfigScope::Server => catalog::directive(target, name).map(|definition| newest(definition, target)),
+        ConfigScope::Sentinel(..) => {
             sentinel::directive(target, name).map(|definition| newest(definition, target))
         }
-        ConfigKind::Memcached => memcached::option(name).map(|definition| newest(definition, target)),
+        ConfigScope::Memcached => memcached::option(name).map(|definition| newest(definition, target)),
     }
 }
 
 /// The facts of the newest version, if every version of the target has the setting by this name.
 pub(super) fn check_available<D, F>(
     definition: &'static Versioned<D, F>,
-    name: &At<String>,
+    name: &Spanned<String>,
     context: ConfigContext<'_>,
 ) -> Result<&'static Revision<F>, Box<Diagnostic>> {
     let target = context.target;
@@ -83,7 +85,7 @@ pub(super) fn check_available<D, F>(
     let (Some(first), Some(last)) = (in_all, definition.within(target.versions).last()) else {
         return Err(Box::new(not_in_version(definition, name, context)));
     };
-    match [first, last].into_iter().find(|facts| !facts.knows(name)) {
+    match [first, last].into_iter().find(|facts| !facts.has_name(name)) {
         None => Ok(last),
         Some(facts) => {
             let (engine, versions) = (target.engine.title(), target.versions);
@@ -99,7 +101,7 @@ pub(super) fn check_available<D, F>(
 }
 
 /// Reports an old name that still works.
-pub(super) fn check_old_name<F>(facts: &Revision<F>, name: &At<String>) -> Option<Diagnostic> {
+pub(super) fn check_old_name<F>(facts: &Revision<F>, name: &Spanned<String>) -> Option<Diagnostic> {
     let title = format!("`{}` is the old name of `{}`", name.value, facts.name);
     (!facts.name.eq_ignore_ascii_case(name)).then(|| {
         Diagnostic::new(builtin::RENAMED_DIRECTIVE, name.span, title)
@@ -118,18 +120,18 @@ pub(in crate::model) fn last_known(target: &Target) -> Version {
 
 fn not_in_version<D, F>(
     definition: &'static Versioned<D, F>,
-    name: &At<String>,
+    name: &Spanned<String>,
     context: ConfigContext<'_>,
 ) -> Diagnostic {
     let target = context.target;
     let engine = target.engine.title();
     let runs = match context.kind {
-        ConfigKind::Sentinel(..) => format!("the sentinels run {}", target.versions),
+        ConfigScope::Sentinel(..) => format!("the sentinels run {}", target.versions),
         _ => format!("`{}` runs {}", context.owner, target.versions),
     };
     let later = definition.revisions.iter().find(|facts| facts.since > target.versions.first);
     let removed = definition.revisions.iter().rev().find_map(|facts| facts.until.map(|until| (until, facts)));
-    let finding = |title: String| {
+    let diagnostic = |title: String| {
         Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title)
             .related(context.version_span, context.version_label())
             .note(startup_failure_note(context))
@@ -138,22 +140,22 @@ fn not_in_version<D, F>(
         (Some(facts), _) => {
             let (since, noun) = (short_version(facts.since), context.setting_noun());
             let qualifier =
-                if matches!(context.kind, ConfigKind::Sentinel(..)) { " of the sentinels" } else { "" };
-            finding(format!("`{}` needs {engine} {since}, and {runs}", name.value))
+                if matches!(context.kind, ConfigScope::Sentinel(..)) { " of the sentinels" } else { "" };
+            diagnostic(format!("`{}` needs {engine} {since}, and {runs}", name.value))
                 .help(format!("raise `version`{qualifier} to {since} or later, or remove the {noun}"))
         }
         (None, Some((until, facts))) => {
-            let finding = finding(format!(
+            let diagnostic = diagnostic(format!(
                 "`{}` was removed in {engine} {}, and {runs}",
                 name.value,
                 short_version(until)
             ));
             match facts.renamed {
-                Some(renamed) => finding.help(format!("write `{renamed}`")).fix(name.span, renamed),
-                None => finding.help("remove it").fix_by_removing(name.span),
+                Some(renamed) => diagnostic.help(format!("write `{renamed}`")).fix(name.span, renamed),
+                None => diagnostic.help("remove it").fix_by_removing(name.span),
             }
         }
-        (None, None) => finding(format!("`{}` is not in {engine} {}", name.value, target.versions)),
+        (None, None) => diagnostic(format!("`{}` is not in {engine} {}", name.value, target.versions)),
     }
 }
 
@@ -167,15 +169,18 @@ pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
     let target = context.target;
     let server = format!("a {} {} server", target.engine.title(), target.versions);
     match (context.kind, unknown_directive("name", 1, target)) {
-        (ConfigKind::Sentinel(..), _) => {
+        (ConfigScope::Sentinel(..), _) => {
             "a sentinel refuses to start with it (\"Unrecognized sentinel configuration statement\")"
                 .to_owned()
         }
-        (ConfigKind::Memcached, _) => "memcached refuses to start with an unknown option".to_owned(),
-        (ConfigKind::Server, Unknown::Fatal) => {
+        (ConfigScope::Memcached, _) => "memcached refuses to start with an unknown option".to_owned(),
+        (ConfigScope::Server, UnknownDirectiveOutcome::Fatal) => {
             format!("{server} refuses to start with it (\"Bad directive or wrong number of arguments\")")
         }
-        (ConfigKind::Server, Unknown::FatalLater | Unknown::PerhapsAModules) => {
+        (
+            ConfigScope::Server,
+            UnknownDirectiveOutcome::FatalLater | UnknownDirectiveOutcome::MaybeModuleSetting,
+        ) => {
             format!("{server} expects a module to know it, and exits if none does")
         }
     }
@@ -184,42 +189,43 @@ pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
 /// Reports a name that is not in the catalog. This is an error unless the target is newer than the catalog. `similar`
 /// holds suggestions, best match first.
 pub(super) fn report_unknown(
-    name: &At<String>,
+    name: &Spanned<String>,
     similar: &[&'static str],
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
-    let hint = (!similar.is_empty())
-        .then(|| format!("did you mean {}?", crate::diagnostic::listed(similar).replace(" and ", " or ")));
+    let hint = (!similar.is_empty()).then(|| {
+        format!("did you mean {}?", crate::diagnostic::quoted_list(similar).replace(" and ", " or "))
+    });
     if context.target.is_unknown() {
-        let finding = unverified_name("directive", name, context.target).of(context.owner);
-        findings.push(match similar.first() {
-            Some(similar) => finding.help(format!("did you mean `{similar}`?")),
-            None => finding,
+        let diagnostic = unverified_name("directive", name, context.target).owned_by(context.owner);
+        diagnostics.push(match similar.first() {
+            Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),
+            None => diagnostic,
         });
         return Ok(ResolvedName::Unchecked(name.value.clone()));
     }
     let title =
         format!("{} has no {} `{}`", context.product(), context.setting_noun(), name.value.escape_debug());
-    let finding = Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title);
-    let finding = match (similar, hint) {
-        ([similar], _) => {
-            finding.meant(At::new(name, name.span), similar).note(startup_failure_note(context))
-        }
+    let diagnostic = Diagnostic::new(builtin::UNKNOWN_DIRECTIVE, name.span, title);
+    let diagnostic = match (similar, hint) {
+        ([similar], _) => diagnostic
+            .did_you_mean(Spanned::new(name, name.span), similar)
+            .note(startup_failure_note(context)),
         ([first, ..], Some(hint)) => {
-            finding.help(hint).guess(name.span, *first).note(startup_failure_note(context))
+            diagnostic.help(hint).unsafe_fix(name.span, *first).note(startup_failure_note(context))
         }
         _ => match directive::other_engine_with(name, context) {
-            Some(other) => finding.help(format!("it is a directive of {}; remove it", other.title())),
-            None => finding.help("remove it, or correct its spelling").note(startup_failure_note(context)),
+            Some(other) => diagnostic.help(format!("it is a directive of {}; remove it", other.title())),
+            None => diagnostic.help("remove it, or correct its spelling").note(startup_failure_note(context)),
         },
     };
-    findings.push(finding.of(context.owner));
+    diagnostics.push(diagnostic.owned_by(context.owner));
     Err(name.value.clone())
 }
 
 /// Warns that a name is rendered unchecked, because the target is newer than the catalog.
-pub(in crate::model) fn unverified_name(noun: &str, name: &At<String>, target: &Target) -> Diagnostic {
+pub(in crate::model) fn unverified_name(noun: &str, name: &Spanned<String>, target: &Target) -> Diagnostic {
     let server = format!("{} {}", target.engine.title(), target.versions);
     let title =
         format!("cachewright does not know whether {server} has a {noun} `{}`", name.value.escape_debug());

@@ -4,13 +4,13 @@
 use super::config::ConfigContext;
 use super::resolve::{ResolvedName, check_available, check_old_name, report_unknown};
 use super::setting::RawSetting;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use crate::servers::catalog::sentinel::{
-    self, Scope, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat,
+    self, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelRepeat, SentinelScope,
 };
-use crate::servers::catalog::{self, Owner, Unit, closest};
+use crate::servers::catalog::{self, SettingOwner, ValueUnit, closest};
 use crate::servers::value::{
-    HostNames, Misread, Value, Written, judge_sentinel, sentinel_rewrite, written_sentinel_lines,
+    HostNames, Misread, SpecValue, Value, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel,
 };
 
 /// Whether a `config` key of a sentinel set is a `sentinel …` directive rather than a redis.conf directive. An
@@ -20,7 +20,8 @@ pub(super) fn is_sentinel_directive(name: &str, context: ConfigContext<'_>) -> b
     if catalog::directive(target, name).is_some() {
         return false;
     }
-    let globals = sentinel::directives(target).iter().filter(|directive| directive.scope == Scope::Global);
+    let globals =
+        sentinel::directives(target).iter().filter(|directive| directive.scope == SentinelScope::Global);
     sentinel::directive(target, name).is_some()
         || !closest(name, globals.map(|directive| directive.name)).is_empty()
         || (target.is_unknown() && catalog::suggest(target, target.versions, name).is_empty())
@@ -28,56 +29,57 @@ pub(super) fn is_sentinel_directive(name: &str, context: ConfigContext<'_>) -> b
 
 /// Finds the directive, or reports why there is none; the error is the invalid name.
 pub(super) fn resolve(
-    name: &At<String>,
+    name: &Spanned<String>,
     set: &str,
-    scope: Scope,
+    scope: SentinelScope,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
     let target = context.target;
-    let is_server_directive = scope == Scope::Primary && catalog::directive(target, name).is_some();
+    let is_server_directive = scope == SentinelScope::Primary && catalog::directive(target, name).is_some();
     let Some(directive) = sentinel::directive(target, name) else {
         if is_server_directive {
-            findings.push(wrong_scope(Scope::Global, name, set).of(context.owner));
+            diagnostics.push(wrong_scope(SentinelScope::Global, name, set).owned_by(context.owner));
             return Err(name.value.clone());
         }
-        return report_unknown(name, &similar(name, scope, context), context, findings);
+        return report_unknown(name, &similar(name, scope, context), context, diagnostics);
     };
-    let (invalid, finding) = if directive.scope != scope {
+    let (invalid, diagnostic) = if directive.scope != scope {
         (directive.name, wrong_scope(directive.scope, name, set))
-    } else if let Some(finding) = check_settable(directive, name) {
-        (directive.name, finding)
+    } else if let Some(diagnostic) = check_settable(directive, name) {
+        (directive.name, diagnostic)
     } else {
         match check_available(directive, name, context) {
             Ok(facts) => {
-                findings.extend(check_old_name(facts, name).map(|finding| finding.of(context.owner)));
+                diagnostics
+                    .extend(check_old_name(facts, name).map(|diagnostic| diagnostic.owned_by(context.owner)));
                 return Ok(ResolvedName::Sentinel(directive, facts));
             }
-            Err(finding) => (directive.name, *finding),
+            Err(diagnostic) => (directive.name, *diagnostic),
         }
     };
-    findings.push(finding.of(context.owner));
+    diagnostics.push(diagnostic.owned_by(context.owner));
     Err(invalid.to_owned())
 }
 
 /// Suggestions for a misspelled name.
-fn similar(name: &str, scope: Scope, context: ConfigContext<'_>) -> Vec<&'static str> {
+fn similar(name: &str, scope: SentinelScope, context: ConfigContext<'_>) -> Vec<&'static str> {
     let candidates = sentinel::directives(context.target)
         .iter()
-        .filter(|directive| directive.scope == scope && directive.owner != Owner::Server)
+        .filter(|directive| directive.scope == scope && directive.owner != SettingOwner::Server)
         .filter_map(|directive| directive.within(context.target.versions).last())
         .map(|facts| facts.name);
     closest(name, candidates)
 }
 
 /// Reports a setting in the wrong table. `scope` is where it belongs.
-fn wrong_scope(scope: Scope, name: &At<String>, set: &str) -> Diagnostic {
+fn wrong_scope(scope: SentinelScope, name: &Spanned<String>, set: &str) -> Diagnostic {
     let (title, help) = match scope {
-        Scope::Global => (
+        SentinelScope::Global => (
             format!("`{}` is a setting of a whole sentinel, not of one deployment", name.value),
             format!("write it under `[sentinels.{set}.config]`"),
         ),
-        Scope::Primary => (
+        SentinelScope::Primary => (
             format!("`{}` is set for each watched deployment", name.value),
             format!("set it in the deployment: `sentinel = {{ set = \"{set}\", {} = … }}`", name.value),
         ),
@@ -86,17 +88,17 @@ fn wrong_scope(scope: Scope, name: &At<String>, set: &str) -> Diagnostic {
 }
 
 /// Reports settings that Sentinel writes itself or that follow from the topology.
-fn check_settable(directive: &SentinelDirective, name: &At<String>) -> Option<Diagnostic> {
-    let finding = |help, note| {
+fn check_settable(directive: &SentinelDirective, name: &Spanned<String>) -> Option<Diagnostic> {
+    let diagnostic = |help, note| {
         let title = format!("`{}` cannot be set by hand", name.value);
         Diagnostic::new(builtin::DERIVED_BY_HAND, name.span, title).help(help).note(note)
     };
     match directive.owner {
-        Owner::Server => Some(finding(
+        SettingOwner::Server => Some(diagnostic(
             "remove it",
             "sentinels find it out and write it to their files; a fixed value would reset it",
         )),
-        _ if directive.name == "monitor" => Some(finding(
+        _ if directive.name == "monitor" => Some(diagnostic(
             "set `initial-primary` in the deployment, and `quorum` in its `sentinel` table",
             "the line follows from the deployment's name, its first primary and the quorum",
         )),
@@ -109,10 +111,10 @@ pub(super) fn lines(
     raw: &RawSetting<'_>,
     directive: &'static SentinelDirective,
     facts: &'static SentinelFacts,
-    written: &Written<'_>,
-    findings: &mut Diagnostics,
+    written: &SpecValue<'_>,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Vec<Vec<String>>> {
-    let lines = raw.check_shape(written_sentinel_lines(facts, written), findings)?;
+    let lines = raw.check_shape(to_sentinel_lines(facts, written), diagnostics)?;
     let unit = facts.args.first().and_then(|arg| match arg.kind {
         SentinelArgKind::Atoi(numeric) => Some(numeric.unit),
         _ => None,
@@ -120,31 +122,31 @@ pub(super) fn lines(
     let mut all: Vec<Vec<String>> = Vec::new();
     for (index, args) in lines.iter().enumerate() {
         let span = raw.line_span(index, lines.len());
-        let validation = judge_sentinel(directive, args, HostNames::Resolved, raw.context.target);
-        if raw.report_rejection(&validation, span, None, findings) {
+        let validation = validate_sentinel(directive, args, HostNames::Resolved, raw.context.target);
+        if raw.report_rejection(&validation, span, None, diagnostics) {
             return None;
         }
         let Some(Value::Args(canonical)) = validation.value() else { return None };
         let line: Vec<String> =
             canonical.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
-        let milliseconds = if unit == Some(Unit::Milliseconds) { " milliseconds" } else { "" };
+        let milliseconds = if unit == Some(ValueUnit::Milliseconds) { " milliseconds" } else { "" };
         let note = match validation.misread() {
             Some(Misread::LineIgnored) => "an empty string does not change the value".to_owned(),
             _ => format!("it would use {}{milliseconds}", line.join(" ")),
         };
-        raw.report_misread(&validation, span, unit, Some(note), findings);
-        if let Err((index, error)) = sentinel_rewrite(facts, canonical, raw.context.target) {
-            if raw.report_placeholder(findings) {
+        raw.report_misread(&validation, span, unit, Some(note), diagnostics);
+        if let Err((index, error)) = check_sentinel_rewrite(facts, canonical, raw.context.target) {
+            if raw.report_placeholder(diagnostics) {
                 return None;
             }
             let argument = facts.args.get(index).map_or("", |arg| arg.name);
             let name = &raw.name.value;
             let title = format!("sentinel.conf cannot hold this {argument} of `{name}`: it {}", error.reason);
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(builtin::UNREPRESENTABLE, span, title)
                     .help("use a text without spaces, quotes and line breaks")
                     .note("Sentinel rewrites its file without quotes, and would then refuse to start")
-                    .of(raw.context.owner),
+                    .owned_by(raw.context.owner),
             );
             return None;
         }
@@ -152,7 +154,7 @@ pub(super) fn lines(
             let same = |other: &Vec<String>| other[0].eq_ignore_ascii_case(&line[0]);
             if let Some(first) = all.iter().position(same) {
                 let first = raw.line_span(first, lines.len());
-                findings.push(renamed_twice(raw, &line[0], [span, first]));
+                diagnostics.push(renamed_twice(raw, &line[0], [span, first]));
                 return None;
             }
         }
@@ -168,5 +170,5 @@ fn renamed_twice(raw: &RawSetting<'_>, command: &str, [span, first]: [Span; 2]) 
         .related(first, "also renamed here")
         .help("keep one of them")
         .note("Sentinel refuses to start with both")
-        .of(raw.context.owner)
+        .owned_by(raw.context.owner)
 }

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::config::{ConfigContext, ConfigKind, ConfigLevel, MergedConfig, merge_config};
+use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined};
 use super::redis::{login, observer};
 use super::service::service;
 use super::target::target;
 use super::{Lowering, derived, sentinel_setting};
-use crate::diagnostic::{At, Diagnostic, Owner, Span, builtin};
+use crate::diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
 use crate::model::origin::Derivation;
 use crate::model::settings::Settings;
 use crate::model::topology::{Deployment, Host, Login, Sentinel, SentinelSet, Tls, Topology, User};
 use crate::model::users::sentinel_users;
-use crate::servers::catalog::sentinel::{Scope, behaviour, directive};
+use crate::servers::catalog::sentinel::{SentinelScope, behaviour, directive};
 use crate::servers::catalog::{Engine, Target};
-use crate::spec::{Config, SentinelsSpec};
+use crate::spec::{ConfigTable, SentinelsSpec};
 
 const DEFAULT_PORT: u16 = 26379;
 
@@ -48,7 +48,7 @@ fn is_watched_by(deployment: &Deployment, set: &str) -> bool {
 
 fn set(
     lowering: &mut Lowering<'_>,
-    name: &At<String>,
+    name: &Spanned<String>,
     spec: &SentinelsSpec,
     deployments: &[Deployment],
 ) -> Option<SentinelSet> {
@@ -62,18 +62,19 @@ fn set(
     let version = spec.version?;
     let engine = spec.engine.map_or_else(|| default_engine(deployments, name), |engine| engine.value.into());
     let build = spec.build.as_ref().map(|build| &build.value);
-    let target = target(engine, version, build, &lowering.facts, lowering.findings)?;
+    let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
     let (bare_nodes, complete) = bare_nodes?;
     let context = ConfigContext {
         owner: Owner::Sentinels(name),
         target: &target,
         version_span: version.span,
         sources: lowering.sources,
-        kind: ConfigKind::Server,
+        kind: ConfigScope::Server,
     };
-    let sentinel_context = ConfigContext { kind: ConfigKind::Sentinel(name, Scope::Global), ..context };
+    let sentinel_context =
+        ConfigContext { kind: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
     let tls = spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
-        plain_too: tls.port.is_some(),
+        has_plain_port: tls.port.is_some(),
         replication: tls
             .replication
             // Without a plain port, sentinels must use TLS to reach each other.
@@ -87,8 +88,8 @@ fn set(
     if let Some(config) = &spec.config {
         let (sentinel_config, server_config) = split(&config.value, context);
         let level = ConfigLevel::Deployment;
-        merge_config(&mut explicit, None, level, &server_config, context, lowering.findings);
-        merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.findings);
+        merge_config(&mut explicit, None, level, &server_config, context, lowering.diagnostics);
+        merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.diagnostics);
     }
     if !lowering.existing {
         enable_hostnames(lowering, &mut global, deployments, sentinel_context);
@@ -123,14 +124,14 @@ fn set(
     }
     invalid.extend(global.invalid);
     invalid.extend(lowering.auth_unreadable(name, spec).then(|| "auth".to_owned()));
-    let dir = SentinelSet::folder(name);
+    let dir = SentinelSet::dir_name(name);
     Some(SentinelSet {
         name: name.clone(),
         service: service(engine, &dir, spec.service.as_ref(), spec.install_dir.as_ref()),
         version_span: version.span,
         shared: Arc::new(shared.settings),
         global: global.settings,
-        own_global,
+        global_overrides: own_global,
         nodes,
         auth: spec.auth.as_ref().and_then(login),
         observer,
@@ -153,7 +154,7 @@ fn default_engine(deployments: &[Deployment], set: &str) -> Engine {
 /// Whether the watched servers use TLS for replication. Their sentinels must then use it too.
 fn requires_tls(deployments: &[Deployment], set: &str) -> bool {
     let mut watched = deployments.iter().filter(|deployment| is_watched_by(deployment, set));
-    watched.any(|deployment| deployment.tls.is_some_and(|tls| tls.replication || !tls.plain_too))
+    watched.any(|deployment| deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port))
 }
 
 fn derived_shared(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::DerivedSetting> {
@@ -166,12 +167,13 @@ fn derived_shared(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::Deriv
 }
 
 /// Splits a table into `sentinel …` directives and redis.conf directives.
-fn split(config: &Config, context: ConfigContext<'_>) -> (Config, Config) {
-    let is_sentinel_directive = |name: &At<String>| sentinel_setting::is_sentinel_directive(name, context);
+fn split(config: &ConfigTable, context: ConfigContext<'_>) -> (ConfigTable, ConfigTable) {
+    let is_sentinel_directive =
+        |name: &Spanned<String>| sentinel_setting::is_sentinel_directive(name, context);
     let (entries, server_config) =
         config.entries.iter().cloned().partition(|entry| is_sentinel_directive(&entry.name));
     let (unset, others) = config.unset.iter().cloned().partition(|unset| is_sentinel_directive(&unset.name));
-    (Config { entries, unset }, Config { entries: server_config, unset: others })
+    (ConfigTable { entries, unset }, ConfigTable { entries: server_config, unset: others })
 }
 
 /// Enables host names if watched deployments use them instead of addresses: sentinels must resolve and announce them.
@@ -189,12 +191,12 @@ fn enable_hostnames(
     if !behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.host_names) {
         let title =
             format!("the sentinels `{}` look up `{}` once, when they start", context.owner, address.value);
-        lowering.findings.push(
+        lowering.diagnostics.push(
             Diagnostic::new(builtin::REINTERPRETED_VALUE, address.span, title)
                 .related(context.version_span, "the version of the sentinels is set here")
                 .help("write an IP address, or raise `version` of the sentinels to 6.2 or later")
                 .note("Sentinel 6.0 keeps using the first address, and refuses to start if the name cannot be resolved")
-                .of(context.owner),
+                .owned_by(context.owner),
         );
         return;
     }
@@ -203,7 +205,7 @@ fn enable_hostnames(
         if known {
             let setting = derived::text(name, "yes".to_owned(), Derivation::HostAddress, address.span);
             let explicit = global.clone();
-            derived::add_setting(global, &[&explicit], setting.into(), false, context, lowering.findings);
+            derived::add_setting(global, &[&explicit], setting.into(), false, context, lowering.diagnostics);
         }
     }
 }
@@ -211,7 +213,7 @@ fn enable_hostnames(
 /// What the sentinels of one set share while they are lowered.
 struct SentinelSetContext<'a> {
     spec: &'a SentinelsSpec,
-    name: &'a At<String>,
+    name: &'a Spanned<String>,
     context: ConfigContext<'a>,
     tls: Option<&'a Tls>,
     explicit: &'a MergedConfig,
@@ -234,10 +236,10 @@ fn users(
     };
     let target = context.target;
     let mut reject = |span, title: &str, help: &str| {
-        let finding = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title.to_owned());
-        lowering
-            .findings
-            .push(finding.related(name.span, "the observer is named here").help(help).of(context.owner));
+        let diagnostic = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title.to_owned());
+        lowering.diagnostics.push(
+            diagnostic.related(name.span, "the observer is named here").help(help).owned_by(context.owner),
+        );
     };
     if !behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users) {
         let help = "remove `observer`, or raise `version` of the sentinels to 6.2 or later";
@@ -259,7 +261,7 @@ fn users(
         }
     }
     let requirepass = explicit.requirepass();
-    sentinel_users(observer, target, requirepass.as_ref(), lowering.findings)
+    sentinel_users(observer, target, requirepass.as_ref(), lowering.diagnostics)
 }
 
 /// Lowers one sentinel, and returns it with its overrides of global `sentinel` directives. Adds the names of its
@@ -282,16 +284,16 @@ fn sentinel(
             ConfigLevel::Node,
             &server_config,
             context,
-            lowering.findings,
+            lowering.diagnostics,
         );
-        let context = ConfigContext { kind: ConfigKind::Sentinel(name, Scope::Global), ..context };
+        let context = ConfigContext { kind: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
         merge_config(
             &mut own_global,
             Some(&global.settings),
             ConfigLevel::Node,
             &sentinel_config,
             context,
-            lowering.findings,
+            lowering.diagnostics,
         );
     }
     invalid.extend(own.invalid.iter().cloned());
@@ -313,7 +315,7 @@ fn sentinel(
         host: bare.host,
         span: bare.span,
         port: bare.port,
-        own: own.settings,
+        overrides: own.settings,
     };
     (node, own_global.settings)
 }
@@ -334,14 +336,14 @@ fn derive_announce_ip(host: &Host, own: &mut Settings, global: &Settings, invali
 fn data_dir(
     spec: &SentinelsSpec,
     target: &Target,
-    name: &At<String>,
+    name: &Spanned<String>,
     bare: &BareNode,
     host: &Host,
-) -> At<String> {
+) -> Spanned<String> {
     let declared =
         spec.nodes.get(&bare.id.0).and_then(|node| node.data_dir.clone()).map(|dir| dir.map(|dir| dir.0));
     declared.or_else(|| spec.data_dir.as_ref().map(|dir| bare.data_dir(dir, host))).unwrap_or_else(|| {
-        At::new(format!("/var/lib/{}/sentinel-{}-{}", target.engine, name.value, bare.port), name.span)
+        Spanned::new(format!("/var/lib/{}/sentinel-{}-{}", target.engine, name.value, bare.port), name.span)
     })
 }
 
@@ -354,19 +356,19 @@ fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &m
         target: &set.target,
         version_span: set.version_span,
         sources: lowering.sources,
-        kind: ConfigKind::Sentinel(&set.name, Scope::Primary),
+        kind: ConfigScope::Sentinel(&set.name, SentinelScope::Primary),
     };
     let mut merged = MergedConfig::default();
-    merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.findings);
+    merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.diagnostics);
     for name in ["auth-user", "auth-pass"] {
         let forced = merged.forced.iter().any(|other| other == name);
         if let (Some(written), Some(auth), false) = (merged.settings.get(name), &set.spec.auth, forced) {
             let title = format!("`{name}` follows from `auth` of the sentinels `{}`", set.name.value);
-            lowering.findings.push(
+            lowering.diagnostics.push(
                 Diagnostic::new(builtin::DERIVED_BY_HAND, written.origin.span().unwrap_or(auth.span), title)
                     .related(auth.span, "it follows from this setting")
                     .help("remove the line, or force the value with `{ override = … }`")
-                    .of(context.owner),
+                    .owned_by(context.owner),
             );
         }
     }

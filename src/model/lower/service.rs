@@ -1,6 +1,6 @@
 //! How servers are run: the defaults, overridden by the spec.
 
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::model::service::Service;
 use crate::servers::catalog::Engine;
 use crate::spec::{HostPath, ServiceSpec};
@@ -9,10 +9,10 @@ use crate::spec::{HostPath, ServiceSpec};
 pub(super) fn service(
     engine: Engine,
     dir: &str,
-    spec: Option<&At<ServiceSpec>>,
-    install_dir: Option<&At<HostPath>>,
+    spec: Option<&Spanned<ServiceSpec>>,
+    install_dir: Option<&Spanned<HostPath>>,
 ) -> Service {
-    let mut service = Service::usual(engine, dir);
+    let mut service = Service::package_defaults(engine, dir);
     if let Some(spec) = spec {
         if let Some(user) = &spec.user {
             service.user.clone_from(&user.value.0);
@@ -22,7 +22,7 @@ pub(super) fn service(
             service.group = Some(group.value.0.clone());
         }
         if let Some(program) = &spec.program {
-            service.program.clone_from(&program.value.0);
+            service.binary.clone_from(&program.value.0);
         }
     }
     if let Some(dir) = install_dir {
@@ -56,11 +56,11 @@ mod tests {
         let custom = service("service = { user = \"cache\" }\ninstall-dir = \"/opt/c/\"");
         assert_eq!((custom.user.as_str(), custom.group), ("cache", None));
         assert_eq!(
-            (custom.install_dir.as_str(), custom.program.as_str()),
+            (custom.install_dir.as_str(), custom.binary.as_str()),
             ("/opt/c", "/usr/bin/redis-server")
         );
         let both = service("service = { user = \"cache\", group = \"ops\", program = \"/opt/redis\" }");
-        assert_eq!((both.group.as_deref(), both.program.as_str()), (Some("ops"), "/opt/redis"));
+        assert_eq!((both.group.as_deref(), both.binary.as_str()), (Some("ops"), "/opt/redis"));
     }
 
     #[test]
@@ -84,7 +84,7 @@ mod tests {
         .model
         .unwrap();
         let sentinels = &model.sentinels[0].service;
-        assert_eq!(sentinels.program, "/usr/bin/valkey-server");
+        assert_eq!(sentinels.binary, "/usr/bin/valkey-server");
         assert_eq!(sentinels.install_dir, "/etc/cachewright/sentinels-main");
         let memcached = &model.memcached[0].service;
         assert_eq!((memcached.user.as_str(), memcached.install_dir.as_str()), ("www", "/opt/m"));

@@ -1,24 +1,26 @@
 //! Parses the value of one `config` entry: checks its shape, secrets and placeholders, and how the target would read
 //! it.
 
-use super::config::{ConfigContext, ConfigKind};
+use super::config::{ConfigContext, ConfigScope};
 use super::resolve::{ResolvedName, unverified_name};
 use super::{memcached_option, sentinel_setting, user_line};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Level, Span, Syntax, builtin};
-use crate::model::settings::Assigned;
-use crate::servers::catalog::{Directive, Facts, Kind, Repeat, Special, Unit, Version};
-use crate::servers::value::{
-    BadShape, IntegerFault, Judgement, Misread, Reason, Renames, Written, fold_lines, in_unit,
-    used_by_file_rules, written_lines,
+use crate::diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned, Syntax, builtin};
+use crate::model::settings::SettingValue;
+use crate::servers::catalog::{
+    Directive, DirectiveFacts, Repeat, SpecialSyntax, ValueKind, ValueUnit, Version,
 };
-use crate::spec::raw::{Node, Raw};
+use crate::servers::value::{
+    CommandRenames, IntegerError, Misread, ShapeError, SpecValue, Validation, ValueError, convert_to_unit,
+    fold_lines, to_conf_lines, used_by_file_rules,
+};
+use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret};
 
 /// The value of an entry, and whether it is forced in place of a derived one: `{ override = … }`.
-fn unwrap_override(entry: &ConfigEntry) -> (&Node, bool) {
+fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
     const OVERRIDE: &str = "override";
     match &entry.value.value {
-        Raw::Table(table) if table.entries.len() == 1 => {
+        RawValue::Table(table) if table.entries.len() == 1 => {
             table.get(OVERRIDE).map_or((&entry.value, false), |value| (value, true))
         }
         _ => (&entry.value, false),
@@ -27,7 +29,7 @@ fn unwrap_override(entry: &ConfigEntry) -> (&Node, bool) {
 
 #[derive(Debug)]
 pub(super) struct ParsedEntry {
-    pub(super) assigned: Assigned,
+    pub(super) assigned: SettingValue,
     /// Whether it was written as `{ override = … }`.
     pub(super) forced: bool,
     /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
@@ -41,59 +43,62 @@ pub(super) fn value(
     entry: &ConfigEntry,
     resolved: &ResolvedName,
     context: ConfigContext<'_>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Option<ParsedEntry> {
     let (node, forced) = unwrap_override(entry);
     let raw = RawSetting { name: &entry.name, node, context };
     let parsed = |assigned| ParsedEntry { assigned, forced, is_suspect: false, misread: None };
     if SecretRef::is_reference(node, resolved.is_secret()) {
-        return raw.secret(resolved, findings).map(|secret| parsed(Assigned::Secret(secret)));
+        return raw.secret(resolved, diagnostics).map(|secret| parsed(SettingValue::Secret(secret)));
     }
-    let written = raw.as_written(node, findings)?;
-    if resolved.is_secret() && !matches!(&node.value, Raw::Text(text) if text.is_empty()) {
+    let written = raw.as_written(node, diagnostics)?;
+    if resolved.is_secret() && !matches!(&node.value, RawValue::Text(text) if text.is_empty()) {
         let description = format!("the value of `{}`", entry.name.value);
-        findings.push(literal_secret(At::new(description.as_str(), node.span)).of(context.owner));
+        diagnostics
+            .push(literal_secret(Spanned::new(description.as_str(), node.span)).owned_by(context.owner));
         return None;
     }
     let (assigned, is_suspect, misread) = match resolved {
-        ResolvedName::Unchecked(_) => return Some(parsed(Assigned::Lines(verbatim_args(&written, context)))),
+        ResolvedName::Unchecked(_) => {
+            return Some(parsed(SettingValue::Lines(verbatim_args(&written, context))));
+        }
         ResolvedName::Directive(directive, facts) => {
             let (assigned, is_suspect) =
-                DirectiveParser { raw, directive, facts }.parse(&written, findings)?;
+                DirectiveParser { raw, directive, facts }.parse(&written, diagnostics)?;
             (assigned, is_suspect, None)
         }
         ResolvedName::Sentinel(directive, facts) => {
-            let lines = sentinel_setting::lines(&raw, directive, facts, &written, findings)?;
-            (Assigned::Lines(lines), false, None)
+            let lines = sentinel_setting::lines(&raw, directive, facts, &written, diagnostics)?;
+            (SettingValue::Lines(lines), false, None)
         }
         ResolvedName::Option(option) => {
-            let (lines, misread) = memcached_option::lines(&raw, option, &written, findings)?;
-            (Assigned::Lines(lines), false, misread)
+            let (lines, misread) = memcached_option::lines(&raw, option, &written, diagnostics)?;
+            (SettingValue::Lines(lines), false, misread)
         }
     };
     // Leave out the consequences of a value that was not intended.
-    let is_suspect = raw.report_placeholder(findings) || is_suspect;
+    let is_suspect = raw.report_placeholder(diagnostics) || is_suspect;
     Some(ParsedEntry { is_suspect, misread, ..parsed(assigned) })
 }
 
 /// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
-fn verbatim_args(written: &Written<'_>, context: ConfigContext<'_>) -> Vec<Vec<String>> {
-    let text = |value: &Written<'_>| match value {
-        Written::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
-        Written::Integer(number) => number.to_string(),
-        Written::Float(number) => number.to_string(),
-        Written::Text(text) => (*text).to_owned(),
+fn verbatim_args(written: &SpecValue<'_>, context: ConfigContext<'_>) -> Vec<Vec<String>> {
+    let text = |value: &SpecValue<'_>| match value {
+        SpecValue::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
+        SpecValue::Integer(number) => number.to_string(),
+        SpecValue::Float(number) => number.to_string(),
+        SpecValue::Text(text) => (*text).to_owned(),
         // Nested lists have no representation in a config file.
-        Written::List(_) => String::new(),
+        SpecValue::List(_) => String::new(),
     };
     let args: Vec<String> = match written {
-        Written::List(items) => items.iter().map(text).collect(),
+        SpecValue::List(items) => items.iter().map(text).collect(),
         scalar => vec![text(scalar)],
     };
     match (context.kind, written) {
-        (ConfigKind::Memcached, Written::Bool(true)) => vec![Vec::new()],
-        (ConfigKind::Memcached, Written::Bool(false)) => Vec::new(),
-        (ConfigKind::Memcached, _) => vec![vec![args.join(",")]],
+        (ConfigScope::Memcached, SpecValue::Bool(true)) => vec![Vec::new()],
+        (ConfigScope::Memcached, SpecValue::Bool(false)) => Vec::new(),
+        (ConfigScope::Memcached, _) => vec![vec![args.join(",")]],
         _ => vec![args],
     }
 }
@@ -101,64 +106,68 @@ fn verbatim_args(written: &Written<'_>, context: ConfigContext<'_>) -> Vec<Vec<S
 /// A `config` entry before its value is parsed.
 #[derive(Clone, Copy)]
 pub(super) struct RawSetting<'a> {
-    pub(super) name: &'a At<String>,
-    pub(super) node: &'a Node,
+    pub(super) name: &'a Spanned<String>,
+    pub(super) node: &'a RawNode,
     pub(super) context: ConfigContext<'a>,
 }
 
 impl<'a> RawSetting<'a> {
     /// The value with its TOML type. Values that no server accepts are reported.
-    fn as_written(&self, node: &'a Node, findings: &mut Diagnostics) -> Option<Written<'a>> {
+    fn as_written(&self, node: &'a RawNode, diagnostics: &mut Diagnostics) -> Option<SpecValue<'a>> {
         Some(match &node.value {
-            Raw::Bool(flag) => Written::Bool(*flag),
-            Raw::Integer(number) => Written::Integer(*number),
-            Raw::Float(number) => Written::Float(*number),
-            Raw::Text(text) => Written::Text(text),
-            Raw::List(items) => {
+            RawValue::Bool(flag) => SpecValue::Bool(*flag),
+            RawValue::Integer(number) => SpecValue::Integer(*number),
+            RawValue::Float(number) => SpecValue::Float(*number),
+            RawValue::Text(text) => SpecValue::Text(text),
+            RawValue::List(items) => {
                 let items: Option<Vec<_>> =
-                    items.iter().map(|item| self.as_written(item, findings)).collect();
-                Written::List(items?)
+                    items.iter().map(|item| self.as_written(item, diagnostics)).collect();
+                SpecValue::List(items?)
             }
-            other @ (Raw::Null | Raw::Datetime(_) | Raw::Table(_)) => {
-                let title = format!("{} is not a value for `{}`", other.what(), self.name.value);
-                findings.push(
+            other @ (RawValue::Null | RawValue::Datetime(_) | RawValue::Table(_)) => {
+                let title = format!("{} is not a value for `{}`", other.type_name(), self.name.value);
+                diagnostics.push(
                     Diagnostic::new(builtin::WRONG_TYPE, node.span, title)
                         .help("write a string, a number, `true` or `false`, or a list of these")
-                        .of(self.context.owner),
+                        .owned_by(self.context.owner),
                 );
                 return None;
             }
         })
     }
 
-    fn secret(&self, resolved: &ResolvedName, findings: &mut Diagnostics) -> Option<SecretRef> {
+    fn secret(&self, resolved: &ResolvedName, diagnostics: &mut Diagnostics) -> Option<SecretRef> {
         if resolved.is_secret() {
-            let mut decoder = Decoder { findings, lossy: false };
+            let mut decoder = Decoder { diagnostics, is_partial: false };
             return SecretRef::decode(self.node, &mut decoder);
         }
         let title = format!("`{}` is not a secret", self.name.value);
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(builtin::WRONG_TYPE, self.node.span, title)
                 .help("write the value itself")
-                .of(self.context.owner),
+                .owned_by(self.context.owner),
         );
         None
     }
 
     /// Unwraps `shape`, and reports its error.
-    pub(super) fn check_shape<T>(&self, shape: Result<T, BadShape>, findings: &mut Diagnostics) -> Option<T> {
-        shape.map_err(|shape| findings.push(self.shape_error(&shape.to_string()))).ok()
+    pub(super) fn check_shape<T>(
+        &self,
+        shape: Result<T, ShapeError>,
+        diagnostics: &mut Diagnostics,
+    ) -> Option<T> {
+        shape.map_err(|shape| diagnostics.push(self.shape_error(&shape.to_string()))).ok()
     }
 
     pub(super) fn shape_error(&self, problem: &str) -> Diagnostic {
         let title = format!("wrong value for `{}`: {problem}", self.name.value);
-        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).of(self.context.owner)
+        Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).owned_by(self.context.owner)
     }
 
     /// The item of a list that a line came from.
     pub(super) fn line_span(&self, line: usize, lines: usize) -> Span {
         match &self.node.value {
-            Raw::List(items) if items.len() == lines => items[line].span,
+            RawValue::List(items) if items.len() == lines => items[line].span,
             _ => self.node.span,
         }
     }
@@ -175,7 +184,7 @@ impl<'a> RawSetting<'a> {
     }
 
     /// Reports a placeholder, and returns whether there is one.
-    pub(super) fn report_placeholder(&self, findings: &mut Diagnostics) -> bool {
+    pub(super) fn report_placeholder(&self, diagnostics: &mut Diagnostics) -> bool {
         let Some(text) = placeholder(&self.node.value) else { return false };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
         let help = if self.context.sources.syntax(Some(self.node.span)) == Syntax::Spec {
@@ -183,11 +192,11 @@ impl<'a> RawSetting<'a> {
         } else {
             "fill it in before the server reads the file"
         };
-        findings.push(
+        diagnostics.push(
             Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.node.span, title)
                 .help(help)
                 .note("the server would use the placeholder itself as the value")
-                .of(self.context.owner),
+                .owned_by(self.context.owner),
         );
         true
     }
@@ -196,67 +205,69 @@ impl<'a> RawSetting<'a> {
     /// that accepts the enum value.
     pub(super) fn report_rejection(
         &self,
-        validation: &Judgement,
+        validation: &Validation,
         span: Span,
         since: Option<Version>,
-        findings: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) -> bool {
-        let Some((versions, reason)) = validation.refusal() else { return false };
+        let Some((versions, reason)) = validation.rejection() else { return false };
         let target = self.context.target;
         let engine = target.engine.title();
         let mut title = format!("`{}` cannot be `{}`", self.name.value, self.source_text_at(span));
         // A long list of words is easier to read as help.
-        if !matches!(reason, Reason::NotInEnum { .. }) {
+        if !matches!(reason, ValueError::NotInEnum { .. }) {
             title = format!("{title}: {reason}");
         }
-        let mut finding = match reason {
-            Reason::NeedsBuild(feature) => {
+        let mut diagnostic = match reason {
+            ValueError::NeedsBuild(feature) => {
                 let title = format!("`{}` needs a build with {feature}", self.name.value);
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, self.name.span, title)
                     .help(format!("set `build = {{ {} = true }}` if the build has it", feature.key()))
             }
-            Reason::NeedsFeature { feature, .. } => {
+            ValueError::NeedsFeature { feature, .. } => {
                 Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, span, title)
                     .help(format!("set `build = {{ {} }}` if the build has it", feature.declaration()))
             }
             _ => Diagnostic::new(builtin::INVALID_VALUE, span, title),
         };
         if let Some(text) = placeholder(&self.node.value).or_else(|| shell_variable(&self.node.value)) {
-            finding = finding.help(format!("fill in the placeholder `{text}`"));
+            diagnostic = diagnostic.help(format!("fill in the placeholder `{text}`"));
         }
-        let suggest = |finding: Diagnostic, similar: &str| {
-            finding.help(format!("did you mean `{similar}`?")).guess(span, format!("\"{similar}\""))
+        let suggest = |diagnostic: Diagnostic, similar: &str| {
+            diagnostic.help(format!("did you mean `{similar}`?")).unsafe_fix(span, format!("\"{similar}\""))
         };
         match reason {
-            Reason::NotInEnum { words } => {
-                finding =
-                    match (since, crate::diagnostic::nearest(&self.source_text(), words.iter().copied())) {
-                        (Some(since), _) => finding
-                            .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
-                            .help(reason.to_string()),
-                        (None, Some(similar)) => suggest(finding, similar),
-                        (None, None) => finding.help(reason.to_string()),
-                    };
+            ValueError::NotInEnum { words } => {
+                diagnostic = match (
+                    since,
+                    crate::diagnostic::closest_match(&self.source_text(), words.iter().copied()),
+                ) {
+                    (Some(since), _) => diagnostic
+                        .help(format!("it needs {engine} {}.{} or later", since.major, since.minor))
+                        .help(reason.to_string()),
+                    (None, Some(similar)) => suggest(diagnostic, similar),
+                    (None, None) => diagnostic.help(reason.to_string()),
+                };
             }
-            Reason::NotAnInteger(IntegerFault::Unit { means }) => {
-                finding = finding.help(format!("write `{means}`")).fix(span, means.to_string());
+            ValueError::NotAnInteger(IntegerError::Unit { means }) => {
+                diagnostic = diagnostic.help(format!("write `{means}`")).fix(span, means.to_string());
             }
-            Reason::NotAMemory | Reason::NotAMemoryOrPercent => {
-                if let Some(similar) = crate::servers::value::size_meant(&self.source_text()) {
-                    finding = suggest(finding, &similar);
+            ValueError::NotASize | ValueError::NotASizeOrPercent => {
+                if let Some(similar) = crate::servers::value::normalize_size(&self.source_text()) {
+                    diagnostic = suggest(diagnostic, &similar);
                 }
             }
-            Reason::UnknownEvent { known, .. } => {
-                finding = finding.help(format!("use some of the letters `{known}`"));
+            ValueError::UnknownEvent { known, .. } => {
+                diagnostic = diagnostic.help(format!("use some of the letters `{known}`"));
             }
             _ => {}
         }
         if versions != target.versions {
-            finding = finding
+            diagnostic = diagnostic
                 .related(self.context.version_span, self.context.version_label())
                 .note(format!("refused by {engine} {} to {}", versions.first, versions.last));
         }
-        findings.push(finding.of(self.context.owner));
+        diagnostics.push(diagnostic.owned_by(self.context.owner));
         true
     }
 
@@ -264,11 +275,11 @@ impl<'a> RawSetting<'a> {
     /// and `note` explains how the server reads the value.
     pub(super) fn report_misread(
         &self,
-        validation: &Judgement,
+        validation: &Validation,
         span: Span,
-        unit: Option<Unit>,
+        unit: Option<ValueUnit>,
         note: Option<String>,
-        findings: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) -> Option<Span> {
         // Placeholders have their own diagnostic.
         let misread = validation.misread().filter(|_| placeholder(&self.node.value).is_none())?;
@@ -278,25 +289,25 @@ impl<'a> RawSetting<'a> {
             self.name.value,
             self.source_text()
         );
-        let mut finding = Diagnostic::new(builtin::REINTERPRETED_VALUE, span, title);
+        let mut diagnostic = Diagnostic::new(builtin::REINTERPRETED_VALUE, span, title);
         let harmless = match self.context.kind {
-            ConfigKind::Server => {
+            ConfigScope::Server => {
                 matches!(misread, Misread::Clamped { .. } | Misread::EmptyIsZero | Misread::NoEffect(_))
             }
-            ConfigKind::Sentinel(..) => misread == Misread::LineIgnored,
-            ConfigKind::Memcached => false,
+            ConfigScope::Sentinel(..) => misread == Misread::LineIgnored,
+            ConfigScope::Memcached => false,
         };
-        finding.level = if harmless { Level::Warning } else { Level::Error };
-        let number = unit.and_then(|unit| in_unit(unit, &self.source_text()));
-        finding = match number {
+        diagnostic.level = if harmless { Level::Warning } else { Level::Error };
+        let number = unit.and_then(|unit| convert_to_unit(unit, &self.source_text()));
+        diagnostic = match number {
             Some(number) => {
-                let unit = if unit == Some(Unit::Megabytes) { " (megabytes)" } else { "" };
-                finding.help(format!("write `{number}`{unit}")).fix(span, number.to_string())
+                let unit = if unit == Some(ValueUnit::Megabytes) { " (megabytes)" } else { "" };
+                diagnostic.help(format!("write `{number}`{unit}")).fix(span, number.to_string())
             }
-            None => finding.help("write the value that you mean"),
+            None => diagnostic.help("write the value that you mean"),
         };
-        finding.notes.extend(note);
-        findings.push(finding.of(self.context.owner));
+        diagnostic.notes.extend(note);
+        diagnostics.push(diagnostic.owned_by(self.context.owner));
         Some(span)
     }
 }
@@ -305,89 +316,90 @@ impl<'a> RawSetting<'a> {
 struct DirectiveParser<'a> {
     raw: RawSetting<'a>,
     directive: &'static Directive,
-    facts: &'static Facts,
+    facts: &'static DirectiveFacts,
 }
 
 impl DirectiveParser<'_> {
     /// The value, and whether a server reads it differently than written.
-    fn parse(&self, written: &Written<'_>, findings: &mut Diagnostics) -> Option<(Assigned, bool)> {
+    fn parse(&self, written: &SpecValue<'_>, diagnostics: &mut Diagnostics) -> Option<(SettingValue, bool)> {
         let RawSetting { name, node, context } = self.raw;
         let version = context.target.versions.last;
-        let lines = self.raw.check_shape(written_lines(self.directive, written, version), findings)?;
+        let lines = self.raw.check_shape(to_conf_lines(self.directive, written, version), diagnostics)?;
         let folded = fold_lines(self.directive, &lines, context.target);
-        let is_new =
-            |validation: &Judgement| matches!(validation.refusal(), Some((_, Reason::NotInEnum { .. })));
-        if context.target.is_unknown() && folded.judgements.iter().any(is_new) {
-            let value = At::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
-            findings.push(unverified_name("value", &value, context.target).of(context.owner));
+        let is_new = |validation: &Validation| {
+            matches!(validation.rejection(), Some((_, ValueError::NotInEnum { .. })))
+        };
+        if context.target.is_unknown() && folded.validations.iter().any(is_new) {
+            let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
+            diagnostics.push(unverified_name("value", &value, context.target).owned_by(context.owner));
             let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
             return Some((
-                Assigned::Lines(lines.iter().map(|args| args.iter().map(text).collect()).collect()),
+                SettingValue::Lines(lines.iter().map(|args| args.iter().map(text).collect()).collect()),
                 true,
             ));
         }
         let mut rejected = false;
-        for (index, validation) in folded.judgements.iter().enumerate() {
+        for (index, validation) in folded.validations.iter().enumerate() {
             let span = self.raw.line_span(index, lines.len());
-            if validation.is_refused() {
-                rejected = self.raw.report_rejection(validation, span, self.accepted_since(), findings);
+            if validation.is_rejected() {
+                rejected = self.raw.report_rejection(validation, span, self.accepted_since(), diagnostics);
             } else if validation.misread().is_some_and(|misread| misread != Misread::Ignored) {
                 // An ignored directive is already reported by its name.
                 let printed = validation.value().map(|value| value.printed(self.directive, version));
                 let note = printed
                     .map(|text| format!("CONFIG GET would print `{}`", String::from_utf8_lossy(&text)));
-                self.raw.report_misread(validation, span, None, note, findings);
+                self.raw.report_misread(validation, span, None, note, diagnostics);
             }
         }
         let problems = match self.facts.kind {
             _ if rejected => Vec::new(),
-            Kind::Special(Special::User) => {
+            ValueKind::Special(SpecialSyntax::User) => {
                 let spans = (0..lines.len()).map(|index| self.raw.line_span(index, lines.len()));
                 let problem = |(args, span): (&Vec<Vec<u8>>, Span)| user_line::validate(args, span, context);
                 lines.iter().zip(spans).filter_map(problem).collect()
             }
-            Kind::Special(Special::RenameCommand) => self.check_renames(&lines),
+            ValueKind::Special(SpecialSyntax::RenameCommand) => self.check_renames(&lines),
             _ => Vec::new(),
         };
         if !problems.is_empty() {
-            findings.extend(problems);
+            diagnostics.extend(problems);
             return None;
         }
         let changed = |misread| !matches!(misread, Misread::NoEffect(_) | Misread::Ignored);
         // Checks across directives still need these values, even if they are misinterpreted.
         let misread = !used_by_file_rules(self.directive.name)
-            && folded.judgements.iter().filter_map(Judgement::misread).any(changed);
+            && folded.validations.iter().filter_map(Validation::misread).any(changed);
         let assigned = match (folded.values.len(), self.facts.repeat) {
-            (0, _) if lines.is_empty() => Assigned::Values(Vec::new()),
+            (0, _) if lines.is_empty() => SettingValue::Values(Vec::new()),
             (0, _) => return None,
-            (_, Repeat::Accumulate) => Assigned::Values(folded.values),
-            _ => Assigned::Value(folded.values.into_iter().next_back()?),
+            (_, Repeat::Accumulate) => SettingValue::Values(folded.values),
+            _ => SettingValue::Value(folded.values.into_iter().next_back()?),
         };
         Some((assigned, misread))
     }
 
     /// Checks `rename-command` lines in order, as a server reads them.
     fn check_renames(&self, lines: &[Vec<Vec<u8>>]) -> Vec<Diagnostic> {
-        let mut renames = Renames::default();
-        let mut findings = Vec::new();
+        let mut renames = CommandRenames::default();
+        let mut diagnostics = Vec::new();
         for (index, args) in lines.iter().enumerate() {
             let [from, to] = args.as_slice() else { continue };
             let (from, to) = (String::from_utf8_lossy(from), String::from_utf8_lossy(to));
             if let Err(problem) = renames.rename(&from, &to, self.raw.context.target) {
                 let title = format!("`{}` cannot be `{from} {to}`: {problem}", self.raw.name.value);
-                let finding =
+                let diagnostic =
                     Diagnostic::new(builtin::INVALID_VALUE, self.raw.line_span(index, lines.len()), title);
-                findings.push(finding.of(self.raw.context.owner));
+                diagnostics.push(diagnostic.owned_by(self.raw.context.owner));
             }
         }
-        findings
+        diagnostics
     }
 
     /// The first later version that accepts this enum value.
     fn accepted_since(&self) -> Option<Version> {
         let value = self.raw.source_text();
-        let accepts = |facts: &&Facts| match facts.kind {
-            Kind::Enum(words) | Kind::Flags(words) => {
+        let accepts = |facts: &&DirectiveFacts| match facts.kind {
+            ValueKind::Enum(words) | ValueKind::Flags(words) => {
                 words.iter().any(|word| word.word.eq_ignore_ascii_case(&value))
             }
             _ => false,
@@ -402,17 +414,17 @@ impl DirectiveParser<'_> {
 }
 
 /// The first `${X}`, `%x%` or `{{x}}` in a value.
-fn placeholder(raw: &Raw) -> Option<String> {
+fn placeholder(raw: &RawValue) -> Option<String> {
     match raw {
-        Raw::Text(text) => placeholder_in(text).map(str::to_owned),
-        Raw::List(items) => items.iter().find_map(|item| placeholder(&item.value)),
+        RawValue::Text(text) => placeholder_in(text).map(str::to_owned),
+        RawValue::List(items) => items.iter().find_map(|item| placeholder(&item.value)),
         _ => None,
     }
 }
 
 /// A value that is just `$NAME`. It may be intended if a server accepts it.
-fn shell_variable(raw: &Raw) -> Option<String> {
-    let Raw::Text(text) = raw else { return None };
+fn shell_variable(raw: &RawValue) -> Option<String> {
+    let RawValue::Text(text) = raw else { return None };
     let name = text.strip_prefix('$')?;
     let is_name_byte = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
     (!name.is_empty() && name.bytes().all(is_name_byte)).then(|| text.clone())
@@ -461,7 +473,7 @@ mod tests {
 
     #[test]
     fn shell_variables_are_found() {
-        let text = |text: &str| shell_variable(&Raw::Text(text.to_owned()));
+        let text = |text: &str| shell_variable(&RawValue::Text(text.to_owned()));
         assert_eq!(text("$REDIS_PORT2").as_deref(), Some("$REDIS_PORT2"));
         for other in ["$", "$Port", "a$PORT", "$PORT/x", ""] {
             assert_eq!(text(other), None, "{other}");

@@ -1,8 +1,8 @@
 //! The engine, versions and build of a deployment.
 
 use super::facts::LearnedCatalogs;
-use crate::diagnostic::{At, Diagnostic, Diagnostics, builtin, listed};
-use crate::servers::catalog::{Build, Engine, Minor, Modules, Target, VersionRange, supported};
+use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, quoted_list};
+use crate::servers::catalog::{Build, Engine, MinorVersion, Modules, Target, VersionRange, supported_minors};
 use crate::spec::{BuildSpec, LoadedModules};
 
 /// The default build: that of the official container images.
@@ -11,33 +11,33 @@ const DEFAULT_BUILD: Build = Build { tls: true, defrag: true, systemd: true, mod
 /// Returns `None` after reporting an unsupported version.
 pub(super) fn target(
     engine: Engine,
-    version: At<VersionRange>,
+    version: Spanned<VersionRange>,
     build: Option<&BuildSpec>,
     facts: &LearnedCatalogs,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Target> {
     let catalog = facts.catalog_for(engine, version.value);
     let target = Target { catalog, ..Target::new(engine, version.value, lower_build(build)) };
-    let minors = supported(catalog);
+    let minors = supported_minors(catalog);
     if target.is_unknown() {
-        findings.push(unverified(engine, version, minors));
+        diagnostics.push(unverified(engine, version, minors));
     } else if !minors.iter().any(|minor| minor.range.contains(version.first)) {
-        findings.push(unsupported(engine, version, minors));
+        diagnostics.push(unsupported(engine, version, minors));
         return None;
     }
     Some(target)
 }
 
-fn unverified(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Diagnostic {
+fn unverified(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVersion]) -> Diagnostic {
     let newest = minors.last().map(|minor| minor.range.to_string()).unwrap_or_default();
     let (product, file) = (engine.title(), format!("{engine}-{}.toml", version.value));
     let title = format!("{product} {} is newer than all versions that this cachewright knows", version.value);
-    let finding = Diagnostic::new(builtin::UNVERIFIED_VERSION, version.span, title)
+    let diagnostic = Diagnostic::new(builtin::UNVERIFIED_VERSION, version.span, title)
         .help(format!("it is treated as {product} {newest}; look for a newer cachewright"));
     if engine == Engine::Memcached {
-        return finding;
+        return diagnostic;
     }
-    finding.help(format!(
+    diagnostic.help(format!(
         "or run `cachewright learn {engine}-server -o {file}` with its program, and add `facts = [\"{file}\"]` to the spec"
     ))
 }
@@ -45,7 +45,7 @@ fn unverified(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Di
 /// The declared build features, with defaults for the rest.
 pub(super) fn lower_build(spec: Option<&BuildSpec>) -> Build {
     let Some(spec) = spec else { return DEFAULT_BUILD };
-    let or = |declared: Option<At<bool>>, default| declared.map_or(default, |flag| flag.value);
+    let or = |declared: Option<Spanned<bool>>, default| declared.map_or(default, |flag| flag.value);
     Build {
         tls: or(spec.tls, DEFAULT_BUILD.tls),
         defrag: or(spec.defrag, DEFAULT_BUILD.defrag),
@@ -60,22 +60,22 @@ pub(super) fn lower_build(spec: Option<&BuildSpec>) -> Build {
     }
 }
 
-fn unsupported(engine: Engine, version: At<VersionRange>, minors: &[Minor]) -> Diagnostic {
+fn unsupported(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVersion]) -> Diagnostic {
     let known: Vec<String> = minors.iter().map(|minor| minor.range.to_string()).collect();
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let title = format!("{} {} is not supported", engine.title(), version.value);
-    let finding = Diagnostic::new(builtin::UNSUPPORTED_VERSION, version.span, title);
+    let diagnostic = Diagnostic::new(builtin::UNSUPPORTED_VERSION, version.span, title);
     // Both have versions up to 8, and people confuse them.
     let other = [Engine::Redis, Engine::Valkey].into_iter().find(|other| {
-        *other != engine && supported(*other).iter().any(|minor| minor.range.contains(version.first))
+        *other != engine && supported_minors(*other).iter().any(|minor| minor.range.contains(version.first))
     });
-    let finding = match other {
-        Some(other) => finding.help(format!(
+    let diagnostic = match other {
+        Some(other) => diagnostic.help(format!(
             "{} {} is: write `[{other}.NAME]` for a deployment, or `engine = \"{other}\"` for sentinels",
             other.title(),
             version.value
         )),
-        None => finding,
+        None => diagnostic,
     };
-    finding.help(format!("the supported versions are {}", listed(&known)))
+    diagnostic.help(format!("the supported versions are {}", quoted_list(&known)))
 }

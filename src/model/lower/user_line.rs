@@ -2,8 +2,8 @@
 //! literal secret.
 
 use super::config::ConfigContext;
-use crate::diagnostic::{At, Diagnostic, Span, builtin};
-use crate::model::users::judge;
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin};
+use crate::model::users::validate_rules;
 use crate::servers::catalog::acl;
 use crate::servers::text::Word;
 use crate::servers::text::acl::{AclRule, read_words};
@@ -12,28 +12,31 @@ use crate::spec::literal_secret;
 /// Validates the arguments of a `user` line, and returns the first error.
 pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>) -> Option<Diagnostic> {
     let (_, rules) = args.split_first()?;
-    let word =
-        |rule: &Vec<u8>| Word { value: rule.clone(), span: crate::servers::text::Span::new(0, rule.len()) };
+    let word = |rule: &Vec<u8>| Word {
+        value: rule.clone(),
+        span: crate::servers::text::ByteRange::new(0, rule.len()),
+    };
     let words: Vec<Word> = rules.iter().map(word).collect();
     let parsed = read_words(&words);
     let literal = |rule: &AclRule| matches!(rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
     if parsed.rules.iter().any(|rule| literal(&rule.rule)) {
-        let mut finding = literal_secret(At::new("a password of a `user` line", span)).of(context.owner);
+        let mut diagnostic =
+            literal_secret(Spanned::new("a password of a `user` line", span)).owned_by(context.owner);
         // References to secrets only work for declared users, not in lines.
-        finding.help = vec!["declare the user under `users`, with its `passwords`".into()];
-        return Some(finding);
+        diagnostic.help = vec!["declare the user under `users`, with its `passwords`".into()];
+        return Some(diagnostic);
     }
     let target = context.target;
     let reason = match parsed.errors.first() {
-        Some(error) => Some(error.problem.to_string()),
+        Some(error) => Some(error.kind.to_string()),
         None => [target.versions.first, target.versions.last].into_iter().find_map(|version| {
             let channels_open = acl::behaviour(target, version).is_some_and(|known| known.channels_open);
-            let rejected = judge(&parsed.rules, target, version, channels_open);
+            let rejected = validate_rules(&parsed.rules, target, version, channels_open);
             rejected.first().map(|rule| rule.problem.to_string())
         }),
     };
     let title = format!("a rule of a `user` line is refused: {}", reason?);
-    let finding = Diagnostic::new(builtin::INVALID_ACL, span, title)
+    let diagnostic = Diagnostic::new(builtin::INVALID_ACL, span, title)
         .help("declare the user under `users`: findings then show the exact rule");
-    Some(finding.of(context.owner))
+    Some(diagnostic.owned_by(context.owner))
 }

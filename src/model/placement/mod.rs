@@ -29,7 +29,7 @@ mod slots;
 mod tests;
 mod unpinned;
 
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::spec::{Named, PinRole, PinSpec};
 
 use super::topology::{HostId, Slots};
@@ -84,7 +84,7 @@ pub struct PlacedNode {
     /// The initial role.
     pub role: PinRole,
     /// The name and span of its pin, if it has one.
-    pub pin: Option<At<String>>,
+    pub pin: Option<Spanned<String>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

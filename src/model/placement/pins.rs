@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::hosts::Sites;
 use super::problem::PlacementProblem;
 use super::{MAX_PORT, PlacementRequest, SitedNode};
-use crate::diagnostic::{At, Sources, Span};
+use crate::diagnostic::{Sources, Span, Spanned};
 use crate::model::Slots;
 use crate::spec::{PinRole, PinSpec};
 
@@ -13,14 +13,14 @@ use crate::spec::{PinRole, PinSpec};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pin {
     /// The node's name.
-    pub name: At<String>,
+    pub name: Spanned<String>,
     pub port: u16,
     /// The shard, counted from 1.
     pub shard: u16,
     /// The initial role.
     pub role: PinRole,
     /// The slots, on a primary.
-    pub slots: Option<At<Slots>>,
+    pub slots: Option<Spanned<Slots>>,
     pub(super) site: usize,
 }
 
@@ -55,15 +55,15 @@ pub(super) fn valid_pins(
 /// Ports and roles taken by earlier pins.
 #[derive(Default)]
 struct PinClaims {
-    ports: BTreeMap<(usize, u16), At<String>>,
-    primaries: BTreeMap<u16, At<String>>,
-    replicas: BTreeMap<u16, Vec<At<String>>>,
+    ports: BTreeMap<(usize, u16), Spanned<String>>,
+    primaries: BTreeMap<u16, Spanned<String>>,
+    replicas: BTreeMap<u16, Vec<Spanned<String>>>,
 }
 
 fn validate_pin(
     request: &PlacementRequest<'_>,
     sites: &Sites,
-    name: &At<String>,
+    name: &Spanned<String>,
     spec: &PinSpec,
     claims: &mut PinClaims,
 ) -> Result<Option<Pin>, Box<PlacementProblem>> {
@@ -80,7 +80,7 @@ fn validate_pin(
         // Outside the bounds of the record: already reported.
         _ if !(1..=i64::from(super::MAX_SHARDS)).contains(&number.value) => return Ok(None),
         _ => {
-            let shard = At::new(number.value, number.span);
+            let shard = Spanned::new(number.value, number.span);
             return Err(Box::new(PlacementProblem::NoSuchShard {
                 pin: name.clone(),
                 shard,
@@ -90,7 +90,7 @@ fn validate_pin(
     };
     let endpoint = (sites.machine[site], port.value.0);
     if let Some(other) = claims.ports.get(&endpoint) {
-        let port = At::new(port.value.0, port.span);
+        let port = Spanned::new(port.value.0, port.span);
         return Err(Box::new(PlacementProblem::SamePort { pin: name.clone(), other: other.clone(), port }));
     }
     match role.value {
@@ -129,7 +129,7 @@ fn pinned_slots(
     spec: &PinSpec,
     pin: &Pin,
     earlier: &[Pin],
-) -> Result<Option<At<Slots>>, Box<PlacementProblem>> {
+) -> Result<Option<Spanned<Slots>>, Box<PlacementProblem>> {
     let Some(text) = &spec.slots else { return Ok(None) };
     if pin.role == PinRole::Replica {
         return Err(Box::new(PlacementProblem::SlotsOnReplica { pin: pin.name.clone(), slots: text.span }));
@@ -143,13 +143,13 @@ fn pinned_slots(
         let shared = slots.shared(&other_slots.value);
         if !shared.0.is_empty() {
             let (pin, other) = (
-                At::new(pin.name.value.clone(), text.span),
-                At::new(other.name.value.clone(), other_slots.span),
+                Spanned::new(pin.name.value.clone(), text.span),
+                Spanned::new(other.name.value.clone(), other_slots.span),
             );
             return Err(Box::new(PlacementProblem::SharedSlots { pin, other, slots: shared }));
         }
     }
-    Ok(Some(At::new(slots, text.span)))
+    Ok(Some(Spanned::new(slots, text.span)))
 }
 
 /// The span of `range` within a string literal, or of the whole literal if it has escapes.

@@ -2,57 +2,57 @@
 
 use super::SitedNode;
 use super::hosts::Sites;
-use crate::diagnostic::{At, Diagnostic, Span, builtin, nearest};
+use crate::diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use crate::model::Slots;
 
 /// A problem with a placement. In a conflict between two pins, `pin` is the later one and `other` the earlier one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PlacementProblem {
     /// A pin on a host that the deployment does not list.
-    UnknownHost { pin: At<String>, host: At<String> },
+    UnknownHost { pin: Spanned<String>, host: Spanned<String> },
     /// A pin to a shard beyond the last one.
     NoSuchShard {
-        pin: At<String>,
-        shard: At<i64>,
+        pin: Spanned<String>,
+        shard: Spanned<i64>,
         /// The number of shards.
         shards: u16,
     },
     /// Two pins on one port of a machine.
-    SamePort { pin: At<String>, other: At<String>, port: At<u16> },
+    SamePort { pin: Spanned<String>, other: Spanned<String>, port: Spanned<u16> },
     /// Two pinned primaries in one shard.
-    TwoPrimaries { pin: At<String>, other: At<String>, shard: u16, role: Span },
+    TwoPrimaries { pin: Spanned<String>, other: Spanned<String>, shard: u16, role: Span },
     /// More pinned replicas in a shard than it has.
     TooManyReplicas {
         /// The superfluous pin.
-        pin: At<String>,
+        pin: Spanned<String>,
         /// The shard's other pinned replicas.
-        others: Vec<At<String>>,
+        others: Vec<Spanned<String>>,
         shard: u16,
         /// The replicas of each shard.
         replicas: u16,
         role: Span,
     },
     /// Slots on the pin of a replica.
-    SlotsOnReplica { pin: At<String>, slots: Span },
+    SlotsOnReplica { pin: Spanned<String>, slots: Span },
     InvalidSlots {
-        pin: At<String>,
+        pin: Spanned<String>,
         /// The invalid part.
         span: Span,
         reason: &'static str,
     },
     /// Slots assigned by two pins. The spans are those of their `slots` values.
-    SharedSlots { pin: At<String>, other: At<String>, slots: Slots },
+    SharedSlots { pin: Spanned<String>, other: Spanned<String>, slots: Slots },
     /// Slots that no pin has, although each shard's pin has slots.
     Uncovered {
         slots: Slots,
         /// The last pin with slots.
-        pin: At<String>,
+        pin: Spanned<String>,
     },
     /// A shard without slots, because the pins of the others have them all.
     NoSlots {
         shard: u16,
         /// The pin with the most slots.
-        pin: Option<At<String>>,
+        pin: Option<Spanned<String>>,
     },
     /// A replica on its primary's machine.
     SharedMachine {
@@ -63,7 +63,7 @@ pub enum PlacementProblem {
         /// The replica's host.
         replica: String,
         /// The pins of the primary and the replica, if both are pinned.
-        pins: Option<(At<String>, At<String>)>,
+        pins: Option<(Spanned<String>, Spanned<String>)>,
         /// All hosts of the deployment are one machine, which is clearly intended.
         only_machine: bool,
     },
@@ -81,12 +81,12 @@ pub enum PlacementProblem {
 impl PlacementProblem {
     /// Converts the problem to a diagnostic. `span` (the deployment's host list) is used if no pin is at fault.
     /// Returns `None` for a cluster on a single machine, which is clearly intended.
-    pub fn finding(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
-        let finding = self
+    pub fn diagnostic(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
+        let diagnostic = self
             .pin_diagnostic(hosts)
             .or_else(|| self.slot_diagnostic(span))
             .or_else(|| self.host_diagnostic(span))?;
-        Some(finding.of(deployment))
+        Some(diagnostic.owned_by(deployment))
     }
 
     fn pin_diagnostic(&self, hosts: &[&str]) -> Option<Diagnostic> {
@@ -96,7 +96,7 @@ impl PlacementProblem {
                     "`{}` is pinned to `{}`, which is not a host of the deployment",
                     pin.value, host.value
                 );
-                let similar = nearest(&host.value, hosts.iter().copied());
+                let similar = closest_match(&host.value, hosts.iter().copied());
                 let help = similar.map(|similar| format!("did you mean `{similar}`?"));
                 Diagnostic::new(builtin::REPLICA_PLACEMENT, host.span, title)
                     .help(help.unwrap_or_else(|| "add the host to `hosts`, or remove the pin".to_owned()))
@@ -130,11 +130,11 @@ impl PlacementProblem {
             }
             PlacementProblem::TooManyReplicas { pin, others, shard, replicas, role } => {
                 let title = format!("`{}` is one replica too many: shard {shard} has {replicas}", pin.value);
-                let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, *role, title);
+                let diagnostic = Diagnostic::new(builtin::REPLICA_PLACEMENT, *role, title);
                 others
                     .iter()
-                    .fold(finding, |finding, other| {
-                        finding.related(other.span, "another replica of the shard")
+                    .fold(diagnostic, |diagnostic, other| {
+                        diagnostic.related(other.span, "another replica of the shard")
                     })
                     .help("raise `replicas`, or remove a pin")
             }
@@ -192,13 +192,13 @@ impl PlacementProblem {
                     ),
                 };
                 let span = pins.as_ref().map_or(span, |(_, replica_pin)| replica_pin.span);
-                let finding = Diagnostic::new(builtin::REPLICA_PLACEMENT, span, title)
+                let diagnostic = Diagnostic::new(builtin::REPLICA_PLACEMENT, span, title)
                     .note("when the machine fails, the shard loses both");
                 match pins {
-                    Some((primary_pin, _)) => finding
+                    Some((primary_pin, _)) => diagnostic
                         .related(primary_pin.span, "the primary")
                         .help("pin one of them to another host"),
-                    None => finding.help("add other hosts, or list this one fewer times"),
+                    None => diagnostic.help("add other hosts, or list this one fewer times"),
                 }
             }
             PlacementProblem::SharedZone { shard, primary } => {

@@ -1,7 +1,7 @@
 //! Adapts pins to a spec whose hosts or shards have changed.
 
 use super::slots::SLOT_COUNT;
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::model::{SlotRange, Slots};
 use crate::spec::{PinRole, PinSpec, RedisSpec};
 
@@ -25,24 +25,24 @@ pub fn repin(spec: &mut RedisSpec) {
         return;
     }
     spec.pins.retain(|pin| {
-        let is_listed = |name: &At<String>| hosts.value.iter().any(|host| host.value == name.value);
+        let is_listed = |name: &Spanned<String>| hosts.value.iter().any(|host| host.value == name.value);
         pin.host.as_ref().is_none_or(is_listed) && shard_of(pin).is_none_or(|shard| shard < count)
     });
     if slots.iter().any(|slots| slots.0.is_empty()) || !Slots::uncovered(slots.iter()).0.is_empty() {
         slots = balanced(&slots);
     }
     for (shard, slots) in slots.iter().enumerate() {
-        let mut pins: Vec<&mut At<PinSpec>> =
+        let mut pins: Vec<&mut Spanned<PinSpec>> =
             spec.pins.iter_mut().filter(|pin| shard_of(&pin.value) == Some(shard)).collect();
-        let is_primary = |pin: &&mut At<PinSpec>| {
+        let is_primary = |pin: &&mut Spanned<PinSpec>| {
             pin.value.role.as_ref().is_some_and(|role| role.value == PinRole::Primary)
         };
         // A replica becomes primary if its primary's host is gone.
         let first = pins.iter().position(is_primary).unwrap_or(0);
         if let Some(pin) = pins.get_mut(first) {
             let span = pin.span;
-            pin.value.role = Some(At::new(PinRole::Primary, span));
-            pin.value.slots = Some(At::new(slots.to_string(), span));
+            pin.value.role = Some(Spanned::new(PinRole::Primary, span));
+            pin.value.slots = Some(Spanned::new(slots.to_string(), span));
         }
     }
 }

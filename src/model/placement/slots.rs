@@ -182,7 +182,7 @@ pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProb
     slots
 }
 
-fn pin_with_most_slots(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::At<String>> {
+fn pin_with_most_slots(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::Spanned<String>> {
     let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
     pins.filter(|pin| pin.slots.is_some())
         .max_by_key(|pin| pin.slots.as_ref().map(|s| s.value.count()))

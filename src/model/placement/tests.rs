@@ -351,7 +351,7 @@ fn a_cluster_on_one_machine_is_not_reported() {
     let placement = fleet.place_without_pins(3, 1);
     assert_eq!(placement.problems.len(), 3);
     let span = Span::default();
-    assert!(placement.problems.iter().all(|problem| problem.finding("c", span, &[]).is_none()));
+    assert!(placement.problems.iter().all(|problem| problem.diagnostic("c", span, &[]).is_none()));
     let ports: Vec<_> = placement.nodes.iter().map(|node| node.port).collect();
     assert_eq!(ports, [7000, 7003, 7001, 7004, 7002, 7005]);
 }
@@ -410,7 +410,7 @@ fn each_bad_pin_is_one_problem() {
         let mut problems = fleet.place(3, 1, pins(&spec)).problems;
         assert_eq!(problems.len(), 1, "{bad}: {problems:?}");
         let span = Span::default();
-        problems.remove(0).finding("c", span, &["h0", "h1", "h2"]).unwrap().title
+        problems.remove(0).diagnostic("c", span, &["h0", "h1", "h2"]).unwrap().title
     };
     let cases = [
         ("b = { host = \"h9\", port = 7000, shard = 2, role = \"primary\" }", "not a host of the deployment"),
@@ -481,8 +481,8 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
     let record = spec.redis.get("c").unwrap();
     let span = record.span;
     let host = |(name, address): (&String, &String)| Host {
-        name: At::new(name.clone(), span),
-        address: At::new(address.clone(), span),
+        name: Spanned::new(name.clone(), span),
+        address: Spanned::new(address.clone(), span),
         spec: HostSpec {
             address: None,
             zone: None,
@@ -498,7 +498,7 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
         host: node.host,
         span,
         port: node.port,
-        own: Settings::default(),
+        overrides: Settings::default(),
     };
     let shard = |shard: &PlacedShard| Shard {
         id: ShardId(shard.number),
@@ -508,8 +508,8 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
     };
     let build = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let deployment = Deployment {
-        name: At::new("c".to_owned(), span),
-        service: crate::model::Service::usual(Engine::Redis, "c"),
+        name: Spanned::new("c".to_owned(), span),
+        service: crate::model::Service::package_defaults(Engine::Redis, "c"),
         target: Target::new(Engine::Redis, VersionRange::minor(7, 2), build),
         version_span: span,
         topology: Topology::Cluster { shards: placement.shards.iter().map(shard).collect() },

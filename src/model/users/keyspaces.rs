@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 
 use super::derived::{allow, has_channels};
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::model::Grant;
 use crate::servers::catalog::{Target, Version, acl};
 use crate::servers::text::acl::AclRule;
@@ -25,16 +25,16 @@ static COMMANDS_BY_TYPE: LazyLock<BTreeMap<String, TypeCommands>> = LazyLock::ne
 
 /// The permissions that a user needs for a keyspace.
 #[derive(Debug)]
-pub struct Needs {
+pub struct RequiredPermissions {
     /// Commands, with their subcommands.
     pub commands: Vec<(&'static str, Option<&'static str>)>,
     /// Key patterns, each with an example key.
     pub keys: Vec<(String, String)>,
 }
 
-impl Needs {
+impl RequiredPermissions {
     /// Computes the requirements on the oldest target version.
-    pub fn of(Grant { keyspace, writes, .. }: Grant<'_>, target: &Target, in_cluster: bool) -> Self {
+    pub fn new(Grant { keyspace, writes, .. }: Grant<'_>, target: &Target, in_cluster: bool) -> Self {
         let pattern_and_example =
             |key: &KeyTemplate, suffix: &str| (key.pattern() + suffix, key.example() + suffix);
         let mut keys = vec![pattern_and_example(&keyspace.key, "")];
@@ -47,18 +47,18 @@ impl Needs {
                 keys.extend(writes.then(|| pattern_and_example(key, &format!("{suffix}#writers"))));
             }
             keys.extend(writes.then(|| pattern_and_example(&keyspace.key, "#*#lock")));
-            keys.extend(keyspace.queue().map(|queue| (queue.clone(), queue)));
+            keys.extend(keyspace.queue_key().map(|queue| (queue.clone(), queue)));
             commands.push(("get", "del exists pexpire set zadd zrem zremrangebyscore"));
-            commands.extend((keyspace.kind.value == DataType::Hash).then_some(("hgetall", "hset")));
-            commands.extend(keyspace.queue().map(|_| ("hget", "eval hdel hscan hset time")));
+            commands.extend((keyspace.data_type.value == DataType::Hash).then_some(("hgetall", "hset")));
+            commands.extend(keyspace.queue_key().map(|_| ("hget", "eval hdel hscan hset time")));
         } else {
             commands.extend(
-                ["any", keyspace.kind.name()].map(|name| {
+                ["any", keyspace.data_type.name()].map(|name| {
                     (COMMANDS_BY_TYPE[name].read.as_str(), COMMANDS_BY_TYPE[name].write.as_str())
                 }),
             );
         }
-        commands.extend(keyspace.waits().then_some(("", "wait")));
+        commands.extend(keyspace.waits_for_replica().then_some(("", "wait")));
         commands.extend(in_cluster.then_some(("asking cluster|slots command", "")));
         let names = commands
             .iter()
@@ -71,16 +71,16 @@ impl Needs {
                 || acl::command(target, name, None)
                     .is_some_and(|command| command.at(target.versions.first).is_some())
         };
-        Needs { commands: commands.filter(|(name, _)| exists(name)).collect(), keys }
+        RequiredPermissions { commands: commands.filter(|(name, _)| exists(name)).collect(), keys }
     }
 }
 
 /// The ACL rules for `grants`. Each has the span of the first grant that needs it.
-pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> Vec<At<AclRule>> {
+pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> Vec<Spanned<AclRule>> {
     let version = target.versions.first;
     let (mut keys, mut commands) = (BTreeMap::new(), BTreeMap::new());
     for grant in grants {
-        let needs = Needs::of(*grant, target, in_cluster);
+        let needs = RequiredPermissions::new(*grant, target, in_cluster);
         for (pattern, _) in needs.keys {
             // Patterns that only allow reading exist from 7.0 on.
             keys.entry(pattern).or_insert((grant.span, false)).1 |=
@@ -99,11 +99,11 @@ pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> 
     let channels = grants
         .first()
         .filter(|_| has_channels(version))
-        .map(|first| At::new(AclRule::ResetChannels, first.span));
+        .map(|first| Spanned::new(AclRule::ResetChannels, first.span));
     let keys = keys.into_iter().map(|(pattern, (span, write))| {
-        At::new(AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }, span)
+        Spanned::new(AclRule::KeyPattern { read: true, write, pattern: pattern.into_bytes() }, span)
     });
-    let commands = commands.into_iter().map(|((name, sub), span)| At::new(allow(name, sub), span));
+    let commands = commands.into_iter().map(|((name, sub), span)| Spanned::new(allow(name, sub), span));
     channels.into_iter().chain(keys).chain(commands).collect()
 }
 

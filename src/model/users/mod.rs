@@ -11,7 +11,7 @@ mod rules;
 mod tests;
 mod validate;
 
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
 use crate::servers::catalog::{Target, acl};
 use crate::servers::text::acl::{AclRule, write_acl_line};
 use crate::spec::{Named, SecretRef, UserPassword, UserSpec};
@@ -20,10 +20,10 @@ use super::keyspace::{Grant, Keyspace};
 use super::origin::Derivation;
 use super::topology::{Login, User};
 pub use derived::{observer_rules, replication_rules, sentinel_observer_rules, sentinel_rules};
-pub use keyspaces::Needs;
-pub use permissions::{Access, Rights, rights};
-pub use problem::AclProblem;
-pub use validate::{RejectedRule, judge, password_hash};
+pub use keyspaces::RequiredPermissions;
+pub use permissions::{AclSelector, Permissions, evaluate_rules};
+pub use problem::AclRuleError;
+pub use validate::{RejectedRule, password_hash, validate_rules};
 
 /// The user of connections without a login.
 const DEFAULT_USER: &str = "default";
@@ -47,7 +47,7 @@ pub struct UserInputs<'a> {
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
     pub channels_open: Option<bool>,
     /// The password of the default user.
-    pub requirepass: Option<&'a At<SecretRef>>,
+    pub requirepass: Option<&'a Spanned<SecretRef>>,
     /// The deployment's name, for findings.
     pub deployment: &'a str,
     pub sources: &'a Sources,
@@ -59,7 +59,7 @@ pub struct UserInputs<'a> {
 /// If users are declared but `default` is not, it is `off`. If the only users are those that servers log in as,
 /// `default` stays as it is without an ACL file: it has all permissions, with the password from `requirepass` if there is
 /// one. Rules that a server rejects are reported and left out.
-pub fn users(inputs: &UserInputs<'_>, findings: &mut Diagnostics) -> Vec<User> {
+pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let mut unowned = Diagnostics::default();
     let derived = derived_users(inputs, &mut unowned);
     let mut users = Vec::new();
@@ -80,8 +80,9 @@ pub fn users(inputs: &UserInputs<'_>, findings: &mut Diagnostics) -> Vec<User> {
             }
             (None, None) => {
                 let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
-                let is_known =
-                    |name: &At<String>| grants.iter().any(|grant| grant.keyspace.name.value == name.value);
+                let is_known = |name: &Spanned<String>| {
+                    grants.iter().any(|grant| grant.keyspace.name.value == name.value)
+                };
                 user.complete = spec.keyspace_names().all(is_known);
                 user.rules.extend(keyspaces::rules(&grants, inputs.target, inputs.in_cluster));
             }
@@ -103,19 +104,19 @@ pub fn users(inputs: &UserInputs<'_>, findings: &mut Diagnostics) -> Vec<User> {
         }
     }
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
-    for finding in unowned {
-        findings.push(finding.of(inputs.deployment));
+    for diagnostic in unowned {
+        diagnostics.push(diagnostic.owned_by(inputs.deployment));
     }
     users
 }
 
-fn plain_password(password: &At<SecretRef>) -> At<UserPassword> {
-    At::new(password.value.clone().into(), password.span)
+fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {
+    Spanned::new(password.value.clone().into(), password.span)
 }
 
 fn disabled_default_user(span: Span) -> User {
-    let name = At::new(DEFAULT_USER.to_owned(), span);
-    let rules = vec![At::new(AclRule::Off, span)];
+    let name = Spanned::new(DEFAULT_USER.to_owned(), span);
+    let rules = vec![Spanned::new(AclRule::Off, span)];
     User::new(name, Vec::new(), rules, Some(Derivation::Users))
 }
 
@@ -123,10 +124,11 @@ fn disabled_default_user(span: Span) -> User {
 pub fn sentinel_users(
     observer: &Login,
     target: &Target,
-    requirepass: Option<&At<SecretRef>>,
-    findings: &mut Diagnostics,
+    requirepass: Option<&Spanned<SecretRef>>,
+    diagnostics: &mut Diagnostics,
 ) -> Vec<User> {
-    let Some(user) = derived_user(observer, Derivation::Observer, sentinel_observer_rules(), findings) else {
+    let Some(user) = derived_user(observer, Derivation::Observer, sentinel_observer_rules(), diagnostics)
+    else {
         return Vec::new();
     };
     let mut users = vec![builtin_default_user(target, requirepass, user.name.span), user];
@@ -136,7 +138,7 @@ pub fn sentinel_users(
 
 /// The default user as it is without an ACL file. It must be in the file, because otherwise the server leaves it
 /// open, even with `requirepass` (measured from 6.0.20 to 9.1.2).
-fn builtin_default_user(target: &Target, requirepass: Option<&At<SecretRef>>, span: Span) -> User {
+fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>>, span: Span) -> User {
     let mut rules = vec![AclRule::On];
     let passwords: Vec<_> = requirepass.map(plain_password).into_iter().collect();
     if passwords.is_empty() {
@@ -147,8 +149,8 @@ fn builtin_default_user(target: &Target, requirepass: Option<&At<SecretRef>>, sp
         rules.push(AclRule::AllChannels);
     }
     rules.push(AclRule::AllCommands);
-    let rules = rules.into_iter().map(|rule| At::new(rule, span)).collect();
-    let name = At::new(DEFAULT_USER.to_owned(), span);
+    let rules = rules.into_iter().map(|rule| Spanned::new(rule, span)).collect();
+    let name = Spanned::new(DEFAULT_USER.to_owned(), span);
     User::new(name, passwords, rules, Some(Derivation::Users))
 }
 
@@ -171,15 +173,15 @@ fn check_default_user_logins(inputs: &UserInputs<'_>, users: Span) -> Vec<Diagno
         .collect()
 }
 
-fn enabled_rule(spec: &UserSpec, name: Span) -> At<AclRule> {
+fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
     let on = spec.enabled.as_ref().is_none_or(|enabled| enabled.value);
     let span = spec.enabled.as_ref().map_or(name, |enabled| enabled.span);
-    At::new(if on { AclRule::On } else { AclRule::Off }, span)
+    Spanned::new(if on { AclRule::On } else { AclRule::Off }, span)
 }
 
 /// The users that replicas and sentinels log in as; a single one if both use the same name. No permissions are derived for
 /// the default user.
-fn derived_users(inputs: &UserInputs<'_>, findings: &mut Diagnostics) -> Vec<User> {
+fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let target = inputs.target;
     let (engine, version) = (target.engine, target.versions.first);
     let logins = [
@@ -193,7 +195,7 @@ fn derived_users(inputs: &UserInputs<'_>, findings: &mut Diagnostics) -> Vec<Use
     ];
     let mut users: Vec<User> = Vec::new();
     for (login, derivation, rules) in logins {
-        let Some(user) = login.and_then(|login| derived_user(login, derivation, rules, findings)) else {
+        let Some(user) = login.and_then(|login| derived_user(login, derivation, rules, diagnostics)) else {
             continue;
         };
         match users.iter_mut().find(|other| other.name.value == user.name.value) {
@@ -210,23 +212,23 @@ fn derived_user(
     login: &Login,
     derivation: Derivation,
     rules: Vec<AclRule>,
-    findings: &mut Diagnostics,
+    diagnostics: &mut Diagnostics,
 ) -> Option<User> {
     let name = login.user.as_ref()?;
     if name.value == DEFAULT_USER {
         if derivation == Derivation::Observer {
             let title = "the observer cannot be the default user";
-            let finding = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, name.span, title);
-            findings.push(finding.help("use another user: it gets exactly the rights that it needs"));
+            let diagnostic = Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, name.span, title);
+            diagnostics.push(diagnostic.help("use another user: it gets exactly the rights that it needs"));
         }
         return None;
     }
     if let Err(error) = write_acl_line(&name.value, &[]) {
         let title = "this is not a valid user name";
-        findings.push(Diagnostic::new(builtin::UNREPRESENTABLE, name.span, title).note(error.to_string()));
+        diagnostics.push(Diagnostic::new(builtin::UNREPRESENTABLE, name.span, title).note(error.to_string()));
         return None;
     }
-    let rules = std::iter::once(AclRule::On).chain(rules).map(|rule| At::new(rule, name.span)).collect();
+    let rules = std::iter::once(AclRule::On).chain(rules).map(|rule| Spanned::new(rule, name.span)).collect();
     Some(User::new(name.clone(), vec![plain_password(&login.password)], rules, Some(derivation)))
 }
 

@@ -4,40 +4,40 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::servers::catalog::acl::{self, Command};
+use crate::servers::catalog::acl::{self, CatalogCommand};
 use crate::servers::catalog::{Catalog, CommandSet, Version, VersionCommands};
 use crate::servers::text::acl::AclRule;
 
 /// A user's permissions after all of its rules.
 #[derive(Debug, Clone)]
-pub struct Rights {
+pub struct Permissions {
     /// Whether it is `on`.
     pub enabled: bool,
     /// Whether its rules end up with `nopass`. A later password cancels it.
-    pub free: bool,
+    pub nopass: bool,
     /// Whether its rules add a password that no later rule removes.
-    pub has_hash: bool,
+    pub has_password: bool,
     /// The root selector: the rules outside parentheses.
-    pub root: Access,
+    pub root: AclSelector,
     /// Additional selectors. Each applies independently.
-    pub selectors: Vec<Access>,
+    pub selectors: Vec<AclSelector>,
 }
 
-impl Rights {
+impl Permissions {
     /// The root selector, followed by the others.
-    pub fn all(&self) -> impl Iterator<Item = &Access> {
+    pub fn all_selectors(&self) -> impl Iterator<Item = &AclSelector> {
         std::iter::once(&self.root).chain(&self.selectors)
     }
 
     /// Whether any selector allows the command.
-    pub fn may(&self, name: &str, sub: Option<&str>) -> bool {
-        self.all().any(|access| access.may(name, sub))
+    pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
+        self.all_selectors().any(|access| access.allows(name, sub))
     }
 }
 
 /// An ACL selector: commands, keys and channels that can be used together.
 #[derive(Debug, Clone)]
-pub struct Access {
+pub struct AclSelector {
     pub all_keys: bool,
     /// Key patterns: read, write, pattern.
     pub keys: Vec<(bool, bool, Vec<u8>)>,
@@ -63,20 +63,24 @@ struct AclContext {
 }
 
 /// The permissions that rules give on a version. `channels_open` is the value of `acl-pubsub-default`.
-pub fn rights<'r>(
+pub fn evaluate_rules<'r>(
     rules: impl IntoIterator<Item = &'r AclRule>,
     catalog: impl Into<Catalog>,
     version: Version,
     channels_open: bool,
-) -> Rights {
+) -> Permissions {
     let catalog = catalog.into();
-    let context =
-        AclContext { catalog, version, commands: VersionCommands::of(catalog, version), channels_open };
-    let new_user = || Rights {
+    let context = AclContext {
+        catalog,
+        version,
+        commands: VersionCommands::for_version(catalog, version),
+        channels_open,
+    };
+    let new_user = || Permissions {
         enabled: false,
-        free: false,
-        has_hash: false,
-        root: Access::new(&context),
+        nopass: false,
+        has_password: false,
+        root: AclSelector::new(&context),
         selectors: Vec::new(),
     };
     let mut rights = new_user();
@@ -84,13 +88,15 @@ pub fn rights<'r>(
         match rule {
             AclRule::On => rights.enabled = true,
             AclRule::Off => rights.enabled = false,
-            AclRule::NoPass => (rights.free, rights.has_hash) = (true, false),
-            AclRule::ResetPass => (rights.free, rights.has_hash) = (false, false),
-            AclRule::AddHash(_) | AclRule::AddPassword(_) => (rights.free, rights.has_hash) = (false, true),
+            AclRule::NoPass => (rights.nopass, rights.has_password) = (true, false),
+            AclRule::ResetPass => (rights.nopass, rights.has_password) = (false, false),
+            AclRule::AddHash(_) | AclRule::AddPassword(_) => {
+                (rights.nopass, rights.has_password) = (false, true)
+            }
             AclRule::Reset => rights = new_user(),
             AclRule::ClearSelectors => rights.selectors.clear(),
             AclRule::Selector(inner) => {
-                let mut access = Access::new(&context);
+                let mut access = AclSelector::new(&context);
                 for rule in inner {
                     access.apply(rule);
                 }
@@ -102,9 +108,9 @@ pub fn rights<'r>(
     rights
 }
 
-impl Access {
+impl AclSelector {
     fn new(context: &AclContext) -> Self {
-        Access {
+        AclSelector {
             all_keys: false,
             keys: Vec::new(),
             all_channels: context.channels_open,
@@ -117,10 +123,10 @@ impl Access {
     }
 
     /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
-    pub fn may(&self, name: &str, sub: Option<&str>) -> bool {
+    pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
         let Some(sub) = sub else { return self.has(name, None) };
         let is_subcommand = acl::command(self.context.catalog, name, Some(sub)).is_some_and(|command| {
-            self.context.commands.known_only && command.at(self.context.version).is_some()
+            self.context.commands.has_subcommands && command.at(self.context.version).is_some()
         });
         if is_subcommand {
             return self.has(name, Some(sub));
@@ -129,17 +135,17 @@ impl Access {
     }
 
     fn has(&self, name: &str, sub: Option<&str>) -> bool {
-        acl::position(self.context.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
+        acl::command_index(self.context.catalog, name, sub).is_some_and(|index| self.commands.contains(index))
     }
 
     /// The commands and subcommands that are allowed with all arguments.
-    pub fn commands(&self) -> impl Iterator<Item = &'static Command> + '_ {
+    pub fn commands(&self) -> impl Iterator<Item = &'static CatalogCommand> + '_ {
         let commands = acl::commands(self.context.catalog);
-        self.commands.places().map(|index| &commands[index])
+        self.commands.indexes().map(|index| &commands[index])
     }
 
     /// Whether its patterns allow reading a key, or writing it.
-    pub fn reaches(&self, key: &str, to_write: bool) -> bool {
+    pub fn allows_key(&self, key: &str, to_write: bool) -> bool {
         let matches = |pattern: &[u8]| {
             glob::Pattern::new(&String::from_utf8_lossy(pattern).replace("[^", "[!"))
                 .is_ok_and(|pattern| pattern.matches(key))
@@ -152,7 +158,7 @@ impl Access {
     }
 
     pub fn has_all_commands(&self) -> bool {
-        self.commands.has_all(&self.context.commands.all)
+        self.commands.is_superset(&self.context.commands.all)
     }
 
     /// Whether no command is allowed, not even with a certain first argument.
@@ -161,17 +167,17 @@ impl Access {
     }
 
     /// Whether both allow the same, however it is written.
-    pub fn is_same(&self, other: &Access) -> bool {
+    pub fn is_equivalent(&self, other: &AclSelector) -> bool {
         self.normalized_scope() == other.normalized_scope() && self.commands.is_same(&other.commands)
     }
 
     /// Whether this allows all commands of `other`, on the same keys and channels.
-    pub fn includes(&self, other: &Access) -> bool {
-        self.normalized_scope() == other.normalized_scope() && self.lacks(other).next().is_none()
+    pub fn includes(&self, other: &AclSelector) -> bool {
+        self.normalized_scope() == other.normalized_scope() && self.missing_commands(other).next().is_none()
     }
 
     /// The names of commands that the other allows and this one does not.
-    pub fn lacks<'a>(&'a self, other: &'a Access) -> impl Iterator<Item = String> + 'a {
+    pub fn missing_commands<'a>(&'a self, other: &'a AclSelector) -> impl Iterator<Item = String> + 'a {
         let whole = other.commands().filter(|command| {
             let (name, sub) =
                 command.name.split_once('|').map_or((command.name, None), |(n, s)| (n, Some(s)));
@@ -228,7 +234,8 @@ impl Access {
         let Some(set) = self.context.commands.categories.get(name) else { return };
         self.commands.set_all(set, allow);
         let catalog = self.context.catalog;
-        let is_set = |name: &str| acl::position(catalog, name, None).is_some_and(|index| set.contains(index));
+        let is_set =
+            |name: &str| acl::command_index(catalog, name, None).is_some_and(|index| set.contains(index));
         self.first_arguments.retain(|(command, _)| !is_set(command));
     }
 
@@ -240,7 +247,7 @@ impl Access {
         self.set_bit(parent, sub, allow);
         if sub.is_none() {
             self.first_arguments.retain(|(other, _)| other != command.name);
-            if self.context.commands.known_only {
+            if self.context.commands.has_subcommands {
                 for full in acl::subcommands(catalog, parent, version) {
                     self.set_bit(parent, full.name.split_once('|').map(|(_, sub)| sub), allow);
                 }
@@ -249,7 +256,7 @@ impl Access {
     }
 
     fn set_subcommand(&mut self, name: &str, sub: &str, allow: bool) {
-        let known_only = self.context.commands.known_only;
+        let known_only = self.context.commands.has_subcommands;
         if known_only && acl::command(self.context.catalog, name, Some(sub)).is_some() {
             self.set_bit(name, Some(sub), allow);
         } else if allow {
@@ -262,7 +269,7 @@ impl Access {
     }
 
     fn set_bit(&mut self, name: &str, sub: Option<&str>, allow: bool) {
-        let Some(index) = acl::position(self.context.catalog, name, sub) else { return };
+        let Some(index) = acl::command_index(self.context.catalog, name, sub) else { return };
         if allow {
             self.commands.insert(index);
         } else {
@@ -277,19 +284,19 @@ mod tests {
     use crate::servers::catalog::Engine;
     use crate::servers::text::acl::read_rules;
 
-    fn evaluate(version: &str, rules: &str) -> Rights {
-        let read = read_rules(rules).plain();
-        rights(&read, Engine::Redis, version.parse().unwrap(), version.starts_with('6'))
+    fn evaluate(version: &str, rules: &str) -> Permissions {
+        let read = read_rules(rules).without_spans();
+        evaluate_rules(&read, Engine::Redis, version.parse().unwrap(), version.starts_with('6'))
     }
 
     #[test]
     fn the_last_rule_wins() {
         let app = evaluate("7.0.15", "on ~app:* +@read +@write -@dangerous");
-        assert!(app.enabled && !app.free && !app.root.all_keys && app.root.keys.len() == 1);
-        assert!(app.may("get", None) && app.may("set", None));
-        assert!(!app.may("flushall", None) && !app.may("keys", None) && !app.may("info", None));
-        assert!(evaluate("7.0.15", "+@write").may("flushall", None));
-        assert!(!evaluate("7.0.15", "+info -@dangerous").may("info", None));
+        assert!(app.enabled && !app.nopass && !app.root.all_keys && app.root.keys.len() == 1);
+        assert!(app.allows("get", None) && app.allows("set", None));
+        assert!(!app.allows("flushall", None) && !app.allows("keys", None) && !app.allows("info", None));
+        assert!(evaluate("7.0.15", "+@write").allows("flushall", None));
+        assert!(!evaluate("7.0.15", "+info -@dangerous").allows("info", None));
         assert!(evaluate("7.0.15", "-flushall +@all").root.has_all_commands());
         assert!(evaluate("7.0.15", "+@all -@all").root.has_no_commands());
         assert!(!evaluate("7.0.15", "on nopass ~* +@all reset").enabled);
@@ -298,27 +305,27 @@ mod tests {
     #[test]
     fn subcommands_are_separate_from_7_0_on() {
         let config = evaluate("7.0.15", "+config -@dangerous");
-        assert!(!config.may("config", Some("get")) && config.may("config", Some("help")));
-        assert!(evaluate("7.0.15", "+config|get").may("config", Some("get")));
-        assert!(!evaluate("7.0.15", "+config|get").may("config", Some("set")));
+        assert!(!config.allows("config", Some("get")) && config.allows("config", Some("help")));
+        assert!(evaluate("7.0.15", "+config|get").allows("config", Some("get")));
+        assert!(!evaluate("7.0.15", "+config|get").allows("config", Some("set")));
         // A command in a category includes its subcommands, whatever their own categories are.
-        assert!(evaluate("7.0.15", "+@slow").may("config", Some("set")));
-        assert!(evaluate("7.0.15", "+config|set +config|get -config|set").may("config", Some("get")));
+        assert!(evaluate("7.0.15", "+@slow").allows("config", Some("set")));
+        assert!(evaluate("7.0.15", "+config|set +config|get -config|set").allows("config", Some("get")));
     }
 
     #[test]
     fn subcommands_are_first_arguments_before_7_0() {
         let client = evaluate("6.2.14", "+client +client|setname");
-        assert!(!client.may("client", Some("kill")) && client.may("client", Some("setname")));
-        assert!(evaluate("6.2.14", "+client").may("client", Some("kill")));
-        assert!(!evaluate("6.2.14", "+client|kill -client").may("client", Some("kill")));
+        assert!(!client.allows("client", Some("kill")) && client.allows("client", Some("setname")));
+        assert!(evaluate("6.2.14", "+client").allows("client", Some("kill")));
+        assert!(!evaluate("6.2.14", "+client|kill -client").allows("client", Some("kill")));
     }
 
     #[test]
     fn selectors_apply_independently() {
         let user = evaluate("7.2.6", "~a:* +get (~b:* +set) (%R~c +@read)");
         assert_eq!(user.selectors.len(), 2);
-        assert!(user.may("set", None) && !user.root.may("set", None));
+        assert!(user.allows("set", None) && !user.root.allows("set", None));
         assert!(evaluate("7.2.6", "(~b +set) clearselectors").selectors.is_empty());
     }
 

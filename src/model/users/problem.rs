@@ -4,14 +4,14 @@ use std::fmt;
 
 use crate::diagnostic::Diagnostic;
 use crate::servers::catalog::{Engine, Target, Version, VersionRange, acl, closest};
-use crate::servers::text::Problem;
+use crate::servers::text::SyntaxErrorKind;
 
 /// Why a server rejects a rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum AclProblem {
+pub enum AclRuleError {
     /// A word, command or subcommand that only later versions have.
     #[error("`{what}` needs version {}.{}", since.major, since.minor)]
-    NotYet {
+    NeedsNewerVersion {
         /// The rule without its sign.
         what: String,
         /// The first version that has it.
@@ -19,7 +19,7 @@ pub enum AclProblem {
     },
     /// A command that the version no longer has.
     #[error("this version no longer has `{name}`")]
-    Gone { name: String },
+    RemovedCommand { name: String },
     /// A word that only the other engine knows.
     #[error("this engine has no rule `{word}`")]
     OtherEngine { word: &'static str },
@@ -55,7 +55,7 @@ pub enum AclProblem {
     NoSuchPassword,
 }
 
-impl AclProblem {
+impl AclRuleError {
     /// The unknown command or category, with its kind.
     pub(super) fn unknown(&self) -> Option<(&'static str, &str)> {
         match self {
@@ -67,16 +67,16 @@ impl AclProblem {
 
     pub(super) fn help(&self, target: &Target) -> Vec<String> {
         match self {
-            Self::NotYet { since, .. } if since.patch > 0 => {
+            Self::NeedsNewerVersion { since, .. } if since.patch > 0 => {
                 vec![format!("set `version` to {since} or later, or remove the rule")]
             }
-            Self::NotYet { since, .. } => {
+            Self::NeedsNewerVersion { since, .. } => {
                 vec![format!(
                     "raise `version` to {}.{} or later, or remove the rule",
                     since.major, since.minor
                 )]
             }
-            Self::Gone { .. } | Self::OtherEngine { .. } => vec!["remove the rule".into()],
+            Self::RemovedCommand { .. } | Self::OtherEngine { .. } => vec!["remove the rule".into()],
             Self::UnknownCommand { name } => suggestion(&closest(name, commands(target))),
             Self::UnknownCategory { name } => {
                 let similar = closest(name, categories(target).into_iter());
@@ -115,39 +115,39 @@ impl AclProblem {
 
 /// Adds help for an invalid rule.
 pub(super) fn add_syntax_help(
-    finding: Diagnostic,
-    problem: Problem,
+    diagnostic: Diagnostic,
+    problem: SyntaxErrorKind,
     word: &str,
     target: &Target,
 ) -> Diagnostic {
     let lower = word.to_ascii_lowercase();
     match problem {
-        Problem::AclUnknownRule if acl::category(target, lower.trim_start_matches('@')).is_some() => {
+        SyntaxErrorKind::AclUnknownRule if acl::category(target, lower.trim_start_matches('@')).is_some() => {
             let name = lower.trim_start_matches('@');
-            finding.help(format!("write `+@{name}` to allow the category, `-@{name}` to forbid it"))
+            diagnostic.help(format!("write `+@{name}` to allow the category, `-@{name}` to forbid it"))
         }
-        Problem::AclUnknownRule if commands(target).any(|name| name == lower) => {
-            finding.help(format!("write `+{lower}` to allow the command, `-{lower}` to forbid it"))
+        SyntaxErrorKind::AclUnknownRule if commands(target).any(|name| name == lower) => {
+            diagnostic.help(format!("write `+{lower}` to allow the command, `-{lower}` to forbid it"))
         }
-        Problem::AclUnknownRule if lower.contains([':', '*']) => {
-            finding.help("key patterns begin with `~`, channel patterns with `&`")
+        SyntaxErrorKind::AclUnknownRule if lower.contains([':', '*']) => {
+            diagnostic.help("key patterns begin with `~`, channel patterns with `&`")
         }
-        Problem::AclUnknownRule => {
+        SyntaxErrorKind::AclUnknownRule => {
             let words = acl::rules(target).iter().filter(|rule| rule.arg.is_none());
             let similar = closest(&lower, words.map(|rule| rule.text));
-            let finding = finding
+            let diagnostic = diagnostic
                 .help("a rule is a word such as `on`, or begins with `~`, `&`, `+`, `-`, `+@`, `-@` or `#`");
-            if similar.is_empty() { finding } else { finding.help(suggestion(&similar).join("")) }
+            if similar.is_empty() { diagnostic } else { diagnostic.help(suggestion(&similar).join("")) }
         }
-        Problem::AclHash => {
-            finding.help("`#` and `!` are followed by the SHA-256 of the password: 64 hexadecimal digits in lower case")
+        SyntaxErrorKind::AclHash => {
+            diagnostic.help("`#` and `!` are followed by the SHA-256 of the password: 64 hexadecimal digits in lower case")
                 .help("`printf %s \"$PASSWORD\" | sha256sum` prints it")
         }
-        Problem::AclKeyPermission => finding.help("write `%R~pattern`, `%W~pattern` or `~pattern`"),
-        Problem::AclNotInSelector => finding.help("write it outside the parentheses"),
-        Problem::AclUnclosedSelector => finding.help("close it with `)` at the end of a word"),
-        Problem::AclDatabases => finding.help("write numbers separated by commas: `db=0,1`"),
-        _ => finding,
+        SyntaxErrorKind::AclKeyPermission => diagnostic.help("write `%R~pattern`, `%W~pattern` or `~pattern`"),
+        SyntaxErrorKind::AclNotInSelector => diagnostic.help("write it outside the parentheses"),
+        SyntaxErrorKind::AclUnclosedSelector => diagnostic.help("close it with `)` at the end of a word"),
+        SyntaxErrorKind::AclDatabases => diagnostic.help("write numbers separated by commas: `db=0,1`"),
+        _ => diagnostic,
     }
 }
 
@@ -160,7 +160,8 @@ fn categories(target: &Target) -> Vec<&'static str> {
 /// Commands and subcommands that exist in every version of the target.
 fn commands(target: &Target) -> impl Iterator<Item = &'static str> + use<> {
     let VersionRange { first, last } = target.versions;
-    let available = move |command: &&acl::Command| command.at(first).is_some() && command.at(last).is_some();
+    let available =
+        move |command: &&acl::CatalogCommand| command.at(first).is_some() && command.at(last).is_some();
     acl::commands(target).iter().filter(available).map(|command| command.name)
 }
 

@@ -2,7 +2,7 @@
 
 use super::problem::{add_syntax_help, product_version};
 use super::{UserInputs, channels_open, validate};
-use crate::diagnostic::{At, Diagnostic, Diagnostics, Sources, Span, builtin};
+use crate::diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
 use crate::model::lower::unverified_name;
 use crate::servers::catalog::Modules;
 use crate::servers::text;
@@ -12,10 +12,10 @@ use crate::spec::{UserSpec, literal_secret};
 /// The valid rules, in order. Each invalid one is a finding.
 pub(super) fn read(
     inputs: &UserInputs<'_>,
-    user: &At<String>,
+    user: &Spanned<String>,
     spec: &UserSpec,
-    findings: &mut Diagnostics,
-) -> Vec<At<AclRule>> {
+    diagnostics: &mut Diagnostics,
+) -> Vec<Spanned<AclRule>> {
     let mut all: Vec<SpannedRule> = Vec::new();
     let mut source_map = RuleSourceMap::default();
     let mut has_syntax_errors = false;
@@ -25,13 +25,13 @@ pub(super) fn read(
         for error in read.errors {
             has_syntax_errors = true;
             let word = text.value.get(error.span.range()).unwrap_or_default();
-            let title = format!("a rule of `{}` cannot be read: {}", user.value, error.problem);
-            let finding = Diagnostic::new(
+            let title = format!("a rule of `{}` cannot be read: {}", user.value, error.kind);
+            let diagnostic = Diagnostic::new(
                 builtin::INVALID_ACL,
                 source_map.spec_span(error.span.shifted(offset)),
                 title,
             );
-            findings.push(add_syntax_help(finding, error.problem, word, inputs.target));
+            diagnostics.push(add_syntax_help(diagnostic, error.kind, word, inputs.target));
         }
         all.extend(read.rules.into_iter().map(|rule| shifted(rule, offset)));
     }
@@ -39,7 +39,7 @@ pub(super) fn read(
         let literal = matches!(rule.rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
         if literal {
             let noun = format!("a password of `{}`", user.value);
-            findings.push(literal_secret(At::new(noun.as_str(), source_map.spec_span(rule.span))));
+            diagnostics.push(literal_secret(Spanned::new(noun.as_str(), source_map.spec_span(rule.span))));
         }
         !literal
     });
@@ -53,10 +53,10 @@ pub(super) fn read(
     rejected.retain(|rejection| !(has_modules && may_be_from_module(rejection)));
     rejected.retain(|rejection| {
         let new = rejection.problem.unknown().filter(|_| inputs.target.is_unknown());
-        findings.extend(new.map(|(noun, name)| {
+        diagnostics.extend(new.map(|(noun, name)| {
             unverified_name(
                 noun,
-                &At::new(name.to_owned(), source_map.spec_span(rejection.span)),
+                &Spanned::new(name.to_owned(), source_map.spec_span(rejection.span)),
                 inputs.target,
             )
         }));
@@ -69,10 +69,11 @@ pub(super) fn read(
             user.value,
             rejection.problem
         );
-        let mut finding = Diagnostic::new(builtin::INVALID_ACL, source_map.spec_span(rejection.span), title);
-        finding.help.extend(rejection.problem.help(inputs.target).into_iter().map(Into::into));
-        finding.notes.extend(rejection.problem.note().map(str::to_owned));
-        findings.push(finding);
+        let mut diagnostic =
+            Diagnostic::new(builtin::INVALID_ACL, source_map.spec_span(rejection.span), title);
+        diagnostic.help.extend(rejection.problem.help(inputs.target).into_iter().map(Into::into));
+        diagnostic.notes.extend(rejection.problem.note().map(str::to_owned));
+        diagnostics.push(diagnostic);
     }
     if has_syntax_errors || !rejected.is_empty() {
         // Partial permissions must not be rendered; the findings prevent that anyway.
@@ -80,14 +81,14 @@ pub(super) fn read(
             !rejected.iter().any(|rejection| rule.span.range().contains(&(rejection.span.start as usize)))
         });
     }
-    all.into_iter().map(|rule| At::new(rule.rule, source_map.spec_span(rule.span))).collect()
+    all.into_iter().map(|rule| Spanned::new(rule.rule, source_map.spec_span(rule.span))).collect()
 }
 
 /// The rules that the oldest or newest target version rejects.
 fn rejected_rules(inputs: &UserInputs<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
     let (target, open) = (inputs.target, channels_open(inputs));
-    let first = validate::judge(rules, target, target.versions.first, open);
-    if first.is_empty() { validate::judge(rules, target, target.versions.last, open) } else { first }
+    let first = validate::validate_rules(rules, target, target.versions.first, open);
+    if first.is_empty() { validate::validate_rules(rules, target, target.versions.last, open) } else { first }
 }
 
 fn shifted(rule: SpannedRule, offset: u32) -> SpannedRule {
@@ -106,7 +107,7 @@ struct RuleSourceMap {
 
 impl RuleSourceMap {
     /// Adds a string and returns its offset in the joined text.
-    fn add(&mut self, sources: &Sources, text: &At<String>) -> u32 {
+    fn add(&mut self, sources: &Sources, text: &Spanned<String>) -> u32 {
         let (offset, length) = (self.length, u32::try_from(text.value.len()).unwrap_or(u32::MAX));
         self.strings.push((offset, length, content_offset(sources.slice(text.span), &text.value), text.span));
         self.length = offset.saturating_add(length).saturating_add(1);
@@ -114,7 +115,7 @@ impl RuleSourceMap {
     }
 
     /// The span in the spec: of the word, or of the whole string if it has escapes.
-    fn spec_span(&self, span: text::Span) -> Span {
+    fn spec_span(&self, span: text::ByteRange) -> Span {
         let last = self.strings.iter().rev().find(|(offset, ..)| *offset <= span.start);
         let Some(&(offset, length, content_offset, literal)) = last else {
             // Cannot happen, because without a string there is no rule.

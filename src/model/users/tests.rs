@@ -16,7 +16,7 @@ fn lower(
         "format = 1\nname = \"x\"\n[{engine}.d]\nversion = \"{version}\"\ntopology = \"standalone\"\n{rest}\n"
     );
     let (spec, sources) = decode_spec(&text);
-    let mut findings = Diagnostics::default();
+    let mut diagnostics = Diagnostics::default();
     let (engine, table) =
         if engine == "redis" { (Engine::Redis, &spec.redis) } else { (Engine::Valkey, &spec.valkey) };
     let record = &table.get("d").unwrap().value;
@@ -44,20 +44,20 @@ fn lower(
         deployment: "d",
         sources: &sources,
     };
-    let users = users(&inputs, &mut findings);
+    let users = users(&inputs, &mut diagnostics);
     let lines = users.iter().map(|user| {
         let rules: Vec<_> = user.rules.iter().map(|rule| rule.value.clone()).collect();
         let line = String::from_utf8(write_acl_line(&user.name.value, &rules).unwrap()).unwrap();
         format!("{line} ({} passwords)", user.passwords.len())
     });
-    findings.sort();
-    let excerpt = |finding: &Diagnostic| sources.slice(finding.span().unwrap()).to_owned();
-    (lines.collect(), findings.into_iter().map(|f| (f.rule, excerpt(&f), f)).collect())
+    diagnostics.sort();
+    let excerpt = |diagnostic: &Diagnostic| sources.slice(diagnostic.span().unwrap()).to_owned();
+    (lines.collect(), diagnostics.into_iter().map(|f| (f.rule, excerpt(&f), f)).collect())
 }
 
-fn findings(engine: &str, version: &str, rules: &str) -> Vec<(String, String)> {
+fn diagnostics(engine: &str, version: &str, rules: &str) -> Vec<(String, String)> {
     let (_, found) = lower(engine, version, &format!("users.app.rules = {rules}"));
-    found.into_iter().map(|(_, excerpt, finding)| (excerpt, finding.title)).collect()
+    found.into_iter().map(|(_, excerpt, diagnostic)| (excerpt, diagnostic.title)).collect()
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn declaring_users_turns_the_default_user_off() {
 #[test]
 fn rejected_rules_are_reported_at_the_exact_word() {
     assert_eq!(
-        findings("redis", "7.2", "'~a +gett (+config|gte) @read ~* ~b'"),
+        diagnostics("redis", "7.2", "'~a +gett (+config|gte) @read ~* ~b'"),
         [
             ("+gett".into(), "Redis 7.2 refuses a rule of `app`: no such command: `gett`".into()),
             (
@@ -94,7 +94,10 @@ fn rejected_rules_are_reported_at_the_exact_word() {
             ),
             (
                 "@read".into(),
-                format!("a rule of `app` cannot be read: {}", crate::servers::text::Problem::AclUnknownRule)
+                format!(
+                    "a rule of `app` cannot be read: {}",
+                    crate::servers::text::SyntaxErrorKind::AclUnknownRule
+                )
             ),
             (
                 "~b".into(),
@@ -103,9 +106,9 @@ fn rejected_rules_are_reported_at_the_exact_word() {
         ] as [(String, String); 4]
     );
     // With escapes, only the span of the whole string is known.
-    let found = findings("redis", "7.2", "\"+g\\u0065tt\"");
+    let found = diagnostics("redis", "7.2", "\"+g\\u0065tt\"");
     assert_eq!(found[0].0, "\"+g\\u0065tt\"");
-    let found = findings("redis", "7.2", "[\"on\", \"\"\"\n+get\n+nope\"\"\"]");
+    let found = diagnostics("redis", "7.2", "[\"on\", \"\"\"\n+get\n+nope\"\"\"]");
     assert_eq!(found.iter().map(|(excerpt, _)| excerpt.as_str()).collect::<Vec<_>>(), ["+nope"]);
 }
 
@@ -130,7 +133,7 @@ fn help_suggests_the_intended_rule() {
 #[test]
 fn accepted_rules_depend_on_the_version() {
     let titles = |engine, version, rules: &str| {
-        findings(engine, version, &format!("\"{rules}\""))
+        diagnostics(engine, version, &format!("\"{rules}\""))
             .into_iter()
             .map(|(_, title)| title)
             .collect::<Vec<_>>()
@@ -165,10 +168,10 @@ fn passwords_in_rules_are_rejected() {
     let (users, found) = lower("redis", "7.2", "users.app.rules = \"on >hunter2 ~a <hunter3\"");
     assert_eq!(found.iter().map(|(code, ..)| *code).collect::<Vec<_>>(), [builtin::LITERAL_SECRET; 2]);
     assert_eq!(found[0].1, ">hunter2");
-    assert!(found.iter().all(|(.., finding)| !format!("{finding:?}").contains("hunter")));
+    assert!(found.iter().all(|(.., diagnostic)| !format!("{diagnostic:?}").contains("hunter")));
     assert!(!format!("{users:?}").contains("hunter"));
     let hash = "0123456789abcdef".repeat(4);
-    assert!(findings("redis", "7.2", &format!("\"#{hash}\"")).is_empty());
+    assert!(diagnostics("redis", "7.2", &format!("\"#{hash}\"")).is_empty());
 }
 
 #[test]
@@ -194,7 +197,8 @@ fn permissions_are_derived() {
     assert_eq!((found[0].0, found[0].1.as_str(), found.len()), (builtin::DERIVED_BY_HAND, "\"+@all\"", 1));
     // The same user for both: its rules must keep the channel that sentinels need.
     let (users, _) = lower("redis", "7.2", &format!("{login} # sentinel too"));
-    let rules = read_rules(users[1].split(" (").next().unwrap().trim_start_matches("user sync ")).plain();
+    let rules =
+        read_rules(users[1].split(" (").next().unwrap().trim_start_matches("user sync ")).without_spans();
     let closed = rules.iter().position(|rule| *rule == AclRule::ResetChannels).unwrap();
     let is_open = |rule: &AclRule| *rule == AclRule::Channel(b"__sentinel__:hello".to_vec());
     assert!(rules.iter().position(is_open).unwrap() > closed);
@@ -206,8 +210,8 @@ fn permissions_are_derived() {
 fn an_observer_does_not_change_the_default_user() {
     let observer = "observer = { user = \"o\", password = { env = \"O\" } }";
     let observer_line = "user o on resetchannels +info +config|get +acl|list (1 passwords)";
-    let (lines, findings) = lower("redis", "7.2", observer);
-    assert!(findings.is_empty());
+    let (lines, diagnostics) = lower("redis", "7.2", observer);
+    assert!(diagnostics.is_empty());
     assert_eq!(lines, ["user default on nopass ~* &* +@all (0 passwords)", observer_line]);
     // The password of the replicas becomes its password. Only the ACL file makes the server require it.
     let replication = format!("{observer}\nreplication = {{ password = {{ env = \"R\" }} }}");
@@ -216,8 +220,8 @@ fn an_observer_does_not_change_the_default_user() {
     let users = format!("{observer}\n[redis.d.users.a]\npasswords = {{ env = \"A\" }}");
     let (lines, _) = lower("redis", "7.2", &users);
     assert!(lines.contains(&"user default off (0 passwords)".to_owned()), "{lines:?}");
-    let (_, findings) = lower("redis", "7.2", &observer.replace("\"o\"", "\"default\""));
-    assert_eq!(findings[0].2.title, "the observer cannot be the default user");
+    let (_, diagnostics) = lower("redis", "7.2", &observer.replace("\"o\"", "\"default\""));
+    assert_eq!(diagnostics[0].2.title, "the observer cannot be the default user");
 }
 
 #[test]
@@ -236,7 +240,7 @@ fn derived_rules_are_valid_in_every_version() {
         for rules in [replication_rules(engine, version), sentinel_rules(engine, version)] {
             let line = String::from_utf8(write_acl_line("u", &rules).unwrap()).unwrap();
             let read = read_rules(line.trim_start_matches("user u "));
-            assert_eq!(judge(&read.rules, engine, version, true), [], "{engine} {version}");
+            assert_eq!(validate_rules(&read.rules, engine, version, true), [], "{engine} {version}");
         }
     }
 }

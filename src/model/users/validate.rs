@@ -6,24 +6,24 @@ use std::fmt::Write as _;
 
 use sha2::{Digest, Sha256};
 
-use super::problem::AclProblem;
-use crate::servers::catalog::acl::{self, Subcommands};
+use super::problem::AclRuleError;
+use crate::servers::catalog::acl::{self, SubcommandRules};
 use crate::servers::catalog::{Catalog, Version};
-use crate::servers::text::Span;
+use crate::servers::text::ByteRange;
 use crate::servers::text::acl::{AclRule, SpannedRule};
 
 /// A rule that a server rejects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectedRule {
     /// Relative to the text that the rule was parsed from.
-    pub span: Span,
-    pub problem: AclProblem,
+    pub span: ByteRange,
+    pub problem: AclRuleError,
 }
 
 /// Every rule that a server of this version rejects in an ACL file, in order. `channels_open` is the value of
 /// `acl-pubsub-default`. Rules are checked as written by [`crate::servers::text::acl::write_rule`], so `%RW~a`, which 6.x does
 /// not know, counts as `~a`.
-pub fn judge(
+pub fn validate_rules(
     rules: &[SpannedRule],
     catalog: impl Into<Catalog>,
     version: Version,
@@ -31,7 +31,7 @@ pub fn judge(
 ) -> Vec<RejectedRule> {
     let catalog = catalog.into();
     let validates_subcommands =
-        acl::behaviour(catalog, version).is_some_and(|b| b.subcommands == Subcommands::KnownOnly);
+        acl::behaviour(catalog, version).is_some_and(|b| b.subcommands == SubcommandRules::KnownOnly);
     let dialect = AclDialect { catalog, version, channels_open, validates_subcommands };
     let mut root = SelectorState::new(&dialect);
     let mut passwords = BTreeSet::new();
@@ -68,9 +68,9 @@ pub fn judge(
 }
 
 /// Applies a rule to the set of password hashes; `None` if it is not a password rule.
-fn apply_password_rule(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<Result<(), AclProblem>> {
+fn apply_password_rule(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<Result<(), AclRuleError>> {
     let remove = |known: &mut BTreeSet<String>, hash: &str| {
-        if known.remove(hash) { Ok(()) } else { Err(AclProblem::NoSuchPassword) }
+        if known.remove(hash) { Ok(()) } else { Err(AclRuleError::NoSuchPassword) }
     };
     Some(match rule {
         AclRule::AddPassword(password) => {
@@ -109,25 +109,25 @@ struct AclDialect {
 
 impl AclDialect {
     /// Checks that the version supports a keyword or prefix.
-    fn check_keyword(&self, word: &'static str) -> Result<(), AclProblem> {
+    fn check_keyword(&self, word: &'static str) -> Result<(), AclRuleError> {
         match acl::rules(self.catalog).iter().find(|rule| rule.text == word) {
             Some(rule) if rule.since <= self.version => Ok(()),
-            Some(rule) => Err(AclProblem::NotYet { what: word.to_owned(), since: rule.since }),
-            None => Err(AclProblem::OtherEngine { word }),
+            Some(rule) => Err(AclRuleError::NeedsNewerVersion { what: word.to_owned(), since: rule.since }),
+            None => Err(AclRuleError::OtherEngine { word }),
         }
     }
 
-    fn command(&self, name: &str, sub: Option<&str>) -> Result<(), AclProblem> {
+    fn command(&self, name: &str, sub: Option<&str>) -> Result<(), AclRuleError> {
         let Some(command) = acl::command(self.catalog, name, sub) else {
-            return Err(AclProblem::UnknownCommand { name: full_name(name, sub) });
+            return Err(AclRuleError::UnknownCommand { name: full_name(name, sub) });
         };
         if command.at(self.version).is_some() {
             return Ok(());
         }
         let later = command.revisions.iter().map(|facts| facts.since).find(|since| *since > self.version);
         Err(match later {
-            Some(since) => AclProblem::NotYet { what: full_name(name, sub), since },
-            None => AclProblem::Gone { name: full_name(name, sub) },
+            Some(since) => AclRuleError::NeedsNewerVersion { what: full_name(name, sub), since },
+            None => AclRuleError::RemovedCommand { name: full_name(name, sub) },
         })
     }
 
@@ -142,7 +142,7 @@ impl AclDialect {
     }
 
     fn in_category<'c>(&'c self, category: &'c str) -> impl Iterator<Item = &'static str> + 'c {
-        let has_category = move |command: &&acl::Command| {
+        let has_category = move |command: &&acl::CatalogCommand| {
             command.at(self.version).is_some_and(|facts| facts.categories.contains(&category))
         };
         acl::commands(self.catalog).iter().filter(has_category).map(|command| command.name)
@@ -196,7 +196,7 @@ impl SelectorState {
         }
     }
 
-    fn apply(&mut self, dialect: &AclDialect, rule: &AclRule) -> Result<(), AclProblem> {
+    fn apply(&mut self, dialect: &AclDialect, rule: &AclRule) -> Result<(), AclRuleError> {
         match rule {
             AclRule::AllKeys => self.all_keys = true,
             AclRule::ResetKeys => self.all_keys = false,
@@ -219,21 +219,24 @@ impl SelectorState {
                     _ => "%W~",
                 })?;
                 if self.all_keys {
-                    return Err(AclProblem::KeysAfterAll);
+                    return Err(AclRuleError::KeysAfterAll);
                 }
             }
             AclRule::Channel(_) => {
                 dialect.check_keyword("&")?;
                 if self.all_channels {
-                    return Err(AclProblem::ChannelsAfterAll { by_default: dialect.channels_open });
+                    return Err(AclRuleError::ChannelsAfterAll { by_default: dialect.channels_open });
                 }
             }
             AclRule::Command { allow, name, sub } => self.command(dialect, *allow, name, sub.as_deref())?,
             AclRule::Category { allow, name } => {
                 match acl::category(dialect.catalog, name) {
-                    None => return Err(AclProblem::UnknownCategory { name: name.clone() }),
+                    None => return Err(AclRuleError::UnknownCategory { name: name.clone() }),
                     Some(known) if known.since > dialect.version => {
-                        return Err(AclProblem::NotYet { what: format!("@{name}"), since: known.since });
+                        return Err(AclRuleError::NeedsNewerVersion {
+                            what: format!("@{name}"),
+                            since: known.since,
+                        });
                     }
                     Some(_) => {}
                 }
@@ -261,7 +264,7 @@ impl SelectorState {
         allow: bool,
         name: &str,
         sub: Option<&str>,
-    ) -> Result<(), AclProblem> {
+    ) -> Result<(), AclRuleError> {
         dialect.command(name, None)?;
         let Some(sub) = sub else {
             self.commands.set(name, allow);
@@ -269,20 +272,20 @@ impl SelectorState {
         };
         if !dialect.validates_subcommands {
             if !allow {
-                return Err(AclProblem::CannotForbidArgument { name: name.to_owned() });
+                return Err(AclRuleError::CannotForbidArgument { name: name.to_owned() });
             }
             if dialect.checks_allowed_commands() && self.commands.has(name) {
-                return Err(AclProblem::AlreadyAllowed { name: name.to_owned() });
+                return Err(AclRuleError::AlreadyAllowed { name: name.to_owned() });
             }
             self.commands.set(name, false);
             return Ok(());
         }
         if sub.contains('|') {
-            return Err(AclProblem::UnknownCommand { name: full_name(name, Some(sub)) });
+            return Err(AclRuleError::UnknownCommand { name: full_name(name, Some(sub)) });
         }
         if dialect.has_subcommands(name) {
             return dialect.command(name, Some(sub));
         }
-        if allow { Ok(()) } else { Err(AclProblem::CannotForbidArgument { name: name.to_owned() }) }
+        if allow { Ok(()) } else { Err(AclRuleError::CannotForbidArgument { name: name.to_owned() }) }
     }
 }

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use toml_edit::{DocumentMut, Item, Key, Value};
 
-use crate::spec::raw::{Raw, Table};
+use crate::spec::raw::{RawTable, RawValue};
 use crate::spec::{MemcachedSpec, RedisSpec, SentinelsSpec, Spec, WatchSpec};
 
 /// A table that would make a longer line becomes a section.
 const MAX_INLINE_WIDTH: usize = 100;
 
 /// `comments` are keyed by the dotted path of the entry that they precede: `redis.sessions.shards`.
-pub(super) fn to_toml(root: &Table, comments: &BTreeMap<String, String>) -> String {
+pub(super) fn to_toml(root: &RawTable, comments: &BTreeMap<String, String>) -> String {
     DocumentMut::from(to_section(&[], root, comments)).to_string()
 }
 
-fn to_section(path: &[&str], table: &Table, comments: &BTreeMap<String, String>) -> toml_edit::Table {
+fn to_section(path: &[&str], table: &RawTable, comments: &BTreeMap<String, String>) -> toml_edit::Table {
     let mut section = toml_edit::Table::new();
     section.set_implicit(!table.entries.is_empty());
     for (name, raw) in sorted_entries(path, table) {
@@ -24,7 +24,7 @@ fn to_section(path: &[&str], table: &Table, comments: &BTreeMap<String, String>)
         let comment: String = lines.flat_map(|line| ["# ", line, "\n"]).collect();
         let mut key = Key::new(name);
         let item = match raw {
-            Raw::Table(table) if !is_inline(&path, table) => {
+            RawValue::Table(table) if !is_inline(&path, table) => {
                 let mut child = to_section(&path, table, comments);
                 child.decor_mut().set_prefix(format!("\n{comment}"));
                 Item::Table(child)
@@ -39,10 +39,9 @@ fn to_section(path: &[&str], table: &Table, comments: &BTreeMap<String, String>)
     section
 }
 
-fn is_inline(path: &[&str], table: &Table) -> bool {
+fn is_inline(path: &[&str], table: &RawTable) -> bool {
     // `{ env = … }` and `{ override = … }` read as single values.
-    let is_nested =
-        |raw: &Raw| matches!(raw, Raw::Table(table) if table.get("env").or(table.get("override")).is_none());
+    let is_nested = |raw: &RawValue| matches!(raw, RawValue::Table(table) if table.get("env").or(table.get("override")).is_none());
     match path {
         ["hosts", _] => true,
         [] | [_] | ["redis" | "valkey" | "memcached" | "sentinels", _] => false,
@@ -53,25 +52,25 @@ fn is_inline(path: &[&str], table: &Table) -> bool {
     }
 }
 
-fn to_value(path: &[&str], raw: &Raw) -> Value {
+fn to_value(path: &[&str], raw: &RawValue) -> Value {
     match raw {
-        Raw::Null => "".into(),
-        Raw::Bool(flag) => (*flag).into(),
-        Raw::Integer(number) => (*number).into(),
-        Raw::Float(number) => (*number).into(),
-        Raw::Text(text) | Raw::Datetime(text) => text.into(),
-        Raw::List(items) => items.iter().map(|item| to_value(path, &item.value)).collect(),
-        Raw::Table(table) => to_inline_table(path, table),
+        RawValue::Null => "".into(),
+        RawValue::Bool(flag) => (*flag).into(),
+        RawValue::Integer(number) => (*number).into(),
+        RawValue::Float(number) => (*number).into(),
+        RawValue::Text(text) | RawValue::Datetime(text) => text.into(),
+        RawValue::List(items) => items.iter().map(|item| to_value(path, &item.value)).collect(),
+        RawValue::Table(table) => to_inline_table(path, table),
     }
 }
 
-fn to_inline_table(path: &[&str], table: &Table) -> Value {
+fn to_inline_table(path: &[&str], table: &RawTable) -> Value {
     let entries = sorted_entries(path, table).into_iter();
     entries.map(|(key, raw)| (key, to_value(&[path, &[key]].concat(), raw))).collect()
 }
 
 /// Record fields in declaration order, then all other keys by name.
-fn sorted_entries<'t>(path: &[&str], table: &'t Table) -> Vec<(&'t str, &'t Raw)> {
+fn sorted_entries<'t>(path: &[&str], table: &'t RawTable) -> Vec<(&'t str, &'t RawValue)> {
     let fields = match path {
         [] => Spec::RECORD.fields,
         ["redis" | "valkey", _] => RedisSpec::RECORD.fields,
@@ -92,7 +91,7 @@ mod tests {
     use crate::diagnostic::SourceId;
     use crate::spec::parse::parse_toml;
 
-    fn read(text: &str) -> Table {
+    fn read(text: &str) -> RawTable {
         parse_toml(SourceId::default(), text).unwrap()
     }
 

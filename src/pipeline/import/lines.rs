@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 
 use crate::diagnostic::{Rule, SourceId, Span, builtin};
-use crate::import::{Files, Kind, PLACES};
-use crate::servers::text::Span as TextSpan;
-use crate::servers::text::conf::Directive;
+use crate::import::{ConfigKind, LAYOUT_DIRECTIVES, ServerFiles};
+use crate::servers::text::ByteRange;
+use crate::servers::text::conf::ConfDirective;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineReport {
     /// `FILE:LINE`.
-    pub place: String,
+    pub location: String,
     /// The setting, without its value.
     pub name: String,
-    pub outcome: Outcome,
+    pub outcome: LineOutcome,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
-pub enum Outcome {
+pub enum LineOutcome {
     #[strum(to_string = "in the spec")]
     Used,
     #[strum(to_string = "a secret: the spec refers to it")]
@@ -33,23 +33,29 @@ pub enum Outcome {
     #[strum(to_string = "left out: this version does not know it")]
     Unknown,
     #[strum(to_string = "left out: servers or rules refuse it")]
-    Refused,
+    Rejected,
     #[strum(to_string = "left out: another sentinel has another value, and the spec has that one")]
     Conflicting,
     #[strum(to_string = "left out: only Debian's start script reads it")]
     WrapperOnly,
 }
 
-impl Outcome {
+impl LineOutcome {
     /// Whether the spec lacks something that the line asked for.
     pub const fn is_lost(self) -> bool {
-        matches!(self, Outcome::Unknown | Outcome::Refused | Outcome::Conflicting | Outcome::WrapperOnly)
+        matches!(
+            self,
+            LineOutcome::Unknown
+                | LineOutcome::Rejected
+                | LineOutcome::Conflicting
+                | LineOutcome::WrapperOnly
+        )
     }
 }
 
 /// Classifies lines by the spans that ended up in the spec, in secrets or in errors.
 pub(super) struct LineClassifier<'a> {
-    pub(super) servers: &'a [Files],
+    pub(super) servers: &'a [ServerFiles],
     pub(super) used: BTreeSet<Span>,
     pub(super) secrets: &'a [Span],
     /// The errors in the files.
@@ -59,10 +65,10 @@ pub(super) struct LineClassifier<'a> {
 }
 
 impl LineClassifier<'_> {
-    pub(super) fn report(&self, files: &Files) -> Vec<LineReport> {
-        let line_report = |source, span: TextSpan, name: String, outcome| {
+    pub(super) fn report(&self, files: &ServerFiles) -> Vec<LineReport> {
+        let line_report = |source, span: ByteRange, name: String, outcome| {
             let location = files.sources.locate(Span { source, start: span.start, end: span.end });
-            LineReport { place: format!("{}:{}", location.file, location.at.line), name, outcome }
+            LineReport { location: format!("{}:{}", location.file, location.start.line), name, outcome }
         };
         let lines: Vec<_> = files.lines().collect();
         let mut reports = Vec::new();
@@ -70,11 +76,11 @@ impl LineClassifier<'_> {
             let is_replaced =
                 || lines[index + 1..].iter().any(|(_, later)| directive_name(later) == directive_name(line));
             let outcome = match self.outcome(files.kind, *source, line) {
-                Outcome::Redundant if !line.is("sentinel") && is_replaced() => Outcome::Replaced,
+                LineOutcome::Redundant if !line.is("sentinel") && is_replaced() => LineOutcome::Replaced,
                 outcome => outcome,
             };
             // A single unknown word may be a password that slipped onto its own line.
-            let is_hidden = outcome == Outcome::Unknown && line.args.is_empty();
+            let is_hidden = outcome == LineOutcome::Unknown && line.args.is_empty();
             reports.push(line_report(
                 *source,
                 line.name.span,
@@ -84,22 +90,25 @@ impl LineClassifier<'_> {
         }
         for (source, doc) in &files.docs {
             reports.extend(
-                doc.errors().map(|error| line_report(*source, error.span, "…".to_owned(), Outcome::Refused)),
+                doc.errors()
+                    .map(|error| line_report(*source, error.span, "…".to_owned(), LineOutcome::Rejected)),
             );
         }
-        if let Some((source, file)) = files.users.as_ref().filter(|_| files.kind != Kind::Users) {
+        if let Some((source, file)) = files.acl_file.as_ref().filter(|_| files.kind != ConfigKind::Acl) {
             reports.extend(
-                file.users()
-                    .map(|(_, user)| line_report(*source, user.name.span, "user".to_owned(), Outcome::Used)),
+                file.users().map(|(_, user)| {
+                    line_report(*source, user.name.span, "user".to_owned(), LineOutcome::Used)
+                }),
             );
             reports.extend(
-                file.errors().map(|error| line_report(*source, error.span, "…".to_owned(), Outcome::Refused)),
+                file.errors()
+                    .map(|error| line_report(*source, error.span, "…".to_owned(), LineOutcome::Rejected)),
             );
         }
         reports
     }
 
-    fn outcome(&self, kind: Kind, source: SourceId, line: &Directive) -> Outcome {
+    fn outcome(&self, kind: ConfigKind, source: SourceId, line: &ConfDirective) -> LineOutcome {
         let within = |span: &Span| is_within(*span, source, line);
         let (name, is_used) = (directive_name(line), self.used.iter().any(within));
         let error = self.errors.iter().find(|(_, span)| within(span)).map(|(code, _)| *code);
@@ -108,36 +117,36 @@ impl LineClassifier<'_> {
             (Some(rule), _)
                 if [builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE].contains(&rule) =>
             {
-                Outcome::Unknown
+                LineOutcome::Unknown
             }
-            (error, _) if error.is_some() || is_removed => Outcome::Refused,
-            _ if self.secrets.iter().any(within) => Outcome::Secret,
-            _ if is_used => Outcome::Used,
+            (error, _) if error.is_some() || is_removed => LineOutcome::Rejected,
+            _ if self.secrets.iter().any(within) => LineOutcome::Secret,
+            _ if is_used => LineOutcome::Used,
             (_, Some(subcommand))
                 if subcommand.starts_with("known-")
                     || subcommand.ends_with("epoch")
                     || subcommand == "myid" =>
             {
-                Outcome::Generated
+                LineOutcome::Generated
             }
-            (_, Some("monitor")) => Outcome::Derived,
-            (_, Some(_)) if !self.has_imported_duplicate(line) => Outcome::Conflicting,
-            _ if PLACES.contains(&name.as_str()) => Outcome::Derived,
-            _ if kind == Kind::Memcached && name == "logfile" => Outcome::WrapperOnly,
-            _ => Outcome::Redundant,
+            (_, Some("monitor")) => LineOutcome::Derived,
+            (_, Some(_)) if !self.has_imported_duplicate(line) => LineOutcome::Conflicting,
+            _ if LAYOUT_DIRECTIVES.contains(&name.as_str()) => LineOutcome::Derived,
+            _ if kind == ConfigKind::Memcached && name == "logfile" => LineOutcome::WrapperOnly,
+            _ => LineOutcome::Redundant,
         }
     }
 
     /// Whether the spec has the same line from another file.
-    fn has_imported_duplicate(&self, line: &Directive) -> bool {
-        let words = |line: &Directive| line.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>();
+    fn has_imported_duplicate(&self, line: &ConfDirective) -> bool {
+        let words = |line: &ConfDirective| line.args.iter().map(|arg| arg.value.clone()).collect::<Vec<_>>();
         let mut duplicates =
-            self.servers.iter().flat_map(Files::lines).filter(|(_, other)| words(other) == words(line));
+            self.servers.iter().flat_map(ServerFiles::lines).filter(|(_, other)| words(other) == words(line));
         duplicates.any(|(source, other)| self.used.iter().any(|span| is_within(*span, source, other)))
     }
 }
 
-fn is_within(span: Span, source: SourceId, line: &Directive) -> bool {
+fn is_within(span: Span, source: SourceId, line: &ConfDirective) -> bool {
     span.source == source
         && line.span().start <= span.start
         && span.end <= line.span().end
@@ -145,7 +154,7 @@ fn is_within(span: Span, source: SourceId, line: &Directive) -> bool {
 }
 
 /// The directive name, without an attached `=value`. memcached options keep their case.
-fn directive_name(line: &Directive) -> String {
+fn directive_name(line: &ConfDirective) -> String {
     let name = match line.args.first().filter(|_| line.is("sentinel")) {
         Some(subcommand) => format!("sentinel {}", subcommand.lossy().to_lowercase()),
         None if line.name.value.starts_with(b"-") => line.name.lossy().into_owned(),

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use super::compile_table;
 use crate::diagnostic::{Diagnostic, Sources, Span};
-use crate::import::{Fleet, set_path};
+use crate::import::{SpecDraft, set_path};
 use crate::spec::Date;
-use crate::spec::raw::{Raw, Table};
+use crate::spec::raw::{RawTable, RawValue};
 
 /// Rounds for errors that only appear once others are gone. Each node adds one more round.
 const BASE_ROUNDS: usize = 8;
@@ -14,7 +14,7 @@ const BASE_ROUNDS: usize = 8;
 /// Removes the settings that cause errors and returns their spans. Allows the lints that fire, since the servers
 /// already run that way. If a password line was lost, the lints about open servers stay on.
 pub(super) fn make_valid(
-    fleet: &mut Fleet,
+    fleet: &mut SpecDraft,
     sources: &Sources,
     lost_password: bool,
     today: Date,
@@ -28,13 +28,13 @@ pub(super) fn make_valid(
     for _ in 0..BASE_ROUNDS + fleet.nodes.len() {
         let (before, compiled) = (fleet.root.clone(), compile_table(&fleet.root, sources, today));
         let (lints, errors): (Vec<_>, Vec<_>) =
-            compiled.findings.iter().partition(|finding| finding.rule.is_lint());
-        removed.extend(errors.iter().filter_map(|finding| comment_out(fleet, finding)));
+            compiled.diagnostics.iter().partition(|diagnostic| diagnostic.rule.is_lint());
+        removed.extend(errors.iter().filter_map(|diagnostic| comment_out(fleet, diagnostic)));
         if fleet.root == before {
             lints
                 .iter()
-                .filter(|finding| !must_report(finding.rule))
-                .for_each(|finding| allow_lint(fleet, finding));
+                .filter(|diagnostic| !must_report(diagnostic.rule))
+                .for_each(|diagnostic| allow_lint(fleet, diagnostic));
         }
         if fleet.root == before {
             break;
@@ -43,24 +43,24 @@ pub(super) fn make_valid(
     removed
 }
 
-fn allow_lint(fleet: &mut Fleet, finding: &Diagnostic) {
-    let mut path = vec!["lints", finding.rule.name];
-    let owner = finding.owner.as_ref().map(|owner| owner.name().clone()).unwrap_or_default();
+fn allow_lint(fleet: &mut SpecDraft, diagnostic: &Diagnostic) {
+    let mut path = vec!["lints", diagnostic.rule.name];
+    let owner = diagnostic.owner.as_ref().map(|owner| owner.name().clone()).unwrap_or_default();
     let family = ["redis", "valkey", "memcached", "sentinels"].into_iter().find(|family| {
-        matches!(fleet.root.get(family).map(|node| &node.value), Some(Raw::Table(table)) if table.get(&owner).is_some())
+        matches!(fleet.root.get(family).map(|node| &node.value), Some(RawValue::Table(table)) if table.get(&owner).is_some())
     });
     if let Some(family) = family {
         path.splice(0..0, [family, owner.as_str()]);
     }
-    let mut level = Table::default();
-    level.set("level", Raw::Text("allow".to_owned()), Span::default());
-    level.set("reason", Raw::Text("imported".to_owned()), Span::default());
-    set_path(&mut fleet.root, &path, Raw::Table(level));
+    let mut level = RawTable::default();
+    level.set("level", RawValue::Text("allow".to_owned()), Span::default());
+    level.set("reason", RawValue::Text("imported".to_owned()), Span::default());
+    set_path(&mut fleet.root, &path, RawValue::Table(level));
 }
 
 /// Replaces the entry that caused an error with a comment, and returns the error's span.
-fn comment_out(fleet: &mut Fleet, finding: &Diagnostic) -> Option<Span> {
-    let span = finding.span().filter(|span| span.start < span.end)?;
+fn comment_out(fleet: &mut SpecDraft, diagnostic: &Diagnostic) -> Option<Span> {
+    let span = diagnostic.span().filter(|span| span.start < span.end)?;
     let mut path = Vec::new();
     if !remove_entry(&mut fleet.root, span, &mut path) {
         return None;
@@ -72,17 +72,17 @@ fn comment_out(fleet: &mut Fleet, finding: &Diagnostic) -> Option<Span> {
         comment.push('\n');
     }
     // Writing to a String cannot fail.
-    let _ = write!(comment, "left out `{name}`: {}", finding.title);
+    let _ = write!(comment, "left out `{name}`: {}", diagnostic.title);
     Some(span)
 }
 
 /// Removes the entry at `span` and appends its keys to `path`. Returns whether it was found.
-fn remove_entry(table: &mut Table, span: Span, path: &mut Vec<String>) -> bool {
+fn remove_entry(table: &mut RawTable, span: Span, path: &mut Vec<String>) -> bool {
     let within =
         |outer: Span| outer.source == span.source && outer.start <= span.start && span.end <= outer.end;
     let direct = table.entries.iter().find(|(_, entry)| {
-        entry.key == span
-            || (!matches!(entry.value.value, Raw::Table(_))
+        entry.key_span == span
+            || (!matches!(entry.value.value, RawValue::Table(_))
                 && within(entry.value.span)
                 && entry.value.span.start < entry.value.span.end)
     });
@@ -92,7 +92,7 @@ fn remove_entry(table: &mut Table, span: Span, path: &mut Vec<String>) -> bool {
         return true;
     }
     for (key, entry) in &mut table.entries {
-        if let Raw::Table(inner) = &mut entry.value.value {
+        if let RawValue::Table(inner) = &mut entry.value.value {
             path.push(key.clone());
             if remove_entry(inner, span, path) {
                 return true;

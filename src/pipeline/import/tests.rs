@@ -7,15 +7,15 @@ use crate::spec::NoFiles;
 
 const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
 
-fn imported(text: &str) -> Option<Imported> {
+fn imported(text: &str) -> Option<ImportedSpec> {
     let path = Path::new("a.conf");
-    let files = Files::read(Kind::of(path, text)?, path, text.to_owned(), &NoFiles);
+    let files = ServerFiles::read(ConfigKind::detect(path, text)?, path, text.to_owned(), &NoFiles);
     import("x", &[files], Some("7.0".parse().unwrap()), TODAY).ok()
 }
 
 #[test]
 fn an_unsupported_version_is_an_error() {
-    let files = Files::read(Kind::Server, Path::new("a.conf"), "port 1\n".to_owned(), &NoFiles);
+    let files = ServerFiles::read(ConfigKind::Server, Path::new("a.conf"), "port 1\n".to_owned(), &NoFiles);
     let error = import("x", &[files], Some("5.0".parse().unwrap()), TODAY).unwrap_err();
     assert_eq!(error, "cannot import a.conf: Redis 5.0 is not supported");
 }
@@ -23,9 +23,9 @@ fn an_unsupported_version_is_an_error() {
 #[test]
 fn servers_on_one_host_keep_their_ports_and_users() {
     let (a, b) = (Path::new("a.conf"), Path::new("b.conf"));
-    let first = Files::read(Kind::Server, a, "user x on nopass ~* +get\n".to_owned(), &NoFiles);
+    let first = ServerFiles::read(ConfigKind::Server, a, "user x on nopass ~* +get\n".to_owned(), &NoFiles);
     let text = "port 7000\nreplicaof 127.0.0.1 6379\nuser y on nopass ~* +get\n".to_owned();
-    let second = Files::read_after(1, Kind::Server, b, text, &NoFiles);
+    let second = ServerFiles::read_with_first_source(1, ConfigKind::Server, b, text, &NoFiles);
     let text = import("x", &[first, second], Some("7.0".parse().unwrap()), TODAY).unwrap().text;
     for part in ["local-6380", "port = 7000", "\nx = {", "\ny = {"] {
         assert!(text.contains(part), "{part}: {text}");
@@ -60,7 +60,7 @@ fn a_huge_quorum_does_not_invent_as_many_sentinels() {
 #[test]
 fn lines_that_cannot_be_parsed_are_reported() {
     let lines = imported("hz 20\ndir \"/a\n").unwrap().lines;
-    assert_eq!((lines[1].place.as_str(), lines[1].outcome), ("a.conf:2", Outcome::Refused));
+    assert_eq!((lines[1].location.as_str(), lines[1].outcome), ("a.conf:2", LineOutcome::Rejected));
 }
 
 proptest! {
@@ -91,7 +91,13 @@ fn a_broken_password_does_not_become_an_accepted_open_server() {
 fn dropped_and_guessed_values_get_a_note() {
     let sentinel = |first_source, name, time| {
         let text = format!("sentinel monitor m 10.0.0.1 6379 2\nsentinel down-after-milliseconds m {time}\n");
-        Files::read_after(first_source, Kind::Sentinel, Path::new(name), text, &NoFiles)
+        ServerFiles::read_with_first_source(
+            first_source,
+            ConfigKind::Sentinel,
+            Path::new(name),
+            text,
+            &NoFiles,
+        )
     };
     let files = [sentinel(0, "a.conf", 5000), sentinel(1, "b.conf", 5000), sentinel(2, "c.conf", 9000)];
     let notes = import("x", &files, None, TODAY).unwrap().notes;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::model::{
-    Assigned, Deployment, Host, HostId, Memcached, Model, Node, NodeId, SentinelSet, Setting, Topology, Watch,
+    Deployment, Host, HostId, Memcached, Model, Node, NodeId, SentinelSet, Setting, SettingValue, Topology,
+    Watch,
 };
 use crate::servers::catalog::Engine;
 use crate::spec::ArtifactEngine;
@@ -102,11 +103,11 @@ fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
         let tls_port = setting_port(&data, "tls-port");
         data.tls = deployment.tls.map(|tls| TlsData {
             port: tls_port.unwrap_or(node.port),
-            plain_too: tls.plain_too,
+            plain_too: tls.has_plain_port,
             replication: tls.replication,
             cluster_bus: tls.cluster_bus,
         });
-        let (primary, shard) = deployment.topology.place(index);
+        let (primary, shard) = deployment.topology.primary_and_shard(index);
         data.role = Some(if primary == index { "primary" } else { "replica" });
         data.primary =
             deployment.nodes.get(primary).filter(|_| primary != index).map(|primary| primary.id.0.clone());
@@ -176,15 +177,15 @@ fn fill_setting(node: &mut NodeData, setting: &Setting, version: crate::servers:
         None => value.to_string().into_bytes(),
     };
     let text = match &setting.value {
-        Assigned::Secret(reference) => {
+        SettingValue::Secret(reference) => {
             node.secrets.insert(setting.name.clone(), reference.to_string());
             return;
         }
         // Literal values of secret settings are never passed to templates.
         _ if setting.is_secret() => return,
-        Assigned::Value(value) => printed(value),
-        Assigned::Values(values) => values.iter().map(printed).collect::<Vec<_>>().join(&b'\n'),
-        Assigned::Lines(lines) => {
+        SettingValue::Value(value) => printed(value),
+        SettingValue::Values(values) => values.iter().map(printed).collect::<Vec<_>>().join(&b'\n'),
+        SettingValue::Lines(lines) => {
             // A switch of memcached has no argument.
             let line = |args: &Vec<String>| if args.is_empty() { "yes".to_owned() } else { args.join(" ") };
             lines.iter().map(line).collect::<Vec<_>>().join("\n").into_bytes()
@@ -209,7 +210,7 @@ fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
     };
     let nodes = deployment.nodes.iter().map(|node| {
         let mut data = base_node(model, &record, &node.id, node.host, node.port);
-        for option in node.own.list() {
+        for option in node.overrides.list() {
             fill_setting(&mut data, option, deployment.target.versions.last);
         }
         data
@@ -247,7 +248,7 @@ fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
         let tls_port = setting_port(&data, "tls-port");
         data.tls = set.tls.map(|tls| TlsData {
             port: tls_port.unwrap_or(node.port),
-            plain_too: tls.plain_too,
+            plain_too: tls.has_plain_port,
             replication: tls.replication,
             cluster_bus: tls.cluster_bus,
         });

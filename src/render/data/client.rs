@@ -1,7 +1,7 @@
 //! The template data for clients.
 
 use super::{FORMAT, record};
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::model::{self, AnyNode, Application, Grant, Model, Setting, Topology, identifier};
 use crate::spec::{KeyPart, KeyTemplate, SecretRef};
 
@@ -140,7 +140,7 @@ fn connection(
         endpoint(model, &nodes, set.shared.get("requirepass").and_then(Setting::secret))
     });
     let mut nodes: Vec<_> = deployment.nodes.iter().map(|node| AnyNode::Server(deployment, node)).collect();
-    nodes.rotate_left(deployment.topology.place(0).0);
+    nodes.rotate_left(deployment.topology.primary_and_shard(0).0);
     // The spec may only know the hash of the password.
     let fallback = SecretRef::Env("CACHE_PASSWORD".to_owned());
     let mut tags: Vec<TagData> =
@@ -157,7 +157,7 @@ fn connection(
         ),
         sentinels,
         master_name: watch.map(|watch| watch.master_name.clone()),
-        pool_size: spec.pool(),
+        pool_size: spec.effective_pool_size(),
         keyspaces: grants.iter().map(keyspace).collect(),
         tags,
     }
@@ -165,7 +165,7 @@ fn connection(
 
 fn endpoint(model: &Model, nodes: &[AnyNode<'_>], password: Option<&SecretRef>) -> EndpointData {
     let tls = nodes.first().and_then(AnyNode::tls);
-    let text = |text: &At<String>| text.value.clone();
+    let text = |text: &Spanned<String>| text.value.clone();
     let address = |node: &AnyNode<'_>| AddressData {
         host: text(&model.host(node.host()).address),
         port: node.client_port(),
@@ -183,13 +183,13 @@ fn keyspace(Grant { keyspace, writes, .. }: &Grant<'_>) -> KeyspaceData {
     KeyspaceData {
         name: identifier(&keyspace.name),
         key: parts(&keyspace.key).collect(),
-        kind: keyspace.kind.name(),
+        kind: keyspace.data_type.name(),
         strategy: keyspace.strategy.name(),
         writes: *writes,
         ttl: keyspace.spec.ttl.map(|ttl| ttl.value.0),
         tags: keyspace.tags.iter().map(|tag| tag.name.clone()).collect(),
-        queue: keyspace.queue(),
-        waits: keyspace.waits(),
+        queue: keyspace.queue_key(),
+        waits: keyspace.waits_for_replica(),
     }
 }
 
@@ -202,7 +202,7 @@ fn tag(model: &Model, tag: &model::Tag, grants: &[Grant<'_>]) -> TagData {
         key: parts(&tag.key).chain([KeyPartData { kind: "text", text: tag.suffix() }]).collect(),
         ttl: ttls.reduce(|a, b| Some(a?.max(b?))).flatten(),
         writes: written().next().is_some(),
-        waits: written().any(model::Keyspace::waits),
+        waits: written().any(model::Keyspace::waits_for_replica),
     }
 }
 

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minijinja::{Environment, ErrorKind, Value, context};
 
-use crate::diagnostic::{Diagnostic, Diagnostics, MASK, Sources, builtin, nearest};
-use crate::model::{Model, OwnTemplates};
-use crate::spec::TemplateFolder;
+use crate::diagnostic::{Diagnostic, Diagnostics, MASK, Sources, builtin, closest_match};
+use crate::model::{CustomTemplates, Model};
+use crate::spec::TemplateDir;
 use crate::spec::secrets::mentions_secret;
 
 use super::uses::{MAX_ELIF, MAX_TOKENS_PER_TAG, TemplateUses};
-use super::{BUILT_IN, Problem, failure, filters, forbidden};
+use super::{BUILT_IN, RenderErrorKind, failure, filters, forbidden};
 
 /// The instruction limit for one file: about a second and 600 MB.
 const FUEL: u64 = 10_000_000;
@@ -20,10 +20,10 @@ const RECURSION_LIMIT: usize = 60;
 
 #[derive(Debug)]
 pub(in crate::render) struct CustomRenderer<'m> {
-    dir: &'m TemplateFolder,
+    dir: &'m TemplateDir,
     environment: Environment<'m>,
     /// Templates that ran out of fuel are not tried again for other nodes.
-    out_of_fuel: RefCell<BTreeMap<String, Problem>>,
+    out_of_fuel: RefCell<BTreeMap<String, RenderErrorKind>>,
 }
 
 /// An environment for untrusted templates.
@@ -41,7 +41,7 @@ pub(super) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
 
 impl<'m> CustomRenderer<'m> {
     /// Compiles all templates. They must have passed [`check`].
-    pub(in crate::render) fn new(dir: &'m TemplateFolder) -> Result<Self, Problem> {
+    pub(in crate::render) fn new(dir: &'m TemplateDir) -> Result<Self, RenderErrorKind> {
         let mut environment = environment().map_err(|error| super::engine_error(&error))?;
         for file in &dir.files {
             environment.add_template(&file.name, &file.text).map_err(|error| super::engine_error(&error))?;
@@ -49,14 +49,14 @@ impl<'m> CustomRenderer<'m> {
         Ok(CustomRenderer { dir, environment, out_of_fuel: RefCell::default() })
     }
 
-    pub(in crate::render) fn render(&self, name: &str, data: &Value) -> Result<String, Problem> {
+    pub(in crate::render) fn render(&self, name: &str, data: &Value) -> Result<String, RenderErrorKind> {
         if let Some(problem) = self.out_of_fuel.borrow().get(name) {
             return Err(problem.clone());
         }
         let rendered = self.environment.get_template(name).and_then(|template| template.render(data));
         rendered.map_err(|error| {
-            let problem = match failure::finding(self.dir, &error, Some(data)) {
-                Some(finding) => Problem::Own(Box::new(finding)),
+            let problem = match failure::diagnostic(self.dir, &error, Some(data)) {
+                Some(diagnostic) => RenderErrorKind::Custom(Box::new(diagnostic)),
                 None => super::engine_error(&error),
             };
             if error.kind() == ErrorKind::OutOfFuel {
@@ -69,36 +69,36 @@ impl<'m> CustomRenderer<'m> {
 
 /// Finds the errors in custom templates and artifacts that show without rendering.
 pub(in crate::render) fn check(model: &Model) -> Diagnostics {
-    let mut findings = Diagnostics::default();
-    let uses = check_files(&model.own.folder, &mut findings);
-    findings.extend(unused_templates(&model.own, &uses));
-    findings.extend(unused_artifacts(model));
-    findings
+    let mut diagnostics = Diagnostics::default();
+    let uses = check_files(&model.templates.dir, &mut diagnostics);
+    diagnostics.extend(unused_templates(&model.templates, &uses));
+    diagnostics.extend(unused_artifacts(model));
+    diagnostics
 }
 
 /// Validates each file, and returns what it uses.
 fn check_files<'m>(
-    dir: &'m TemplateFolder,
-    findings: &mut Diagnostics,
+    dir: &'m TemplateDir,
+    diagnostics: &mut Diagnostics,
 ) -> BTreeMap<&'m str, TemplateUses<'m>> {
     let mut uses = BTreeMap::new();
     // This only fails because of a bug, which rendering reports.
     let Ok(mut environment) = environment() else { return uses };
     for file in &dir.files {
         let file_uses = TemplateUses::read(file, environment.syntax());
-        findings.extend(forbidden::findings(&file_uses));
+        diagnostics.extend(forbidden::diagnostics(&file_uses));
         if let Some(span) = file_uses.too_long {
             let title = format!(
                 "template is too complex: the limits are {MAX_TOKENS_PER_TAG} tokens per tag and {MAX_ELIF} `elif` per file"
             );
-            let finding = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
-            findings.push(finding.help("split it, or loop over a list with `{% for %}`"));
+            let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
+            diagnostics.push(diagnostic.help("split it, or loop over a list with `{% for %}`"));
         } else {
             match environment.add_template(&file.name, &file.text) {
                 Ok(()) => {
-                    findings.extend(unknown_filters(&environment, &file_uses, mentions_secret(&file.text)))
+                    diagnostics.extend(unknown_filters(&environment, &file_uses, mentions_secret(&file.text)))
                 }
-                Err(error) => findings.extend(failure::finding(dir, &error, None)),
+                Err(error) => diagnostics.extend(failure::diagnostic(dir, &error, None)),
             }
         }
         uses.insert(file.name.as_str(), file_uses);
@@ -118,17 +118,17 @@ fn unknown_filters<'f>(
             return None;
         }
         let title = format!("there is no filter `{}`", if hide_names { MASK } else { used.value });
-        let finding = Diagnostic::new(builtin::INVALID_TEMPLATE, used.span, title);
+        let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, used.span, title);
         let built_in = super::filters::FILTERS.iter().map(|filter| filter.name);
-        Some(match nearest(used.value, built_in) {
-            Some(similar) => finding.help(format!("did you mean `{similar}`?")),
-            None => finding.help("docs/templates.md lists our filters; the others are minijinja's own"),
+        Some(match closest_match(used.value, built_in) {
+            Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),
+            None => diagnostic.help("docs/templates.md lists our filters; the others are minijinja's own"),
         })
     })
 }
 
 /// Templates that no artifact uses, directly or indirectly.
-fn unused_templates(custom: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses<'_>>) -> Vec<Diagnostic> {
+fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses<'_>>) -> Vec<Diagnostic> {
     let mut queue: Vec<&str> =
         custom.artifacts.iter().map(|artifact| artifact.template.value.as_str()).collect();
     let mut used: BTreeSet<&str> = BTreeSet::new();
@@ -138,8 +138,8 @@ fn unused_templates(custom: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses<'_
         computed |= file_uses.computes_names;
         queue.extend(&file_uses.templates);
     }
-    let mut findings = Vec::new();
-    for file in custom.folder.files.iter().filter(|file| !used.contains(file.name.as_str())) {
+    let mut diagnostics = Vec::new();
+    for file in custom.dir.files.iter().filter(|file| !used.contains(file.name.as_str())) {
         let span = Sources::span(file.source, failure::line_of(&file.text, 1));
         let name = file.name.escape_debug();
         if custom.incomplete {
@@ -147,18 +147,18 @@ fn unused_templates(custom: &OwnTemplates, uses: &BTreeMap<&str, TemplateUses<'_
         }
         if BUILT_IN.iter().any(|(built_in, _)| *built_in == file.name) {
             let title = format!("`{name}` does not replace our own template of that name");
-            findings.push(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title).help(
+            diagnostics.push(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title).help(
                 "write settings under `config`, change units with `systemctl edit`, and render further files with `[artifacts]`; then remove the file",
             ));
         } else if !computed {
             let title = format!("nothing uses the template `{name}`");
-            findings.push(
+            diagnostics.push(
                 Diagnostic::new(builtin::UNUSED_TEMPLATE, span, title)
                     .help("use it in `[artifacts]`, include it from another template, or delete it"),
             );
         }
     }
-    findings
+    diagnostics
 }
 
 /// Artifacts that match no deployment.
@@ -166,14 +166,14 @@ fn unused_artifacts(model: &Model) -> Vec<Diagnostic> {
     use crate::render::artifacts::servers;
 
     let all = servers(model);
-    let unused = model.own.artifacts.iter().filter(|artifact| {
-        artifact.per != crate::spec::Per::Architecture
-            && !all.iter().any(|(kind, name)| artifact.is_for(*kind, name))
+    let unused = model.templates.artifacts.iter().filter(|artifact| {
+        artifact.per != crate::spec::ArtifactScope::Architecture
+            && !all.iter().any(|(kind, name)| artifact.applies_to(*kind, name))
     });
-    let finding = |artifact: &crate::model::OwnArtifact| {
+    let diagnostic = |artifact: &crate::model::CustomArtifact| {
         let title = format!("`{}` matches no deployment", artifact.name.value);
         Diagnostic::new(builtin::UNUSED_ARTIFACT, artifact.name.span, title)
             .help("correct its `engines` or `deployments`, or remove the artifact")
     };
-    if all.is_empty() { Vec::new() } else { unused.map(finding).collect() }
+    if all.is_empty() { Vec::new() } else { unused.map(diagnostic).collect() }
 }

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use minijinja::{Error, ErrorKind, Value};
 
-use crate::diagnostic::{Diagnostic, Sources, Span, builtin, nearest};
-use crate::spec::{TemplateFile, TemplateFolder, secrets};
+use crate::diagnostic::{Diagnostic, Sources, Span, builtin, closest_match};
+use crate::spec::{TemplateDir, TemplateFile, secrets};
 
 use super::forbidden::{is_forbidden_use, is_none, with_escaping_help};
 
@@ -14,21 +14,21 @@ use super::forbidden::{is_forbidden_use, is_none, with_escaping_help};
 const MAX_INCLUDE_LABELS: usize = 3;
 
 /// Returns `None` if the error is not in a custom template. `data` is the context that was rendered.
-pub(super) fn finding(custom: &TemplateFolder, error: &Error, data: Option<&Value>) -> Option<Diagnostic> {
+pub(super) fn diagnostic(custom: &TemplateDir, error: &Error, data: Option<&Value>) -> Option<Diagnostic> {
     let chain = chain(error);
     let frames: Vec<(&Error, &TemplateFile)> =
         chain.iter().filter_map(|error| Some((*error, custom.get(error.name()?)?))).collect();
     let (innermost, file) = *frames.last()?;
     let cause = chain.last().copied().unwrap_or(error);
     let span = error_span(file, innermost);
-    let mut finding = describe(file, span, cause, data);
+    let mut diagnostic = describe(file, span, cause, data);
     for (outer, outer_file) in frames.iter().rev().skip(1).take(MAX_INCLUDE_LABELS) {
         let outer_span = error_span(outer_file, outer);
         if outer_span != span {
-            finding = finding.related(outer_span, "included here");
+            diagnostic = diagnostic.related(outer_span, "included here");
         }
     }
-    Some(finding)
+    Some(diagnostic)
 }
 
 /// The error and its causes, if they are the engine's own errors.
@@ -120,16 +120,23 @@ fn undefined(file: &TemplateFile, span: Span, detail: &str, data: Option<&Value>
     let expression = file.text.get(span.range()).unwrap_or_default();
     let what = if expression.is_empty() { "something".to_owned() } else { format!("`{expression}`") };
     let title = format!("{what} is undefined in `{}`", file.name);
-    let finding = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
+    let diagnostic = Diagnostic::new(builtin::INVALID_TEMPLATE, span, title);
     let Some((word, known)) = data.and_then(|data| first_unknown(expression, data)) else {
-        return finding.help("docs/templates.md lists all variables; test optional ones with `is defined`");
+        return diagnostic
+            .help("docs/templates.md lists all variables; test optional ones with `is defined`");
     };
     let names: Vec<&str> = known.iter().map(String::as_str).collect();
-    let finding = match nearest(word, names.iter().copied()) {
-        Some(similar) => finding.help(format!("did you mean `{similar}`?")),
-        None => finding.help(format!("the available names are {}", crate::diagnostic::listed(&names))),
+    let diagnostic = match closest_match(word, names.iter().copied()) {
+        Some(similar) => diagnostic.help(format!("did you mean `{similar}`?")),
+        None => {
+            diagnostic.help(format!("the available names are {}", crate::diagnostic::quoted_list(&names)))
+        }
     };
-    if detail.is_empty() || detail.contains(expression) { finding } else { finding.note(detail.to_owned()) }
+    if detail.is_empty() || detail.contains(expression) {
+        diagnostic
+    } else {
+        diagnostic.note(detail.to_owned())
+    }
 }
 
 /// The first undefined part of `a.b.c`, and the names that are defined at that level.

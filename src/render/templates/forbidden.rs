@@ -15,7 +15,7 @@ const HTML_FILTERS: [&str; 3] = ["safe", "escape", "e"];
 /// The tag that switches escaping.
 const AUTOESCAPE_TAG: &str = "autoescape";
 
-pub(super) fn findings(uses: &TemplateUses<'_>) -> Vec<Diagnostic> {
+pub(super) fn diagnostics(uses: &TemplateUses<'_>) -> Vec<Diagnostic> {
     let filters = uses.filters.iter().filter(|used| HTML_FILTERS.contains(&used.value));
     let tags = uses.tags.iter().filter(|used| used.value == AUTOESCAPE_TAG);
     let filters = filters.map(|used| forbidden_use(used.span, &format!("the filter `{}`", used.value)));
@@ -27,8 +27,8 @@ fn forbidden_use(span: Span, what: &str) -> Diagnostic {
     with_escaping_help(Diagnostic::new(builtin::INVALID_TEMPLATE, span, title))
 }
 
-pub(super) fn with_escaping_help(finding: Diagnostic) -> Diagnostic {
-    finding
+pub(super) fn with_escaping_help(diagnostic: Diagnostic) -> Diagnostic {
+    diagnostic
         .help("remove it; to quote a value, use `|shell`, `|json`, `|systemd` or `|redis_conf`")
         .note("it controls HTML escaping, and rendered files are not HTML")
 }

@@ -3,7 +3,7 @@
 use minijinja::machinery::{Token, tokenize};
 use minijinja::syntax::SyntaxConfig;
 
-use crate::diagnostic::{At, Sources, Span};
+use crate::diagnostic::{Sources, Span, Spanned};
 use crate::spec::TemplateFile;
 
 // The recursion limit of minijinja 3.1 does not cover chains of operators or of `elif`. Compiling a very long one
@@ -13,9 +13,9 @@ pub(super) const MAX_ELIF: usize = 200;
 
 #[derive(Debug, Default)]
 pub(super) struct TemplateUses<'t> {
-    pub(super) filters: Vec<At<&'t str>>,
+    pub(super) filters: Vec<Spanned<&'t str>>,
     /// The keyword of each `{% … %}`.
-    pub(super) tags: Vec<At<&'t str>>,
+    pub(super) tags: Vec<Spanned<&'t str>>,
     /// The templates that it includes, extends or imports.
     pub(super) templates: Vec<&'t str>,
     /// Whether the name of such a template is computed.
@@ -42,13 +42,15 @@ impl<'t> TemplateUses<'t> {
             }
             for pair in tag.windows(2) {
                 if let [(Token::Pipe, _), (Token::Ident(name), span)] = pair {
-                    uses.filters.push(At::new(name, *span));
+                    uses.filters.push(Spanned::new(name, *span));
                 }
             }
             if let [(Token::BlockStart, _), (Token::Ident(keyword), span), arguments @ ..] = tag {
-                uses.tags.push(At::new(keyword, *span));
+                uses.tags.push(Spanned::new(keyword, *span));
                 match (*keyword, arguments) {
-                    ("filter", [(Token::Ident(name), span), ..]) => uses.filters.push(At::new(name, *span)),
+                    ("filter", [(Token::Ident(name), span), ..]) => {
+                        uses.filters.push(Spanned::new(name, *span))
+                    }
                     ("include" | "extends" | "import" | "from", _) => uses.add_templates(arguments),
                     _ => {}
                 }

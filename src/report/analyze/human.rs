@@ -2,18 +2,18 @@
 
 use anstyle::{AnsiColor, Style};
 
-use super::{Report, failure, not_measured};
-use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, is_problem, size};
-use crate::diagnostic::{Level, counted};
+use super::{AnalyzeReport, failure, not_measured};
+use crate::analyze::{Analysis, HitRateEstimate, Metrics, NodeAnalysis, format_bytes, is_problem};
+use crate::diagnostic::{Level, pluralize};
 use crate::report::drift::HumanOptions;
 use crate::report::drift::rows::{ALARM, BOLD, GREEN, TerminalText};
 use crate::report::messages::list_nodes;
-use crate::report::table::Table;
+use crate::report::table::TextTable;
 
 const PLAIN: Style = Style::new();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 
-pub(super) fn render(report: &Report<'_>, options: HumanOptions) -> String {
+pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
     let problems = diagnostics(report, &mut page, true);
     for ((error, help), nodes) in
@@ -30,25 +30,25 @@ pub(super) fn render(report: &Report<'_>, options: HumanOptions) -> String {
     for (reason, nodes) in group_nodes_by(report, |analysis| not_measured(analysis.node)) {
         page.paragraph("not measured: ", &format!("{reason} ({})", list_nodes(&nodes)), PLAIN);
     }
-    let all = counted(report.nodes().count(), "node");
+    let all = pluralize(report.nodes().count(), "node");
     let (style, verdict) =
         match (problems, report.nodes().filter(|analysis| !analysis.node.is_checked()).count()) {
             (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
-            (_, 0) => (ALARM, format!("{}, {all} checked", counted(problems, "problem"))),
+            (_, 0) => (ALARM, format!("{}, {all} checked", pluralize(problems, "problem"))),
             (0, unchecked) => (ALARM, format!("could not fully check {unchecked} of {all}")),
             (_, unchecked) => (
                 ALARM,
-                format!("{}, could not fully check {unchecked} of {all}", counted(problems, "problem")),
+                format!("{}, could not fully check {unchecked} of {all}", pluralize(problems, "problem")),
             ),
         };
-    let more = (recommendations > 0).then(|| format!("; {}", counted(recommendations, "recommendation")));
+    let more = (recommendations > 0).then(|| format!("; {}", pluralize(recommendations, "recommendation")));
     page.paragraph("", &(verdict + &more.unwrap_or_default()), style);
     page.text
 }
 
 /// Each item once, with the nodes that have it.
 fn group_nodes_by<T: PartialEq, I: IntoIterator<Item = T>>(
-    report: &Report<'_>,
+    report: &AnalyzeReport<'_>,
     items: impl Fn(&NodeAnalysis<'_>) -> I,
 ) -> Vec<(T, Vec<String>)> {
     let mut groups: Vec<(T, Vec<String>)> = Vec::new();
@@ -64,7 +64,7 @@ fn group_nodes_by<T: PartialEq, I: IntoIterator<Item = T>>(
 }
 
 /// Writes the problems or the recommendations, worst first. Returns their number.
-fn diagnostics(report: &Report<'_>, page: &mut TerminalText, problems: bool) -> usize {
+fn diagnostics(report: &AnalyzeReport<'_>, page: &mut TerminalText, problems: bool) -> usize {
     let mut groups = group_nodes_by(report, |analysis| {
         let selected = analysis
             .diagnostics
@@ -100,20 +100,20 @@ fn entry(page: &mut TerminalText, style: Style, title: &str, issue: &str, action
     page.paragraph("  next: ", action, PLAIN);
 }
 
-fn metrics_table(report: &Report<'_>, page: &mut TerminalText) {
-    let mut table = Table::with_header([
+fn metrics_table(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
+    let mut table = TextTable::with_header([
         "NODE", "ROLE", "MEMORY", "HITS", "OPS/S", "EVICT/S", "EXPIRE/S", "CLIENTS", "LAG",
     ]);
     let number = |number: Option<f64>| {
         number.map(|n| if n > 0.0 && n < 1.0 { format!("{n:.2}") } else { format!("{n:.0}") })
     };
     for NodeAnalysis { node, metrics, .. } in report.nodes() {
-        let limit = metrics.limit.map(|limit| format!("/{}", size(limit))).unwrap_or_default();
+        let limit = metrics.limit.map(|limit| format!("/{}", format_bytes(limit))).unwrap_or_default();
         let star = if metrics.is_since_start() { "*" } else { "" };
         let cells = [
             Some(node.full_name()),
             Some(node.role().to_string()),
-            metrics.used.map(|used| size(used) + &limit),
+            metrics.used.map(|used| format_bytes(used) + &limit),
             metrics.hit_rate().map(|rate| format!("{rate:.1}%{star}")),
             number(metrics.operations),
             number(metrics.evictions),
@@ -133,7 +133,7 @@ fn metrics_table(report: &Report<'_>, page: &mut TerminalText) {
     }
 }
 
-fn predictions(report: &Report<'_>, page: &mut TerminalText) {
+fn predictions(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
     let mut unknown = Vec::new();
     for Analysis { name, prediction, metrics, .. } in report.deployments {
         let prediction = match prediction {
@@ -144,27 +144,28 @@ fn predictions(report: &Report<'_>, page: &mut TerminalText) {
             }
             _ => continue,
         };
-        let (rate, memory, survival) = (prediction.hit_rate, size(prediction.memory), prediction.survival);
+        let (rate, memory, survival) =
+            (prediction.hit_rate, format_bytes(prediction.memory), prediction.survival);
         page.blank_line();
         page.paragraph(
             "",
             &format!("{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {survival}s"),
             BOLD,
         );
-        let list = |wanted: fn(&&Estimate) -> bool| {
-            let text = |estimate: &Estimate| {
+        let list = |wanted: fn(&&HitRateEstimate) -> bool| {
+            let text = |estimate: &HitRateEstimate| {
                 format!(
                     "{} → {:.0}% (±{:.0})",
-                    size(estimate.factor * prediction.memory),
+                    format_bytes(estimate.factor * prediction.memory),
                     estimate.hit_rate,
-                    estimate.error
+                    estimate.uncertainty
                 )
             };
             prediction.estimates.iter().filter(wanted).map(text).collect::<Vec<_>>().join("    ")
         };
         page.line(&format!("  less memory:  {}", list(|estimate| estimate.factor < 1.0)));
         page.line(&format!("  more memory:  {}", list(|estimate| estimate.factor > 1.0)));
-        if prediction.watched {
+        if prediction.observed_long_enough {
             page.line(&format!("  LFU instead:  {}", list(|estimate| estimate.lfu)));
         } else {
             page.line(&format!(

@@ -2,15 +2,17 @@
 
 use serde_json::{Value, json};
 
-use super::{Report, failure, not_measured, priority};
-use crate::analyze::{Analysis, Estimate, Metrics, NodeAnalysis, Prediction, category, is_problem, size};
+use super::{AnalyzeReport, failure, not_measured, priority};
+use crate::analyze::{
+    Analysis, HitRateEstimate, Metrics, NodeAnalysis, Prediction, category, format_bytes, is_problem,
+};
 
-pub(super) fn render(report: &Report<'_>) -> String {
+pub(super) fn render(report: &AnalyzeReport<'_>) -> String {
     let deployments: Value = report.deployments.iter().map(|analysis| deployment(report, analysis)).collect();
     format!("{:#}\n", json!({ "format": "cachewright.analyze", "version": 1, "deployments": deployments }))
 }
 
-fn deployment(report: &Report<'_>, analysis: &Analysis<'_>) -> Value {
+fn deployment(report: &AnalyzeReport<'_>, analysis: &Analysis<'_>) -> Value {
     let mut value = common_fields(report, analysis.name, &analysis.metrics, &analysis.nodes);
     value["prediction"] = match &analysis.prediction {
         Some(Ok(known)) => prediction(known),
@@ -21,7 +23,7 @@ fn deployment(report: &Report<'_>, analysis: &Analysis<'_>) -> Value {
     value
 }
 
-fn node(report: &Report<'_>, analysis: &NodeAnalysis<'_>) -> Value {
+fn node(report: &AnalyzeReport<'_>, analysis: &NodeAnalysis<'_>) -> Value {
     let mut value =
         common_fields(report, &analysis.node.name, &analysis.metrics, std::slice::from_ref(analysis));
     let kind = analysis.node.error().map(|error| error.kind().name());
@@ -34,7 +36,12 @@ fn node(report: &Report<'_>, analysis: &NodeAnalysis<'_>) -> Value {
 }
 
 /// What deployments and nodes have in common.
-fn common_fields(report: &Report<'_>, name: &str, numbers: &Metrics, nodes: &[NodeAnalysis<'_>]) -> Value {
+fn common_fields(
+    report: &AnalyzeReport<'_>,
+    name: &str,
+    numbers: &Metrics,
+    nodes: &[NodeAnalysis<'_>],
+) -> Value {
     let mut all: Vec<_> = nodes
         .iter()
         .flat_map(|analysis| analysis.diagnostics.iter().map(|diagnostic| (analysis.node, diagnostic)))
@@ -83,9 +90,9 @@ fn metrics(metrics: &Metrics) -> Value {
         "operationRate": number(metrics.operations),
         "replicationLagSeconds": number(metrics.lag),
         "memoryUsage": {
-            "used": metrics.used.map(size),
-            "peak": metrics.peak.map(size),
-            "maxmemory": metrics.limit.map(size),
+            "used": metrics.used.map(format_bytes),
+            "peak": metrics.peak.map(format_bytes),
+            "maxmemory": metrics.limit.map(format_bytes),
             "utilizationPercent": number(metrics.used.zip(metrics.limit).map(|(used, limit)| (100.0 * used / limit).round())),
             "usedBytes": number(metrics.used),
             "peakBytes": number(metrics.peak),
@@ -100,18 +107,18 @@ fn metrics(metrics: &Metrics) -> Value {
 }
 
 fn prediction(prediction: &Prediction) -> Value {
-    let estimate = |estimate: &Estimate| {
+    let estimate = |estimate: &HitRateEstimate| {
         json!({
             "policy": if estimate.lfu { "lfu" } else { "lru" },
             "maxmemoryBytes": number((estimate.factor * prediction.memory).round()),
             "hitRate": number(estimate.hit_rate),
-            "uncertainty": number(estimate.error),
+            "uncertainty": number(estimate.uncertainty),
         })
     };
     json!({
         "hitRate": number(prediction.hit_rate),
         "survivalSeconds": number(prediction.survival),
-        "watched": prediction.watched,
+        "watched": prediction.observed_long_enough,
         "estimates": prediction.estimates.iter().map(estimate).collect::<Value>(),
     })
 }

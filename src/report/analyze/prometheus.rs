@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use super::{Report, priority};
-use crate::analyze::Node;
+use super::{AnalyzeReport, priority};
+use crate::analyze::MeasuredNode;
 use crate::escape::prometheus_label as label;
 use crate::report::drift::prometheus::gauge_header;
 
@@ -12,9 +12,9 @@ const FINDING: &str = "cachewright_analyze_finding";
 const CHECKED: &str = "cachewright_analyze_node_checked";
 const LAST_RUN: &str = "cachewright_analyze_last_run_timestamp_seconds";
 
-pub(super) fn render(report: &Report<'_>) -> String {
+pub(super) fn render(report: &AnalyzeReport<'_>) -> String {
     let spec = format!("spec=\"{}\"", label(report.name));
-    let labels = |node: &Node<'_>| {
+    let labels = |node: &MeasuredNode<'_>| {
         format!("{spec},deployment=\"{}\",node=\"{}\"", label(&node.group), label(&node.name))
     };
     let mut out = String::new();

@@ -1,14 +1,14 @@
 //! Pages of commands, command categories and ACL rules.
 
 use super::periods::{availability, by_version};
-use super::{Scope, short_version};
-use crate::report::table::Table;
+use super::{VersionScope, short_version};
+use crate::report::table::TextTable;
 use crate::servers::catalog;
-use crate::servers::catalog::acl::{AclArg, AclRule, AclScope, Command, commands};
+use crate::servers::catalog::acl::{AclArg, AclKeyword, AclScope, CatalogCommand, commands};
 
 /// A command or subcommand: which versions have it, and its categories.
-pub fn command_page(command: &'static Command, scope: Scope, width: Option<usize>) -> String {
-    let mut table = Table::new();
+pub fn command_page(command: &'static CatalogCommand, scope: VersionScope, width: Option<usize>) -> String {
+    let mut table = TextTable::new();
     let versions = availability(command, scope).unwrap_or_else(|| scope.title());
     table.row(["  exists in".to_owned(), versions]);
     let categories = by_version(command, scope, |facts| {
@@ -35,11 +35,13 @@ pub fn command_page(command: &'static Command, scope: Scope, width: Option<usize
 }
 
 /// The commands of a category.
-pub fn category_page(category: &str, scope: Scope, width: Option<usize>) -> String {
+pub fn category_page(category: &str, scope: VersionScope, width: Option<usize>) -> String {
     // Category membership differs between versions, so show only the newest.
     let newest = catalog::minor(scope.engine, scope.versions.last);
     let scope = match newest {
-        Some(minor) if scope.versions.first < minor.range.first => Scope { versions: minor.range, ..scope },
+        Some(minor) if scope.versions.first < minor.range.first => {
+            VersionScope { versions: minor.range, ..scope }
+        }
         _ => scope,
     };
     let newest = scope.versions.last;
@@ -50,7 +52,7 @@ pub fn category_page(category: &str, scope: Scope, width: Option<usize>) -> Stri
         })
         .map(|command| command.name)
         .collect();
-    let mut table = Table::new();
+    let mut table = TextTable::new();
     table.row(["  commands".to_owned(), members.join(" ")]);
     format!(
         "@{category}  A category of {} commands\n{}\n{}\n  in a rule  +@{category} or -@{category}\n",
@@ -60,8 +62,8 @@ pub fn category_page(category: &str, scope: Scope, width: Option<usize>) -> Stri
     )
 }
 
-pub fn rule_page(rule: &'static AclRule, scope: Scope, width: Option<usize>) -> String {
-    let mut table = Table::new();
+pub fn rule_page(rule: &'static AclKeyword, scope: VersionScope, width: Option<usize>) -> String {
+    let mut table = TextTable::new();
     let since = if rule.since > scope.versions.first {
         format!("{} and later", short_version(rule.since))
     } else {

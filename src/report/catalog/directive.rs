@@ -4,12 +4,15 @@ use std::fmt::Write;
 
 use super::page::{self, Page, quoted};
 use super::periods::by_version;
-use super::{Scope, kinds};
-use crate::servers::catalog::{Directive, Facts, Group, Kind, Owner, Repeat, Shown, Special, WithoutFeature};
+use super::{VersionScope, kinds};
+use crate::servers::catalog::{
+    Directive, DirectiveFacts, DirectiveGroup, Repeat, SettingOwner, SpecialSyntax, ValueKind, Visibility,
+    WithoutFeature,
+};
 
 /// The page of a directive, wrapped to `width` columns.
-pub fn directive_page(directive: &'static Directive, scope: Scope, width: Option<usize>) -> String {
-    let facts: Vec<&'static Facts> = directive.within(scope.versions).collect();
+pub fn directive_page(directive: &'static Directive, scope: VersionScope, width: Option<usize>) -> String {
+    let facts: Vec<&'static DirectiveFacts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
     page.row("exists in", exists(directive, scope));
     page.facts("value", |facts| kinds::long(&facts.kind));
@@ -21,7 +24,7 @@ pub fn directive_page(directive: &'static Directive, scope: Scope, width: Option
     page.facts("CONFIG GET", |facts| describe_visibility(facts.shown).to_owned());
     page.facts("several lines", |facts| describe_repeat(facts.repeat).to_owned());
     let has_one_name =
-        |facts: &&Facts| facts.aliases.is_empty() && facts.renamed.is_none() && !facts.deprecated;
+        |facts: &&DirectiveFacts| facts.aliases.is_empty() && facts.renamed.is_none() && !facts.deprecated;
     if !facts.iter().all(has_one_name) {
         page.facts("called", describe_names);
     }
@@ -38,18 +41,18 @@ pub fn directive_page(directive: &'static Directive, scope: Scope, width: Option
     text
 }
 
-fn file_name(scope: Scope) -> String {
+fn file_name(scope: VersionScope) -> String {
     format!("{}.conf", scope.engine.name())
 }
 
-pub(super) fn exists(directive: &Directive, scope: Scope) -> String {
+pub(super) fn exists(directive: &Directive, scope: VersionScope) -> String {
     let text = page::exists(directive, scope);
     let backport_note =
         if directive.backported { "; some distributions have added it to older versions" } else { "" };
     text + backport_note
 }
 
-pub(super) fn default(directive: &Directive, scope: Scope) -> String {
+pub(super) fn default(directive: &Directive, scope: VersionScope) -> String {
     let value = by_version(directive, scope, |facts| {
         facts.default.map_or("none".to_owned(), |default| quoted(Some(default)))
     });
@@ -61,7 +64,7 @@ pub(super) fn default(directive: &Directive, scope: Scope) -> String {
     }
 }
 
-fn describe_mutability(facts: &Facts) -> String {
+fn describe_mutability(facts: &DirectiveFacts) -> String {
     match (facts.runtime, facts.protected) {
         (_, true) => "only with `enable-protected-configs`",
         (true, false) => "yes, by CONFIG SET",
@@ -70,14 +73,14 @@ fn describe_mutability(facts: &Facts) -> String {
     .to_owned()
 }
 
-fn describe_visibility(shown: Shown) -> &'static str {
+fn describe_visibility(shown: Visibility) -> &'static str {
     match shown {
         // The usual case needs no mention.
-        Shown::Listed => "",
-        Shown::ByAlias => "lists it only under its other name",
-        Shown::ByExactName => "shows it only if asked for its exact name",
-        Shown::Never => "never shows it",
-        Shown::SpecialBuilds => "shows it only in test builds",
+        Visibility::Listed => "",
+        Visibility::ByAlias => "lists it only under its other name",
+        Visibility::ByExactName => "shows it only if asked for its exact name",
+        Visibility::Never => "never shows it",
+        Visibility::SpecialBuilds => "shows it only in test builds",
     }
 }
 
@@ -90,7 +93,7 @@ fn describe_repeat(repeat: Repeat) -> &'static str {
     }
 }
 
-fn describe_names(facts: &Facts) -> String {
+fn describe_names(facts: &DirectiveFacts) -> String {
     let mut text = match facts.renamed {
         Some(newer) => format!("`{}`; later `{newer}`", facts.name),
         None => format!("`{}`", facts.name),
@@ -105,7 +108,7 @@ fn describe_names(facts: &Facts) -> String {
     text
 }
 
-fn describe_build(facts: &Facts) -> String {
+fn describe_build(facts: &DirectiveFacts) -> String {
     let Some(feature) = facts.needs else { return String::new() };
     let without = match facts.without_feature {
         WithoutFeature::Unknown => "without it the name is unknown",
@@ -117,10 +120,10 @@ fn describe_build(facts: &Facts) -> String {
 
 fn describe_owner(directive: &Directive) -> String {
     match (directive.owner, directive.from_spec) {
-        (Owner::Operator, None) => "you, under `config`".to_owned(),
-        (Owner::Operator, Some(from)) => format!("you, under `config`; cachewright, from {from}"),
-        (Owner::Ours, from) => format!("cachewright, from {}", from.unwrap_or("the spec")),
-        (Owner::Server, from) => {
+        (SettingOwner::Operator, None) => "you, under `config`".to_owned(),
+        (SettingOwner::Operator, Some(from)) => format!("you, under `config`; cachewright, from {from}"),
+        (SettingOwner::Ours, from) => format!("cachewright, from {}", from.unwrap_or("the spec")),
+        (SettingOwner::Server, from) => {
             format!(
                 "the server, as roles change; at first by cachewright, from {}",
                 from.unwrap_or("the spec")
@@ -130,7 +133,7 @@ fn describe_owner(directive: &Directive) -> String {
 }
 
 /// `AppendOnlyMode` as `append only mode`.
-pub(super) fn group_title(group: Group) -> String {
+pub(super) fn group_title(group: DirectiveGroup) -> String {
     let mut text = String::new();
     for letter in format!("{group:?}").chars() {
         if letter.is_ascii_uppercase() && !text.is_empty() {
@@ -145,8 +148,8 @@ pub(super) fn group_title(group: Group) -> String {
 }
 
 /// The directive as a line in the spec and in the configuration file.
-fn example(directive: &Directive, facts: &Facts) -> Option<(String, String)> {
-    if facts.kind == Kind::Ignored || facts.shown == Shown::SpecialBuilds {
+fn example(directive: &Directive, facts: &DirectiveFacts) -> Option<(String, String)> {
+    if facts.kind == ValueKind::Ignored || facts.shown == Visibility::SpecialBuilds {
         return None;
     }
     let name = facts.name;
@@ -157,16 +160,16 @@ fn example(directive: &Directive, facts: &Facts) -> Option<(String, String)> {
     };
     let key = if name.contains('.') { format!("\"{name}\"") } else { name.to_owned() };
     let spec = match directive.owner {
-        Owner::Operator => format!("config.{key} = {spec}"),
-        Owner::Ours | Owner::Server => return None,
+        SettingOwner::Operator => format!("config.{key} = {spec}"),
+        SettingOwner::Ours | SettingOwner::Server => return None,
     };
     Some((spec, format!("{name} {conf}")))
 }
 
 /// A sample value, in spec syntax and in redis.conf syntax.
-fn sample_value(facts: &Facts) -> Option<(String, String)> {
+fn sample_value(facts: &DirectiveFacts) -> Option<(String, String)> {
     let text = |text: &str| (format!("\"{text}\""), text.to_owned());
-    let number = |numeric: &crate::servers::catalog::Numeric| {
+    let number = |numeric: &crate::servers::catalog::NumericRange| {
         let default = facts.default.and_then(|default| default.parse::<i128>().ok());
         default
             .filter(|default| *default != 0)
@@ -174,32 +177,32 @@ fn sample_value(facts: &Facts) -> Option<(String, String)> {
             .to_string()
     };
     Some(match &facts.kind {
-        Kind::Bool => {
+        ValueKind::Bool => {
             let other = facts.default != Some("yes");
             (other.to_string(), if other { "yes" } else { "no" }.to_owned())
         }
-        Kind::Enum(words) => {
+        ValueKind::Enum(words) => {
             text(words.iter().find(|word| Some(word.word) != facts.default && word.needs.is_none())?.word)
         }
-        Kind::Flags(words) => text(words.iter().find(|word| Some(word.word) != facts.default)?.word),
-        Kind::Integer(numeric) => (number(numeric), number(numeric)),
-        Kind::Memory(_) | Kind::MemoryOrPercent { .. } => text("256mb"),
-        Kind::Octal(_) | Kind::Special(Special::UncheckedOctal) => text("700"),
-        Kind::Text { .. } => match facts.default {
+        ValueKind::Flags(words) => text(words.iter().find(|word| Some(word.word) != facts.default)?.word),
+        ValueKind::Integer(numeric) => (number(numeric), number(numeric)),
+        ValueKind::Memory(_) | ValueKind::MemoryOrPercent { .. } => text("256mb"),
+        ValueKind::Octal(_) | ValueKind::Special(SpecialSyntax::UncheckedOctal) => text("700"),
+        ValueKind::Text { .. } => match facts.default {
             Some(default) if !default.is_empty() && !default.contains([' ', '"', '{']) => text(default),
             _ => return None,
         },
-        Kind::Special(special) => match special {
-            Special::ClientOutputBufferLimit { .. } => text("pubsub 64mb 16mb 90"),
-            Special::LatencyTrackingInfoPercentiles => text("50 99"),
-            Special::NotifyKeyspaceEvents { .. } => text("Ex"),
-            Special::OomScoreAdjValues { .. } => text("0 200 800"),
-            Special::Save { .. } => text("900 1"),
-            Special::UncheckedMemory => text("1gb"),
-            Special::RenameCommand => text("FLUSHALL GONE"),
-            Special::Loadmodule => text("/usr/lib/redis/modules/search.so"),
+        ValueKind::Special(special) => match special {
+            SpecialSyntax::ClientOutputBufferLimit { .. } => text("pubsub 64mb 16mb 90"),
+            SpecialSyntax::LatencyTrackingInfoPercentiles => text("50 99"),
+            SpecialSyntax::NotifyKeyspaceEvents { .. } => text("Ex"),
+            SpecialSyntax::OomScoreAdjValues { .. } => text("0 200 800"),
+            SpecialSyntax::Save { .. } => text("900 1"),
+            SpecialSyntax::UncheckedMemory => text("1gb"),
+            SpecialSyntax::RenameCommand => text("FLUSHALL GONE"),
+            SpecialSyntax::Loadmodule => text("/usr/lib/redis/modules/search.so"),
             _ => return None,
         },
-        Kind::Ignored => return None,
+        ValueKind::Ignored => return None,
     })
 }

@@ -4,13 +4,13 @@ use super::directive::{default, exists};
 use super::page::quoted;
 use super::periods::{availability, by_version};
 use super::sentinel::arguments;
-use super::{Scope, kinds};
+use super::{VersionScope, kinds};
 use crate::servers::catalog::memcached::{MemcachedOption, OptionValue};
 use crate::servers::catalog::sentinel::SentinelDirective;
-use crate::servers::catalog::{Directive, Facts, Kind, Owner};
+use crate::servers::catalog::{Directive, DirectiveFacts, SettingOwner, ValueKind};
 
 /// A directive of redis.conf or valkey.conf.
-pub fn directive_hover(directive: &'static Directive, scope: Scope) -> String {
+pub fn directive_hover(directive: &'static Directive, scope: VersionScope) -> String {
     let text_if = |text: String, condition: bool| if condition { text } else { String::new() };
     let availability = exists(directive, scope);
     paragraph([
@@ -34,28 +34,28 @@ pub fn directive_hover(directive: &'static Directive, scope: Scope) -> String {
 const SECRET_NOTE: &str = "A secret: write `{ env = \"NAME\" }` or `{ file = \"/path\" }`";
 
 /// Empty for booleans and enums, whose values the editor already suggests.
-fn value(facts: &'static Facts) -> String {
+fn value(facts: &'static DirectiveFacts) -> String {
     match &facts.kind {
-        Kind::Bool | Kind::Enum(_) => String::new(),
+        ValueKind::Bool | ValueKind::Enum(_) => String::new(),
         kind => kinds::long(kind),
     }
 }
 
-fn owner_note(owner: Owner, from: Option<&str>) -> String {
+fn owner_note(owner: SettingOwner, from: Option<&str>) -> String {
     match owner {
-        Owner::Ours => {
+        SettingOwner::Ours => {
             let from = from.unwrap_or("the spec");
             format!("It follows from {from}; `{{ override = … }}` sets another value")
         }
-        Owner::Operator | Owner::Server => String::new(),
+        SettingOwner::Operator | SettingOwner::Server => String::new(),
     }
 }
 
 /// A directive of sentinel.conf, in the engines that have it.
-pub fn sentinel_hover(in_engines: &[(&'static SentinelDirective, Scope)]) -> String {
+pub fn sentinel_hover(in_engines: &[(&'static SentinelDirective, VersionScope)]) -> String {
     let Some((first, _)) = in_engines.first() else { return String::new() };
     let newest =
-        |directive: &'static SentinelDirective, scope: Scope| directive.within(scope.versions).last();
+        |directive: &'static SentinelDirective, scope: VersionScope| directive.within(scope.versions).last();
     let facts = in_engines.iter().find_map(|(directive, scope)| newest(directive, *scope));
     let availability = in_engines.iter().filter_map(|(directive, scope)| {
         Some(format!("In {} {}", scope.engine.title(), availability(directive, *scope)?))
@@ -70,7 +70,7 @@ pub fn sentinel_hover(in_engines: &[(&'static SentinelDirective, Scope)]) -> Str
 }
 
 /// An option of memcached.
-pub fn option_hover(option: &'static MemcachedOption, scope: Scope) -> String {
+pub fn option_hover(option: &'static MemcachedOption, scope: VersionScope) -> String {
     let when = availability(option, scope);
     paragraph([
         ("", option.about.to_owned()),

@@ -2,48 +2,48 @@
 
 use std::fmt::Write;
 
-use crate::servers::catalog::{EnumWord, Kind, Numeric, Special, TextRule, Unit};
+use crate::servers::catalog::{EnumWord, NumericRange, SpecialSyntax, TextRule, ValueKind, ValueUnit};
 
 /// A short label for a table column.
-pub(super) fn short(kind: &Kind) -> String {
+pub(super) fn short(kind: &ValueKind) -> String {
     match kind {
-        Kind::Bool => "yes/no".to_owned(),
-        Kind::Enum(words) if words.len() <= 3 => names(words).join("/"),
-        Kind::Enum(words) => format!("one of {} words", words.len()),
-        Kind::Flags(words) => format!("some of {} words", words.len()),
-        Kind::Integer(numeric) => match unit(numeric.unit) {
+        ValueKind::Bool => "yes/no".to_owned(),
+        ValueKind::Enum(words) if words.len() <= 3 => names(words).join("/"),
+        ValueKind::Enum(words) => format!("one of {} words", words.len()),
+        ValueKind::Flags(words) => format!("some of {} words", words.len()),
+        ValueKind::Integer(numeric) => match unit(numeric.unit) {
             Some(unit) => unit.to_owned(),
             None => "number".to_owned(),
         },
-        Kind::Memory(_) => "bytes".to_owned(),
-        Kind::MemoryOrPercent { .. } => "bytes or %".to_owned(),
-        Kind::Octal(_) => "octal".to_owned(),
-        Kind::Text { rule: Some(rule), .. } => text_rule(*rule).to_owned(),
-        Kind::Text { .. } => "text".to_owned(),
-        Kind::Special(special) => special_short(*special).to_owned(),
-        Kind::Ignored => "ignored".to_owned(),
+        ValueKind::Memory(_) => "bytes".to_owned(),
+        ValueKind::MemoryOrPercent { .. } => "bytes or %".to_owned(),
+        ValueKind::Octal(_) => "octal".to_owned(),
+        ValueKind::Text { rule: Some(rule), .. } => text_rule(*rule).to_owned(),
+        ValueKind::Text { .. } => "text".to_owned(),
+        ValueKind::Special(special) => special_short(*special).to_owned(),
+        ValueKind::Ignored => "ignored".to_owned(),
     }
 }
 
 /// The full description, with bounds and units.
-pub(super) fn long(kind: &Kind) -> String {
+pub(super) fn long(kind: &ValueKind) -> String {
     match kind {
-        Kind::Bool => "`yes` or `no`".to_owned(),
-        Kind::Enum(words) => format!("one of {}", describe_enum(words)),
-        Kind::Flags(words) => format!("several of {}", describe_enum(words)),
-        Kind::Integer(numeric) => format!("a whole number, {}", range(numeric)),
-        Kind::Memory(numeric) => {
+        ValueKind::Bool => "`yes` or `no`".to_owned(),
+        ValueKind::Enum(words) => format!("one of {}", describe_enum(words)),
+        ValueKind::Flags(words) => format!("several of {}", describe_enum(words)),
+        ValueKind::Integer(numeric) => format!("a whole number, {}", range(numeric)),
+        ValueKind::Memory(numeric) => {
             format!(
                 "a number of bytes, {}; units `k` = 1000, `kb` = 1024, and so on up to `gb`",
                 range(numeric)
             )
         }
-        Kind::MemoryOrPercent { numeric, max_percent } => format!(
+        ValueKind::MemoryOrPercent { numeric, max_percent } => format!(
             "a number of bytes, {}, or `0%` to `{max_percent}%` of maxmemory; units `k` = 1000, `kb` = 1024",
             range(numeric)
         ),
-        Kind::Octal(numeric) => format!("an octal number, {:o} to {:o}", numeric.min, numeric.max),
-        Kind::Text { empty_is_unset, rule, max_bytes, .. } => {
+        ValueKind::Octal(numeric) => format!("an octal number, {:o} to {:o}", numeric.min, numeric.max),
+        ValueKind::Text { empty_is_unset, rule, max_bytes, .. } => {
             let mut text = rule.map_or("text", text_rule).to_owned();
             if let Some(max) = max_bytes {
                 let _ = write!(text, ", {max} bytes at most");
@@ -53,13 +53,13 @@ pub(super) fn long(kind: &Kind) -> String {
             }
             text
         }
-        Kind::Special(special) => special_long(*special),
-        Kind::Ignored => "anything: it is read and ignored".to_owned(),
+        ValueKind::Special(special) => special_long(*special),
+        ValueKind::Ignored => "anything: it is read and ignored".to_owned(),
     }
 }
 
 /// Formats as `1 to 500 (seconds)`.
-pub(super) fn range(numeric: &Numeric) -> String {
+pub(super) fn range(numeric: &NumericRange) -> String {
     let bounds = match (bound(numeric.min), bound(numeric.max)) {
         (None, None) => "any".to_owned(),
         (None, Some(max)) => format!("up to {max}"),
@@ -78,25 +78,25 @@ fn bound(value: i128) -> Option<String> {
     (!type_limits.contains(&value)).then(|| value.to_string())
 }
 
-fn unit(unit: Unit) -> Option<&'static str> {
+fn unit(unit: ValueUnit) -> Option<&'static str> {
     Some(match unit {
-        Unit::None | Unit::Count => return None,
-        Unit::Bytes => "bytes",
-        Unit::Kilobytes => "kilobytes",
-        Unit::Megabytes => "megabytes",
-        Unit::Percent => "percent",
-        Unit::Microseconds => "microseconds",
-        Unit::Milliseconds => "milliseconds",
-        Unit::Seconds => "seconds",
-        Unit::Minutes => "minutes",
-        Unit::Hertz => "times a second",
-        Unit::Entries => "entries",
-        Unit::EntriesOrSizeClass => "entries, or -1 = 4 kB to -5 = 64 kB",
-        Unit::Replicas => "replicas",
-        Unit::Clients => "clients",
-        Unit::Threads => "threads",
-        Unit::PowerOfTwo => "a power of two",
-        Unit::TcpPort => "port",
+        ValueUnit::None | ValueUnit::Count => return None,
+        ValueUnit::Bytes => "bytes",
+        ValueUnit::Kilobytes => "kilobytes",
+        ValueUnit::Megabytes => "megabytes",
+        ValueUnit::Percent => "percent",
+        ValueUnit::Microseconds => "microseconds",
+        ValueUnit::Milliseconds => "milliseconds",
+        ValueUnit::Seconds => "seconds",
+        ValueUnit::Minutes => "minutes",
+        ValueUnit::Hertz => "times a second",
+        ValueUnit::Entries => "entries",
+        ValueUnit::EntriesOrSizeClass => "entries, or -1 = 4 kB to -5 = 64 kB",
+        ValueUnit::Replicas => "replicas",
+        ValueUnit::Clients => "clients",
+        ValueUnit::Threads => "threads",
+        ValueUnit::PowerOfTwo => "a power of two",
+        ValueUnit::TcpPort => "port",
     })
 }
 
@@ -138,30 +138,30 @@ fn text_rule(rule: TextRule) -> &'static str {
     }
 }
 
-fn special_short(special: Special) -> &'static str {
+fn special_short(special: SpecialSyntax) -> &'static str {
     match special {
-        Special::Bind { .. } => "addresses",
-        Special::ClientOutputBufferLimit { .. } => "limits by class",
-        Special::Dir => "directory",
-        Special::Include { .. } => "file",
-        Special::LatencyTrackingInfoPercentiles => "percentiles",
-        Special::Loadmodule => "path and arguments",
-        Special::NotifyKeyspaceEvents { .. } => "letters",
-        Special::OomScoreAdjValues { .. } => "three numbers",
-        Special::Replicaof { .. } => "host and port",
-        Special::RenameCommand => "two names",
-        Special::Save { .. } => "seconds and changes",
-        Special::Sentinel => "for Sentinel",
-        Special::User => "name and rules",
-        Special::UncheckedMemory => "bytes",
-        Special::UncheckedOctal => "octal",
-        Special::NotInFiles => "number",
+        SpecialSyntax::Bind { .. } => "addresses",
+        SpecialSyntax::ClientOutputBufferLimit { .. } => "limits by class",
+        SpecialSyntax::Dir => "directory",
+        SpecialSyntax::Include { .. } => "file",
+        SpecialSyntax::LatencyTrackingInfoPercentiles => "percentiles",
+        SpecialSyntax::Loadmodule => "path and arguments",
+        SpecialSyntax::NotifyKeyspaceEvents { .. } => "letters",
+        SpecialSyntax::OomScoreAdjValues { .. } => "three numbers",
+        SpecialSyntax::Replicaof { .. } => "host and port",
+        SpecialSyntax::RenameCommand => "two names",
+        SpecialSyntax::Save { .. } => "seconds and changes",
+        SpecialSyntax::Sentinel => "for Sentinel",
+        SpecialSyntax::User => "name and rules",
+        SpecialSyntax::UncheckedMemory => "bytes",
+        SpecialSyntax::UncheckedOctal => "octal",
+        SpecialSyntax::NotInFiles => "number",
     }
 }
 
-fn special_long(special: Special) -> String {
+fn special_long(special: SpecialSyntax) -> String {
     match special {
-        Special::Bind { min_addresses, max_addresses, optional_prefix } => {
+        SpecialSyntax::Bind { min_addresses, max_addresses, optional_prefix } => {
             let mut text = format!("{min_addresses} to {max_addresses} addresses");
             if optional_prefix {
                 text.push_str(
@@ -170,31 +170,35 @@ fn special_long(special: Special) -> String {
             }
             text
         }
-        Special::ClientOutputBufferLimit { strict } => {
+        SpecialSyntax::ClientOutputBufferLimit { strict } => {
             let per_line = if strict { "several per line" } else { "one per line" };
             format!("class (`normal`, `replica` or `pubsub`), hard limit, soft limit, seconds; {per_line}")
         }
-        Special::Dir => "a directory that exists".to_owned(),
-        Special::Include { glob: true } => "a file, or a pattern of files".to_owned(),
-        Special::Include { glob: false } => "a file".to_owned(),
-        Special::LatencyTrackingInfoPercentiles => "numbers from 0 to 100; empty turns it off".to_owned(),
-        Special::Loadmodule => "the module's path, and its arguments".to_owned(),
-        Special::NotifyKeyspaceEvents { all, others } => {
+        SpecialSyntax::Dir => "a directory that exists".to_owned(),
+        SpecialSyntax::Include { glob: true } => "a file, or a pattern of files".to_owned(),
+        SpecialSyntax::Include { glob: false } => "a file".to_owned(),
+        SpecialSyntax::LatencyTrackingInfoPercentiles => {
+            "numbers from 0 to 100; empty turns it off".to_owned()
+        }
+        SpecialSyntax::Loadmodule => "the module's path, and its arguments".to_owned(),
+        SpecialSyntax::NotifyKeyspaceEvents { all, others } => {
             format!("letters of `{all}` (all of them: `A`) and `{others}`; empty turns it off")
         }
-        Special::OomScoreAdjValues { min, max } => {
+        SpecialSyntax::OomScoreAdjValues { min, max } => {
             format!("three scores from {min} to {max}: for a primary, a replica and a background process")
         }
-        Special::Replicaof { .. } => "the primary's host and port, or `no one`".to_owned(),
-        Special::RenameCommand => "a command and its new name; an empty one removes the command".to_owned(),
-        Special::Save { strict } => {
+        SpecialSyntax::Replicaof { .. } => "the primary's host and port, or `no one`".to_owned(),
+        SpecialSyntax::RenameCommand => {
+            "a command and its new name; an empty one removes the command".to_owned()
+        }
+        SpecialSyntax::Save { strict } => {
             let per_line = if strict { "one or more pairs per line" } else { "one pair per line" };
             format!("seconds and changes after which the data is saved, {per_line}; `\"\"` turns it off")
         }
-        Special::Sentinel => "see sentinel.conf; only for Sentinel".to_owned(),
-        Special::User => "a name and ACL rules".to_owned(),
-        Special::UncheckedMemory => "a number of bytes; garbage reads as 0".to_owned(),
-        Special::UncheckedOctal => "an octal number up to 777; garbage reads as 0".to_owned(),
-        Special::NotInFiles => "a number; only with CONFIG SET, not in a file".to_owned(),
+        SpecialSyntax::Sentinel => "see sentinel.conf; only for Sentinel".to_owned(),
+        SpecialSyntax::User => "a name and ACL rules".to_owned(),
+        SpecialSyntax::UncheckedMemory => "a number of bytes; garbage reads as 0".to_owned(),
+        SpecialSyntax::UncheckedOctal => "an octal number up to 777; garbage reads as 0".to_owned(),
+        SpecialSyntax::NotInFiles => "a number; only with CONFIG SET, not in a file".to_owned(),
     }
 }

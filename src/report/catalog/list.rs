@@ -1,19 +1,21 @@
 //! Tables of settings: everything that a version has, and the matches of a search.
 
 use super::directive::group_title;
-use super::{Scope, kinds};
-use crate::report::table::{Overflow, Table, truncate};
-use crate::servers::catalog::memcached::{OptionFacts, OptionValue, Spelling, options};
+use super::{VersionScope, kinds};
+use crate::report::table::{Overflow, TextTable, truncate};
+use crate::servers::catalog::memcached::{OptionFacts, OptionSyntax, OptionValue, options};
 use crate::servers::catalog::sentinel::{SentinelArgKind, SentinelFacts};
-use crate::servers::catalog::{Directive, Engine, Facts, Group, Kind, Shown, directives, sentinel};
+use crate::servers::catalog::{
+    Directive, DirectiveFacts, DirectiveGroup, Engine, ValueKind, Visibility, directives, sentinel,
+};
 
 /// Longer values and defaults are truncated; the setting's page shows them in full.
 const MAX_CELL_WIDTH: usize = 20;
 
 /// Everything that these versions have, in the order of the configuration file.
-pub fn listing(scope: Scope, width: Option<usize>) -> String {
+pub fn listing(scope: VersionScope, width: Option<usize>) -> String {
     let mut table =
-        Table::with_header(["NAME", "VALUE", "DEFAULT", "RUNTIME", "ABOUT"]).overflow(Overflow::Truncate);
+        TextTable::with_header(["NAME", "VALUE", "DEFAULT", "RUNTIME", "ABOUT"]).overflow(Overflow::Truncate);
     if scope.engine == Engine::Memcached {
         list_options(scope, &mut table);
         return table.render(width);
@@ -42,25 +44,26 @@ pub fn listing(scope: Scope, width: Option<usize>) -> String {
 }
 
 /// The groups that have directives, in the order of the file.
-fn groups(engine: Engine) -> Vec<Group> {
-    let mut groups: Vec<Group> = directives(engine).iter().map(|directive| directive.group).collect();
+fn groups(engine: Engine) -> Vec<DirectiveGroup> {
+    let mut groups: Vec<DirectiveGroup> =
+        directives(engine).iter().map(|directive| directive.group).collect();
     groups.sort_unstable();
     groups.dedup();
     groups
 }
 
-fn heading(table: &mut Table, title: &str) {
+fn heading(table: &mut TextTable, title: &str) {
     table.row([""]);
     table.row([format!("# {title}")]);
 }
 
 /// The newest facts in the scope, unless the directive is ignored or only for test builds.
-fn newest(directive: &'static Directive, scope: Scope) -> Option<&'static Facts> {
+fn newest(directive: &'static Directive, scope: VersionScope) -> Option<&'static DirectiveFacts> {
     let facts = directive.within(scope.versions).last()?;
-    (facts.kind != Kind::Ignored && facts.shown != Shown::SpecialBuilds).then_some(facts)
+    (facts.kind != ValueKind::Ignored && facts.shown != Visibility::SpecialBuilds).then_some(facts)
 }
 
-fn directive_row(directive: &Directive, facts: &Facts, table: &mut Table) {
+fn directive_row(directive: &Directive, facts: &DirectiveFacts, table: &mut TextTable) {
     let default = facts.default.map_or("-", |default| if default.is_empty() { "\"\"" } else { default });
     table.row([
         facts.name,
@@ -87,11 +90,13 @@ fn sentinel_value(facts: &SentinelFacts) -> String {
     }
 }
 
-fn list_options(scope: Scope, table: &mut Table) {
+fn list_options(scope: VersionScope, table: &mut TextTable) {
     let is_setting = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
     for (title, extended) in [("options", false), ("after -o", true)] {
         heading(table, title);
-        for option in options().iter().filter(|option| (option.spelling == Spelling::Extended) == extended) {
+        for option in
+            options().iter().filter(|option| (option.spelling == OptionSyntax::Extended) == extended)
+        {
             if let Some(facts) = option.within(scope.versions).last().filter(|facts| is_setting(facts)) {
                 table.row([
                     option.name,
@@ -117,7 +122,7 @@ pub struct SearchMatch {
 }
 
 pub fn matches(found: &[SearchMatch], width: Option<usize>) -> String {
-    let mut table = Table::with_header(["NAME", "WHAT", "WHERE", "ABOUT"]).overflow(Overflow::Truncate);
+    let mut table = TextTable::with_header(["NAME", "WHAT", "WHERE", "ABOUT"]).overflow(Overflow::Truncate);
     for SearchMatch { name, kind, engines, about } in found {
         table.row([name.as_str(), *kind, engines, about]);
     }

@@ -3,11 +3,13 @@
 use std::fmt::Write;
 
 use super::page::{Page, exists, quoted};
-use super::{Scope, kinds};
-use crate::servers::catalog::Owner;
-use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionValue, Spelling, StatFormat};
+use super::{VersionScope, kinds};
+use crate::servers::catalog::SettingOwner;
+use crate::servers::catalog::memcached::{
+    MemcachedOption, OptionFacts, OptionSyntax, OptionValue, StatFormat,
+};
 
-pub fn option_page(option: &'static MemcachedOption, scope: Scope, width: Option<usize>) -> String {
+pub fn option_page(option: &'static MemcachedOption, scope: VersionScope, width: Option<usize>) -> String {
     let code_list =
         |names: &[&str]| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let mut page = Page::new(option, scope);
@@ -38,7 +40,7 @@ pub fn option_page(option: &'static MemcachedOption, scope: Scope, width: Option
     page.row(
         "written by",
         match (option.owner, option.from_spec) {
-            (Owner::Operator, None) => "you, under `config`".to_owned(),
+            (SettingOwner::Operator, None) => "you, under `config`".to_owned(),
             (_, from) => format!("cachewright, from {}", from.unwrap_or("the spec")),
         },
     );
@@ -113,9 +115,9 @@ pub(super) fn long(value: &OptionValue) -> String {
 fn argument(option: &MemcachedOption, facts: &OptionFacts) -> String {
     let value = facts.default.filter(|default| !matches!(*default, "on" | "off")).unwrap_or("VALUE");
     match (option.spelling, facts.takes_value()) {
-        (Spelling::Flag { short, .. }, false) => format!("-{short}"),
-        (Spelling::Flag { short, .. }, true) => format!("-{short} {value}"),
-        (Spelling::Extended, false) => format!("-o {}", option.name),
-        (Spelling::Extended, true) => format!("-o {}={value}", option.name),
+        (OptionSyntax::Flag { short, .. }, false) => format!("-{short}"),
+        (OptionSyntax::Flag { short, .. }, true) => format!("-{short} {value}"),
+        (OptionSyntax::Extended, false) => format!("-o {}", option.name),
+        (OptionSyntax::Extended, true) => format!("-o {}={value}", option.name),
     }
 }

@@ -10,7 +10,7 @@ mod page;
 mod periods;
 mod sentinel;
 
-use crate::servers::catalog::{Catalog, Engine, Version, VersionRange, supported};
+use crate::servers::catalog::{Catalog, Engine, Version, VersionRange, supported_minors};
 
 pub use acl::{category_page, command_page, rule_page};
 pub use directive::directive_page;
@@ -21,18 +21,18 @@ pub use sentinel::sentinel_page;
 
 /// Which versions of an engine a page or table is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Scope {
+pub struct VersionScope {
     pub engine: Engine,
     pub versions: VersionRange,
 }
 
-impl Scope {
+impl VersionScope {
     /// All supported versions of an engine; `None` if the catalog has no version of it.
     pub fn all(catalog: impl Into<Catalog>) -> Option<Self> {
         let catalog = catalog.into();
-        let (engine, minors) = (catalog.engine(), supported(catalog));
+        let (engine, minors) = (catalog.engine(), supported_minors(catalog));
         let versions = VersionRange { first: minors.first()?.range.first, last: minors.last()?.range.last };
-        Some(Scope { engine, versions })
+        Some(VersionScope { engine, versions })
     }
 
     /// `Redis 7.2`, `Redis 6.0 to 8.0`.

@@ -1,20 +1,20 @@
 //! The page of a setting: a table with a row for each fact.
 
-use super::Scope;
+use super::VersionScope;
 use super::periods::{availability, by_version};
-use crate::report::table::Table;
-use crate::servers::catalog::{Revision, Version, VersionRange, Versioned, supported};
+use crate::report::table::TextTable;
+use crate::servers::catalog::{Revision, Version, VersionRange, Versioned, supported_minors};
 
 /// The page of a setting in the versions of one engine.
 pub(super) struct Page<D: 'static, F: 'static> {
     entry: &'static Versioned<D, F>,
-    scope: Scope,
-    table: Table,
+    scope: VersionScope,
+    table: TextTable,
 }
 
 impl<D, F> Page<D, F> {
-    pub(super) fn new(entry: &'static Versioned<D, F>, scope: Scope) -> Self {
-        Page { entry, scope, table: Table::new() }
+    pub(super) fn new(entry: &'static Versioned<D, F>, scope: VersionScope) -> Self {
+        Page { entry, scope, table: TextTable::new() }
     }
 
     /// Adds a row, unless `text` is empty.
@@ -38,8 +38,9 @@ impl<D, F> Page<D, F> {
 
     /// The versions on which the facts were confirmed.
     fn sources(&self) -> String {
-        let minors =
-            supported(self.scope.engine).iter().filter(|minor| overlaps(minor.range, self.scope.versions));
+        let minors = supported_minors(self.scope.engine)
+            .iter()
+            .filter(|minor| overlaps(minor.range, self.scope.versions));
         let mut verified = Vec::new();
         let mut measured = Vec::new();
         for minor in minors {
@@ -61,7 +62,7 @@ fn overlaps(a: VersionRange, b: VersionRange) -> bool {
 }
 
 /// The versions that have a setting.
-pub(super) fn exists<D, F>(entry: &Versioned<D, F>, scope: Scope) -> String {
+pub(super) fn exists<D, F>(entry: &Versioned<D, F>, scope: VersionScope) -> String {
     availability(entry, scope).unwrap_or_else(|| format!("all of {}", scope.title()))
 }
 

@@ -1,6 +1,6 @@
 //! Facts that differ between versions. Consecutive versions with the same value are joined.
 
-use super::{Scope, short_version};
+use super::{VersionScope, short_version};
 use crate::servers::catalog::{Revision, Version, Versioned};
 
 /// A value from version `since` up to, but not including, `until`.
@@ -28,7 +28,7 @@ fn merge_adjacent<T: PartialEq>(all: impl IntoIterator<Item = Period<T>>) -> Vec
 /// Evaluates `value` for each revision in the scope.
 fn periods<D, F, T: PartialEq>(
     entry: &Versioned<D, F>,
-    scope: Scope,
+    scope: VersionScope,
     value: impl Fn(&'static Revision<F>) -> T,
 ) -> Vec<Period<T>> {
     let facts = entry.within(scope.versions);
@@ -36,7 +36,7 @@ fn periods<D, F, T: PartialEq>(
 }
 
 /// The versions that have it: `before 7.0; 7.2 and later`, or `None` for all in the scope.
-pub(super) fn availability<D, F>(entry: &Versioned<D, F>, scope: Scope) -> Option<String> {
+pub(super) fn availability<D, F>(entry: &Versioned<D, F>, scope: VersionScope) -> Option<String> {
     let periods = periods(entry, scope, |_| ());
     let when: Option<Vec<String>> =
         periods.iter().map(|period| format_range(period.since, period.until, scope)).collect();
@@ -46,13 +46,13 @@ pub(super) fn availability<D, F>(entry: &Versioned<D, F>, scope: Scope) -> Optio
 /// One line per distinct non-empty string, labeled with its versions if they differ.
 pub(super) fn by_version<D, F>(
     entry: &Versioned<D, F>,
-    scope: Scope,
+    scope: VersionScope,
     text: impl Fn(&'static Revision<F>) -> String,
 ) -> String {
     format_periods(&periods(entry, scope, text), scope)
 }
 
-fn format_periods(runs: &[Period<String>], scope: Scope) -> String {
+fn format_periods(runs: &[Period<String>], scope: VersionScope) -> String {
     match runs {
         [only] => only.value.clone(),
         runs => {
@@ -68,7 +68,7 @@ fn format_periods(runs: &[Period<String>], scope: Scope) -> String {
 }
 
 /// `before 7.0`, `7.0 and later`, `from 6.2.1, before 7.0`; `None` for all versions in the scope.
-fn format_range(since: Version, until: Option<Version>, scope: Scope) -> Option<String> {
+fn format_range(since: Version, until: Option<Version>, scope: VersionScope) -> Option<String> {
     let since = Some(since).filter(|since| *since > scope.versions.first).map(short_version);
     let until = until.filter(|until| *until <= scope.versions.last).map(short_version);
     match (since, until) {
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn versions_are_named_only_if_values_differ() {
-        let scope = Scope::all(Engine::Redis).unwrap();
+        let scope = VersionScope::all(Engine::Redis).unwrap();
         let same = [period((6, 0), Some((7, 0)), "a"), period((7, 0), None, "a")];
         assert_eq!(format_periods(&merge_adjacent(same), scope), "a");
         let three = [
@@ -108,9 +108,9 @@ mod tests {
 
     #[test]
     fn changes_outside_the_scope_are_not_mentioned() {
-        let scope = Scope { engine: Engine::Redis, versions: "7.0".parse().unwrap() };
+        let scope = VersionScope { engine: Engine::Redis, versions: "7.0".parse().unwrap() };
         assert_eq!(format_range(Version::new(6, 2, 0), Some(Version::new(7, 2, 0)), scope), None);
         assert_eq!(scope.title(), "Redis 7.0");
-        assert_eq!(Scope::all(Engine::Valkey).unwrap().title(), "Valkey 7.2 to 9.2");
+        assert_eq!(VersionScope::all(Engine::Valkey).unwrap().title(), "Valkey 7.2 to 9.2");
     }
 }

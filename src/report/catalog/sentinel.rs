@@ -3,22 +3,26 @@
 use std::fmt::Write;
 
 use super::page::{Page, exists, quoted};
-use super::{Scope, kinds};
-use crate::servers::catalog::Owner;
+use super::{VersionScope, kinds};
+use crate::servers::catalog::SettingOwner;
 use crate::servers::catalog::sentinel::{
-    Scope as AppliesTo, SentinelArg, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelQuotes,
-    SentinelRepeat, SentinelRewrite,
+    SentinelArg, SentinelArgKind, SentinelDirective, SentinelFacts, SentinelQuotes, SentinelRepeat,
+    SentinelRewrite, SentinelScope,
 };
 
-pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width: Option<usize>) -> String {
+pub fn sentinel_page(
+    directive: &'static SentinelDirective,
+    scope: VersionScope,
+    width: Option<usize>,
+) -> String {
     let facts: Vec<&'static SentinelFacts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
     page.row("exists in", exists(directive, scope));
     page.row(
         "applies to",
         match directive.scope {
-            AppliesTo::Primary => "a watched primary",
-            AppliesTo::Global => "the Sentinel itself",
+            SentinelScope::Primary => "a watched primary",
+            SentinelScope::Global => "the Sentinel itself",
         },
     );
     page.facts("value", arguments);
@@ -42,11 +46,11 @@ pub fn sentinel_page(directive: &'static SentinelDirective, scope: Scope, width:
     page.row(
         "written by",
         match (directive.owner, directive.from_spec) {
-            (Owner::Server, _) => "Sentinel itself".to_owned(),
-            (Owner::Operator, None) if directive.scope == AppliesTo::Primary => {
+            (SettingOwner::Server, _) => "Sentinel itself".to_owned(),
+            (SettingOwner::Operator, None) if directive.scope == SentinelScope::Primary => {
                 "you, under the deployment's `sentinel`".to_owned()
             }
-            (Owner::Operator, None) => "you, under the set's `config`".to_owned(),
+            (SettingOwner::Operator, None) => "you, under the set's `config`".to_owned(),
             (_, from) => format!("cachewright, from {}", from.unwrap_or("the spec")),
         },
     );
@@ -106,7 +110,7 @@ fn describe_rewrite(facts: &SentinelFacts) -> String {
 
 fn example_line(directive: &SentinelDirective, facts: &SentinelFacts) -> String {
     let mut words = vec!["sentinel", facts.name];
-    if directive.scope == AppliesTo::Primary {
+    if directive.scope == SentinelScope::Primary {
         words.push("NAME");
     }
     for arg in facts.args {

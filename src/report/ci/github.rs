@@ -1,7 +1,7 @@
 //! Annotations for GitHub Actions, written as workflow commands.
 
 use crate::diagnostic::Level;
-use crate::escape::visible;
+use crate::escape::escape_controls;
 use crate::report::messages::Message;
 
 pub(super) fn render(messages: &[Message]) -> String {
@@ -27,7 +27,7 @@ fn annotation(message: &Message) -> String {
 
 /// Escapes a message for the runner, as `escapeData` in actions/toolkit, packages/core/src/command.ts.
 fn escape_data(text: &str) -> String {
-    visible(text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    escape_controls(text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// Escapes a property for the runner, as `escapeProperty` in the same file.

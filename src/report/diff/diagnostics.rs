@@ -1,12 +1,12 @@
 //! Converts a diff to diagnostics for the CI formats.
 
-use super::{DeploymentSection, Report, cost, risk, sections, values};
+use super::{DeploymentSection, DiffReport, cost, risk, sections, values};
 use crate::change::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
 use crate::change::{Change, Subject};
 use crate::diagnostic::{Diagnostic, Level};
 use crate::report::ci::{self, CiFormat, Suite};
 
-pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
+pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
     let mut suites: Vec<Suite> =
         sections(report).into_iter().map(|(name, section)| suite(report, &name, section)).collect();
     if suites.is_empty() {
@@ -15,7 +15,7 @@ pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
     ci::render(format, "diff", suites, |rule, level| level == Level::Error || rule == NEEDS_RESTART)
 }
 
-fn suite(report: &Report<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
+fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
     let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
     for part in section.parts {
         let nodes: Vec<String> = part.nodes.iter().map(|node| format!("{name}/{node}")).collect();
@@ -29,7 +29,7 @@ fn suite(report: &Report<'_>, name: &str, section: DeploymentSection<'_>) -> Sui
     suite
 }
 
-fn describe(report: &Report<'_>, deployment: &str, nodes: &[String], change: &Change) -> Diagnostic {
+fn describe(report: &DiffReport<'_>, deployment: &str, nodes: &[String], change: &Change) -> Diagnostic {
     let rule = match risk(change) {
         _ if change.needs_restart() => NEEDS_RESTART,
         Some(_) => RISKY_CHANGE,

@@ -3,19 +3,19 @@
 use std::fmt::Write as _;
 
 use crate::change::{Change, Subject};
-use crate::escape::visible_line;
+use crate::escape::escape_controls_inline;
 use crate::report::drift::rows::{ALARM, BOLD, GREEN, RED};
-use crate::report::table::Table;
+use crate::report::table::TextTable;
 
-use super::{Report, cost, risk, sections, summary, values};
+use super::{DiffReport, cost, risk, sections, summary, values};
 
-pub(super) fn render(report: &Report<'_>, color: bool) -> String {
+pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
     let paint = |style: anstyle::Style, text: &str| {
         if color { format!("{style}{text}{style:#}") } else { text.to_owned() }
     };
     let mut out = String::new();
     for (name, section) in sections(report) {
-        out.push_str(&paint(BOLD, &visible_line(&name)));
+        out.push_str(&paint(BOLD, &escape_controls_inline(&name)));
         out.push('\n');
         for upgrade in &section.messages {
             let line =
@@ -33,16 +33,16 @@ pub(super) fn render(report: &Report<'_>, color: bool) -> String {
                     out.push_str(&paint(ALARM, &line));
                 }
             }
-            let mut table = Table::new();
+            let mut table = TextTable::new();
             let (files, changes): (Vec<&Change>, Vec<&Change>) =
                 part.changes.iter().partition(|change| change.subject == Subject::Files);
             for change in changes {
-                let values = visible_line(&values(change)).into_owned();
+                let values = escape_controls_inline(&values(change)).into_owned();
                 table.row([format!("    {}", change.subject), values, cost(change)]);
             }
             out.push_str(&table.render(None));
             for change in files {
-                let _ = writeln!(out, "    files: {}", visible_line(&values(change)));
+                let _ = writeln!(out, "    files: {}", escape_controls_inline(&values(change)));
             }
         }
         out.push('\n');

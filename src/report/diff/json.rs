@@ -2,16 +2,16 @@
 
 use serde::Serialize;
 
-use crate::change::{Action, Change, Side, Subject};
+use crate::change::{Action, Change, ComparedValue, Subject};
 use crate::diagnostic::{Level, Sources};
 use crate::report::json;
 
-use super::{Report, UpgradeMessage, risk, upgrade_messages};
+use super::{DiffReport, UpgradeMessage, risk, upgrade_messages};
 
 const FORMAT: &str = "cachewright.diff";
 const VERSION: u32 = 1;
 
-pub(super) fn render(report: &Report<'_>) -> String {
+pub(super) fn render(report: &DiffReport<'_>) -> String {
     let summary = report.diff.summary();
     let messages = upgrade_messages(report.diff);
     let diagnostics = messages
@@ -30,7 +30,7 @@ pub(super) fn render(report: &Report<'_>) -> String {
             .nodes
             .iter()
             .map(|changed| DiffNodeJson {
-                deployment: changed.node.group(),
+                deployment: changed.node.group_dir(),
                 node: changed.node.id().to_string(),
                 restart: changed.changes.iter().any(Change::needs_restart),
                 changes: changed.changes.iter().map(|item| change(item, report.sources)).collect(),
@@ -67,10 +67,10 @@ fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
 }
 
 fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
-    let text = |side: &'a Side| match side {
-        Side::Text(text) => Some(text.as_str()),
-        Side::Secret => Some("(secret)"),
-        Side::Absent | Side::Unknown => None,
+    let text = |side: &'a ComparedValue| match side {
+        ComparedValue::Text(text) => Some(text.as_str()),
+        ComparedValue::Secret => Some("(secret)"),
+        ComparedValue::Absent | ComparedValue::Unknown => None,
     };
     let location = change.span.map(|span| sources.locate(span));
     ChangeJson {
@@ -83,17 +83,17 @@ fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
             Some(Action::Commands(_)) => Some("live"),
             Some(Action::AfterCheck { commands, .. }) if !commands.is_empty() => Some("live"),
             Some(Action::AfterCheck { .. } | Action::Restart) => Some("restart"),
-            Some(Action::ByHand(_) | Action::Edit(..)) => Some("by-hand"),
+            Some(Action::Manual(_) | Action::Edit(..)) => Some("by-hand"),
             None => None,
         },
         risk: risk(change).map(str::to_owned),
         note: change.note.clone().or_else(|| match &change.action {
             Some(Action::Edit(help, syntax)) => Some(crate::report::help::render(help, *syntax)),
-            Some(Action::ByHand(text)) => Some(text.clone()),
+            Some(Action::Manual(text)) => Some(text.clone()),
             _ => None,
         }),
         file: location.as_ref().map(|location| location.file),
-        line: location.as_ref().map(|location| location.at.line),
+        line: location.as_ref().map(|location| location.start.line),
     }
 }
 

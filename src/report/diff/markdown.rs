@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use super::{Report, cost, risk, sections, summary, values};
+use super::{DiffReport, cost, risk, sections, summary, values};
 use crate::escape::markdown::{code, text};
 
-pub(super) fn render(report: &Report<'_>) -> String {
+pub(super) fn render(report: &DiffReport<'_>) -> String {
     let mut out = format!("**{}**\n", summary(report.diff.summary()));
     // Writing to a String cannot fail.
     for (name, section) in sections(report) {

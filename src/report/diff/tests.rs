@@ -1,9 +1,9 @@
 //! One diff with every kind of change, in every format.
 
-use super::{Format, Report, emit};
-use crate::change::{Rendered, diff};
+use super::{DiffFormat, DiffReport, emit};
+use crate::change::{DiffSide, diff};
 use crate::pipeline::example::compile_example;
-use crate::render::{RenderOptions, emit as render};
+use crate::render::{RenderOptions, render_all as render};
 
 const OLD: &str = r#"format = 1
 name = "shop"
@@ -70,16 +70,16 @@ const EDITS: [(&str, &str); 7] = [
     ("memory-limit = 512", "memory-limit = 1024"),
 ];
 
-fn report(old: &str, new: &str, format: Format) -> String {
+fn report(old: &str, new: &str, format: DiffFormat) -> String {
     let specs = [old, new].map(|text| {
         let mut compiled = compile_example(text, &[]);
-        let model = compiled.take_checked().unwrap_or_else(|| panic!("{:#?}", compiled.findings));
+        let model = compiled.take_checked().unwrap_or_else(|| panic!("{:#?}", compiled.diagnostics));
         let files = render(&model, &RenderOptions::default()).unwrap();
         (compiled, model, files)
     });
-    let [old, new] = specs.each_ref().map(|(_, model, files)| Rendered { model, files });
+    let [old, new] = specs.each_ref().map(|(_, model, files)| DiffSide { model, files });
     let diff = diff(old, new);
-    emit(&Report { diff: &diff, model: &specs[1].1, sources: &specs[1].0.sources }, format, false)
+    emit(&DiffReport { diff: &diff, model: &specs[1].1, sources: &specs[1].0.sources }, format, false)
 }
 
 fn edited() -> String {
@@ -91,22 +91,23 @@ fn edited() -> String {
 
 #[test]
 fn for_people() {
-    insta::assert_snapshot!(report(OLD, &edited(), Format::Human));
+    insta::assert_snapshot!(report(OLD, &edited(), DiffFormat::Human));
 }
 
 #[test]
 fn for_programs() {
-    insta::assert_snapshot!(report(OLD, &edited(), Format::Json));
+    insta::assert_snapshot!(report(OLD, &edited(), DiffFormat::Json));
 }
 
 #[test]
 fn for_reviews_and_ci() {
-    let all = [Format::Markdown, Format::Github, Format::Junit].map(|format| report(OLD, &edited(), format));
+    let all = [DiffFormat::Markdown, DiffFormat::Github, DiffFormat::Junit]
+        .map(|format| report(OLD, &edited(), format));
     insta::assert_snapshot!(all.join("\n----\n"));
 }
 
 #[test]
 fn equal_values_and_comments_change_nothing() {
     let same = OLD.replace("4gb", "4096mb").replace("[hosts]", "# The machines.\n[hosts]");
-    assert_eq!(report(OLD, &same, Format::Human), "no server changes\n");
+    assert_eq!(report(OLD, &same, DiffFormat::Human), "no server changes\n");
 }

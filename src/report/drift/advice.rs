@@ -5,7 +5,7 @@ use crate::spec::SecretRef;
 
 /// What to do, in one sentence.
 pub(in crate::report) fn advice(error: &Error, route: &Route) -> String {
-    next_step(error, route) + &error.see_page()
+    next_step(error, route) + &error.explain_hint()
 }
 
 fn next_step(error: &Error, route: &Route) -> String {
@@ -13,10 +13,10 @@ fn next_step(error: &Error, route: &Route) -> String {
         Error::NeedsLogin | Error::WrongLogin(_) | Error::Forbidden(_) => {
             return login_advice(error, route.login.as_ref());
         }
-        Error::NoConnection(_) | Error::Lost(_) => {
+        Error::NoConnection(_) | Error::ConnectionLost(_) => {
             "check that it is running and that this machine can reach its port. To connect through a tunnel, use `--via`"
         }
-        Error::NoAnswer => {
+        Error::Timeout => {
             "it hangs, runs a long command, or the network drops its answers. To wait longer, use `--timeout`"
         }
         Error::Tls(message) if message.contains("--") => {
@@ -25,16 +25,16 @@ fn next_step(error: &Error, route: &Route) -> String {
         Error::Tls(_) => {
             "check that it uses TLS on this port. `--cacert`, `--cert` and `--key` set the files to connect with"
         }
-        Error::OtherName { .. } => {
+        Error::NameMismatch { .. } => {
             "no password was sent. If this is the right server, issue a certificate for the `address` of its host, or set \
             the name in this one: `tls.server-name` in the spec, or `--sni NAME`. `--no-verify-name` accepts any name from \
              your own authority"
         }
-        Error::Occupied(_) => "try again when it is done",
-        Error::TurnedAway(message) if message.starts_with("DENIED") => {
+        Error::Busy(_) => "try again when it is done",
+        Error::ConnectionRejected(message) if message.starts_with("DENIED") => {
             "in protected mode, it accepts only connections from its own machine: run this there, or use a tunnel"
         }
-        Error::TurnedAway(_) => "all `maxclients` connections are in use: close some",
+        Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",
         Error::Unsupported(_) => "check it by hand; docs/drift.md lists what cachewright cannot see",
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
     };
@@ -57,12 +57,12 @@ fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
         return format!("{user} lacks the rights that cachewright needs: docs/drift.md lists them");
     }
     let tried = match password {
-        PasswordSource::Given => {
+        PasswordSource::Override => {
             return format!(
                 "tried {user} with the password in REDISCLI_AUTH; without this variable, cachewright uses the login in the spec"
             );
         }
-        PasswordSource::Nowhere => {
+        PasswordSource::Undeclared => {
             return format!(
                 "the spec has no password for {user}: declare an `observer`, or pass `--user NAME` with a user in the spec"
             );

@@ -2,14 +2,14 @@
 
 use super::advice::advice;
 use super::fix::DriftFix;
-use super::{Report, live, wanted};
+use super::{DriftReport, live, wanted};
 use crate::change::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE, NOT_CHECKED};
-use crate::change::{Change, Class, NodeReport};
+use crate::change::{Change, ChangeClass, NodeReport};
 use crate::diagnostic::{Diagnostic, Help, Level, Rule};
 use crate::report::ci::{self, CiFormat, Suite};
 use crate::report::grouping::{by_deployment, shared_changes};
 
-pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
+pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
     let mut suites = Vec::new();
     for (name, indexes) in by_deployment(report.deployment_names()) {
         // GitHub shows only ten errors per step, so nodes share a diagnostic. A JUnit case needs its own node's fix.
@@ -31,17 +31,17 @@ pub(super) fn render(report: &Report<'_>, format: CiFormat) -> String {
     ci::render(format, "drift", suites, |_, level| level == Level::Error)
 }
 
-fn differences(report: &Report<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
+fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
     let mut diagnostics = Vec::new();
     for block in shared_changes(|index| report.nodes[index].differences(), indexes, |_| true) {
         for change in block.differences {
             let rule = match change.class {
-                Class::Changed | Class::NotInSpec | Class::AtRestart => DRIFTED,
-                Class::Moved => EXPECTED_CHANGE,
-                Class::Unreadable => NOT_CHECKED,
+                ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart => DRIFTED,
+                ChangeClass::Expected => EXPECTED_CHANGE,
+                ChangeClass::Unreadable => NOT_CHECKED,
             };
             let mut diagnostic = describe(rule, &report.nodes[block.nodes[0]], change);
-            if change.class.counts(report.deny_moved) {
+            if change.class.counts_as_drift(report.deny_expected) {
                 diagnostic.level = Level::Error;
             }
             diagnostic
@@ -54,9 +54,9 @@ fn differences(report: &Report<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
     diagnostics
 }
 
-fn unchecked(report: &Report<'_>, index: usize) -> Option<Diagnostic> {
+fn unchecked(report: &DriftReport<'_>, index: usize) -> Option<Diagnostic> {
     let NodeReport { node, outcome: Err(error), .. } = &report.nodes[index] else { return None };
-    let mut diagnostic = Diagnostic::new(NOT_CHECKED, node.declared().span, error.to_string());
+    let mut diagnostic = Diagnostic::new(NOT_CHECKED, node.group_name().span, error.to_string());
     diagnostic.help.extend(report.routes.get(index).map(|route| Help::from(advice(error, route))));
     Some(diagnostic.on_nodes([node.name()]))
 }
@@ -70,10 +70,10 @@ fn accepted(report: &NodeReport<'_>) -> impl Iterator<Item = Diagnostic> {
 }
 
 fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Diagnostic {
-    let values = (change.class != Class::Unreadable)
+    let values = (change.class != ChangeClass::Unreadable)
         .then(|| format!("wanted {}, live {}", wanted(change), live(change)));
-    let source = change.standing.map(|source| source.to_string());
+    let source = change.source.map(|source| source.to_string());
     let details: Vec<String> = values.into_iter().chain(change.note.clone()).chain(source).collect();
-    let span = change.span.unwrap_or(report.node.declared().span);
+    let span = change.span.unwrap_or(report.node.group_name().span);
     Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")))
 }

@@ -1,16 +1,16 @@
 //! Turns the action for a difference into shell commands that are ready to paste, or into manual instructions.
 
-use crate::change::{Action, Change, Command, NodeReport, PasswordWord, Side, Subject};
-use crate::escape::visible_line;
-use crate::live::{LoginSource, PasswordSource, Route, renamed};
-use crate::model::users::rights;
-use crate::model::{AnyNode, Assigned, User};
-use crate::render::client;
+use crate::change::{Action, Change, ComparedValue, NodeReport, PasswordArgument, ServerCommand, Subject};
+use crate::escape::escape_controls_inline;
+use crate::live::{LoginSource, PasswordSource, Route, renamed_commands};
+use crate::model::users::evaluate_rules;
+use crate::model::{AnyNode, SettingValue, User};
+use crate::render::client_binary;
 use crate::servers::catalog::Target;
 use crate::servers::text::shell::quote;
 use crate::spec::SecretRef;
 
-use super::Report;
+use super::DriftReport;
 
 /// The user of a connection that has not logged in.
 const DEFAULT_USER: &str = "default";
@@ -32,10 +32,10 @@ pub(super) enum FixStep {
 
 impl DriftFix {
     /// The fix of a difference that some nodes of one deployment share.
-    pub(super) fn new(report: &Report<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
+    pub(super) fn new(report: &DriftReport<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
         let or_restart = |reason| vec![FixStep::Text(format!("{reason}; or {}", restart(report, nodes)))];
         let (kind, steps) = match difference.action.as_ref()? {
-            Action::ByHand(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
+            Action::Manual(text) => ("by-hand", vec![FixStep::Text(text.clone())]),
             Action::Edit(help, syntax) => {
                 ("by-hand", vec![FixStep::Text(crate::report::help::render(help, *syntax))])
             }
@@ -70,15 +70,15 @@ impl DriftFix {
 
 /// First a command that lists a user's clients, then those that may disconnect them.
 fn after_check(
-    report: &Report<'_>,
+    report: &DriftReport<'_>,
     nodes: &[usize],
     check: &str,
     user: &str,
-    commands: &[Command],
+    commands: &[ServerCommand],
 ) -> Result<Vec<FixStep>, String> {
     let words = ["CLIENT", "LIST"].map(str::to_owned).to_vec();
     let without_login = commands.iter().any(|command| command.without_login);
-    let list = Command { words, without_login, ..Command::default() };
+    let list = ServerCommand { words, without_login, ..ServerCommand::default() };
     let clients = quote(&format!("user={user}")).map_err(|_| "use ACL SETUSER".to_owned())?.into_owned();
     let list_clients =
         lines(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
@@ -90,7 +90,7 @@ fn after_check(
     ])
 }
 
-fn restart(report: &Report<'_>, nodes: &[usize]) -> String {
+fn restart(report: &DriftReport<'_>, nodes: &[usize]) -> String {
     let Some(node) = nodes.first().map(|index| &report.nodes[*index].node) else { return String::new() };
     let dir = match node {
         AnyNode::Server(deployment, _) => &deployment.service.install_dir,
@@ -106,7 +106,11 @@ fn restart(report: &Report<'_>, nodes: &[usize]) -> String {
 }
 
 /// All commands for each node, or why they cannot be written.
-fn lines(report: &Report<'_>, nodes: &[usize], commands: &[Command]) -> Result<Vec<String>, String> {
+fn lines(
+    report: &DriftReport<'_>,
+    nodes: &[usize],
+    commands: &[ServerCommand],
+) -> Result<Vec<String>, String> {
     let node_lines = |index: &usize| {
         let index = *index;
         let node = &report.nodes[index];
@@ -115,7 +119,7 @@ fn lines(report: &Report<'_>, nodes: &[usize], commands: &[Command]) -> Result<V
     nodes.iter().flat_map(node_lines).collect()
 }
 
-fn line(report: &NodeReport<'_>, route: Option<&Route>, command: &Command) -> Result<String, String> {
+fn line(report: &NodeReport<'_>, route: Option<&Route>, command: &ServerCommand) -> Result<String, String> {
     let node = &report.node;
     let name = command.words.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(" ");
     let no_user = || format!("run this again with `--user` and a user who may run {name}: the spec has none");
@@ -132,7 +136,7 @@ fn line(report: &NodeReport<'_>, route: Option<&Route>, command: &Command) -> Re
     };
     let line = line.ok_or_else(no_user)?;
     // A line with control characters would look different in a terminal.
-    let is_visible = visible_line(&line) == line;
+    let is_visible = escape_controls_inline(&line) == line;
     if is_visible { Ok(line) } else { Err(format!("use {name}: the value cannot be shown here")) }
 }
 
@@ -142,18 +146,18 @@ fn client_line(
     users: &[User],
     target: &Target,
     route: &Route,
-    command: &Command,
+    command: &ServerCommand,
 ) -> Option<String> {
     let node = &report.node;
     let login = login(report, users, target, route.login.as_ref(), command)?;
-    let address = route.asked();
-    let mut words = vec![client(target.engine).to_owned(), "-h".to_owned(), address.host];
+    let address = route.connect_address();
+    let mut words = vec![client_binary(target.engine).to_owned(), "-h".to_owned(), address.host];
     words.extend(["-p".to_owned(), address.port.to_string()]);
     words.extend(login.user.into_iter().flat_map(|user| ["--user".to_owned(), user]));
     words.extend(route.tls_options.iter().cloned());
     words.extend(command.password.as_ref().map(|_| "-x".to_owned()));
     let (first, rest) = command.words.split_first()?;
-    let names = renamed(node.setting("rename-command"));
+    let names = renamed_commands(node.setting("rename-command"));
     words.push(names.get(&first.to_ascii_lowercase()).unwrap_or(first).clone());
     words.extend_from_slice(rest);
     let words: Option<Vec<_>> = words.iter().map(|word| quote(word).ok()).collect();
@@ -161,10 +165,10 @@ fn client_line(
     if let Some(reference) = login.password.as_ref().filter(|_| !command.without_login) {
         line = format!("REDISCLI_AUTH={} {line}", shell_expansion(reference)?);
     }
-    if let Some(PasswordWord { prefix, reference }) = &command.password {
+    if let Some(PasswordArgument { prefix, reference }) = &command.password {
         line = format!("printf '{prefix}%s' {} | {line}", shell_expansion(reference)?);
         // Send nothing if the password is missing: an empty one would let anyone in.
-        for reference in command.needs.iter().chain([reference]) {
+        for reference in command.required_secrets.iter().chain([reference]) {
             let is_set = match reference {
                 SecretRef::Env(name) => format!("test -n \"${name}\""),
                 SecretRef::File(path) => format!("grep -q . {}", quote(path).ok()?),
@@ -196,14 +200,14 @@ fn login(
     users: &[User],
     target: &Target,
     current_login: Option<&LoginSource>,
-    command: &Command,
+    command: &ServerCommand,
 ) -> Option<CommandLogin> {
-    if let Some(LoginSource { user, password: PasswordSource::Given }) = current_login {
+    if let Some(LoginSource { user, password: PasswordSource::Override }) = current_login {
         return Some(CommandLogin { user: user.clone(), password: None });
     }
     if users.is_empty() {
         let password = match report.node.setting("requirepass").map(|setting| &setting.value) {
-            Some(Assigned::Secret(reference)) => Some(reference.clone()),
+            Some(SettingValue::Secret(reference)) => Some(reference.clone()),
             _ => None,
         };
         return Some(CommandLogin { user: None, password });
@@ -217,7 +221,7 @@ fn login(
     let is_rejected = |user: &User| {
         report.differences().iter().any(|change| {
             let is_same_user = change.subject == Subject::User(user.name.value.clone());
-            is_same_user && (change.live == Side::Absent || change.wanted == Side::Secret)
+            is_same_user && (change.live == ComparedValue::Absent || change.wanted == ComparedValue::Secret)
         })
     };
     let can_log_in = |user: &&User| Some(user.name.value.as_str()) == current_login || !is_rejected(user);
@@ -230,20 +234,21 @@ fn login(
     })
 }
 
-fn may_run(user: &User, target: &Target, command: &Command) -> bool {
+fn may_run(user: &User, target: &Target, command: &ServerCommand) -> bool {
     let rules = user.rules.iter().map(|rule| &rule.value);
-    let permissions = rights(rules, target, target.versions.first, true);
+    let permissions = evaluate_rules(rules, target, target.versions.first, true);
     let word =
         |index: usize| command.words.get(index).map(|word| word.to_ascii_lowercase()).unwrap_or_default();
-    let can_log_in = user.plain_password().is_some() || (permissions.free && user.name.value == DEFAULT_USER);
+    let can_log_in =
+        user.plain_password().is_some() || (permissions.nopass && user.name.value == DEFAULT_USER);
     // The catalog does not list Sentinel commands.
-    let is_permitted = permissions.root.has_all_commands() || permissions.may(&word(0), Some(&word(1)));
+    let is_permitted = permissions.root.has_all_commands() || permissions.allows(&word(0), Some(&word(1)));
     permissions.enabled && can_log_in && is_permitted
 }
 
 /// Builds a netcat command.
-fn memcached_line(route: &Route, command: &Command) -> Option<String> {
-    let address = route.asked();
+fn memcached_line(route: &Route, command: &ServerCommand) -> Option<String> {
+    let address = route.connect_address();
     let host = quote(&address.host).ok()?.into_owned();
     let command = quote(&command.words.join(" ")).ok()?.into_owned();
     Some(format!("printf '%s\\r\\n' {command} quit | nc {host} {}", address.port))

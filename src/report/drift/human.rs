@@ -1,22 +1,22 @@
 //! Terminal output: one line if nothing differs. Otherwise the drift of each deployment, each difference once, then expected
 //! changes, what could not be checked, and the totals.
 
-use crate::change::{Action, Change, Class, NodeReport, Side, Subject};
-use crate::diagnostic::counted;
+use crate::change::{Action, Change, ChangeClass, ComparedValue, NodeReport, Subject};
+use crate::diagnostic::pluralize;
 use crate::model::{AnyNode, Model};
 
 use super::advice::advice;
 use super::fix::DriftFix;
 use super::rows::{ALARM, BOLD, DriftRow, GREEN, RowDetail, TerminalText};
-use super::{HumanOptions, Report, live, wanted};
+use super::{DriftReport, HumanOptions, live, wanted};
 use crate::report::grouping::{SharedChanges, by_deployment, shared_changes};
 
 /// Above this, "all 12 nodes" is enough if a difference concerns all nodes of a deployment.
 const MAX_LISTED_NODES: usize = 8;
 
-pub(super) fn render(report: &Report<'_>, options: HumanOptions) -> String {
+pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
-    tables(report, &mut page, None, |change| change.class.counts(report.deny_moved));
+    tables(report, &mut page, None, |change| change.class.counts_as_drift(report.deny_expected));
     let listed =
         |change: &Change| is_expected(report, change) && (options.verbose || change.action.is_some());
     tables(report, &mut page, Some("expected changes, not counted as drift"), listed);
@@ -41,7 +41,7 @@ fn is_lost_at_restart(difference: &Change) -> bool {
     commands.iter().any(|command| matches!(command.words.first().map(String::as_str), Some("CONFIG" | "ACL")))
 }
 
-pub(super) fn unchecked_only(report: &Report<'_>, options: HumanOptions) -> String {
+pub(super) fn unchecked_only(report: &DriftReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
     unreadable(report, &mut page);
     unchecked(report, &mut page);
@@ -49,20 +49,20 @@ pub(super) fn unchecked_only(report: &Report<'_>, options: HumanOptions) -> Stri
 }
 
 /// Only the totals, unwrapped, for a CI log.
-pub(super) fn last_line(report: &Report<'_>) -> String {
+pub(super) fn last_line(report: &DriftReport<'_>) -> String {
     let mut page = TerminalText::new(HumanOptions { width: Some(usize::MAX), ..HumanOptions::default() });
     totals(report, &mut page, true);
     page.text
 }
 
 /// Whether a difference is an expected change that does not count as drift.
-fn is_expected(report: &Report<'_>, difference: &Change) -> bool {
-    difference.class == Class::Moved && !report.deny_moved
+fn is_expected(report: &DriftReport<'_>, difference: &Change) -> bool {
+    difference.class == ChangeClass::Expected && !report.deny_expected
 }
 
 /// A table for each deployment, with the differences that `keep` selects.
 fn tables(
-    report: &Report<'_>,
+    report: &DriftReport<'_>,
     page: &mut TerminalText,
     heading: Option<&str>,
     keep: impl Fn(&Change) -> bool,
@@ -90,7 +90,7 @@ fn tables(
     }
 }
 
-fn block_rows(report: &Report<'_>, block: &SharedChanges<'_>) -> Vec<DriftRow> {
+fn block_rows(report: &DriftReport<'_>, block: &SharedChanges<'_>) -> Vec<DriftRow> {
     let fix = |change: &Change| DriftFix::new(report, &block.nodes, change);
     let mut rows: Vec<DriftRow> = block.differences.iter().map(|change| row(change, fix(change))).collect();
     // One restart fixes them all, so mention it only after the last one.
@@ -105,7 +105,7 @@ fn block_rows(report: &Report<'_>, block: &SharedChanges<'_>) -> Vec<DriftRow> {
 
 fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
     let note = difference.note.clone().map(RowDetail::Text);
-    let source = difference.standing.map(|source| RowDetail::Text(source.to_string()));
+    let source = difference.source.map(|source| RowDetail::Text(source.to_string()));
     let fix = fix.map(|fix| RowDetail::DriftFix(fix.steps));
     DriftRow {
         subject: difference.subject.to_string(),
@@ -116,7 +116,7 @@ fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
 }
 
 /// The names of a block's nodes.
-fn nodes(report: &Report<'_>, block: &SharedChanges<'_>) -> String {
+fn nodes(report: &DriftReport<'_>, block: &SharedChanges<'_>) -> String {
     if let [index] = block.nodes[..] {
         return format!("{} ({})", report.nodes[index].node.id(), address(report, index));
     }
@@ -136,10 +136,10 @@ fn nodes(report: &Report<'_>, block: &SharedChanges<'_>) -> String {
 
 /// The number of nodes in the deployment or set of a node.
 fn deployment_size(model: &Model, node: &AnyNode<'_>) -> usize {
-    AnyNode::all(model).filter(|other| other.declared().span == node.declared().span).count()
+    AnyNode::all(model).filter(|other| other.group_name().span == node.group_name().span).count()
 }
 
-fn address(report: &Report<'_>, index: usize) -> String {
+fn address(report: &DriftReport<'_>, index: usize) -> String {
     let Some(route) = report.routes.get(index) else { return String::new() };
     match &route.via {
         Some(via) => format!("{} via {via}", route.address),
@@ -148,13 +148,13 @@ fn address(report: &Report<'_>, index: usize) -> String {
 }
 
 /// What could not be read on nodes that were reached.
-fn unreadable(report: &Report<'_>, page: &mut TerminalText) {
+fn unreadable(report: &DriftReport<'_>, page: &mut TerminalText) {
     let mut heading = Some("could not be read or compared");
     for (name, indexes) in by_deployment(report.deployment_names()) {
         for block in shared_changes(
             |index| report.nodes[index].differences(),
             &indexes,
-            |change| change.class == Class::Unreadable,
+            |change| change.class == ChangeClass::Unreadable,
         ) {
             if let Some(heading) = heading.take() {
                 page.blank_line();
@@ -171,7 +171,7 @@ fn unreadable(report: &Report<'_>, page: &mut TerminalText) {
 }
 
 /// Nodes that could not be checked, a line each. Advice follows the last of the nodes that it applies to.
-fn unchecked(report: &Report<'_>, page: &mut TerminalText) {
+fn unchecked(report: &DriftReport<'_>, page: &mut TerminalText) {
     let mut last_advice: Option<String> = None;
     let mut first = true;
     let print = |page: &mut TerminalText, advice: Option<String>| {
@@ -198,20 +198,20 @@ fn unchecked(report: &Report<'_>, page: &mut TerminalText) {
 }
 
 /// The last line of a report.
-fn totals(report: &Report<'_>, page: &mut TerminalText, verbose: bool) {
+fn totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool) {
     let counts = report.tally();
     let mut extras = new_primaries(report);
-    if counts.moved > 0 {
+    if counts.expected > 0 {
         let differences = report.nodes.iter().flat_map(NodeReport::differences);
         let mut unlisted =
             differences.filter(|change| is_expected(report, change) && change.action.is_none());
         let hint = if !verbose && unlisted.next().is_some() { " (`--verbose` lists all)" } else { "" };
-        extras.push(format!("{}{hint}", counted(counts.moved, "expected change")));
+        extras.push(format!("{}{hint}", pluralize(counts.expected, "expected change")));
     }
     if let Some(baseline) = report.baseline.filter(|_| counts.accepted > 0) {
-        extras.push(format!("{} accepted in {}", counted(counts.accepted, "difference"), baseline.name));
+        extras.push(format!("{} accepted in {}", pluralize(counts.accepted, "difference"), baseline.name));
     }
-    let compared = counted(counts.nodes - counts.unobserved, "node");
+    let compared = pluralize(counts.nodes - counts.unobserved, "node");
     if counts.drift + counts.unknown() == 0 {
         let line = std::iter::once(format!("no drift: {compared} compared")).chain(extras);
         page.paragraph("", &line.collect::<Vec<_>>().join("; "), GREEN);
@@ -219,15 +219,15 @@ fn totals(report: &Report<'_>, page: &mut TerminalText, verbose: bool) {
     }
     let mut parts = Vec::new();
     if counts.drift > 0 {
-        let nodes = counted(counts.drifted, "node");
-        parts.push(format!("{} on {nodes}", counted(counts.drift, "difference")));
+        let nodes = pluralize(counts.drifted, "node");
+        parts.push(format!("{} on {nodes}", pluralize(counts.drift, "difference")));
     } else if counts.unobserved < counts.nodes {
         parts.push(format!("no drift on {compared}"));
     }
     if counts.unreadable > 0 {
-        parts.push(format!("could not compare {}", counted(counts.unreadable, "item")));
+        parts.push(format!("could not compare {}", pluralize(counts.unreadable, "item")));
     }
-    let all = counted(counts.nodes, "node");
+    let all = pluralize(counts.nodes, "node");
     if counts.unobserved > 0 {
         parts.push(format!("could not check {} of {all}", counts.unobserved));
     }
@@ -237,9 +237,9 @@ fn totals(report: &Report<'_>, page: &mut TerminalText, verbose: bool) {
 }
 
 /// Servers that became the primary of their deployment, through a failover or by hand.
-fn new_primaries(report: &Report<'_>) -> Vec<String> {
+fn new_primaries(report: &DriftReport<'_>) -> Vec<String> {
     let is_new_primary = |change: &Change| {
-        let is_primary = matches!(&change.live, Side::Text(role) if role == "primary");
+        let is_primary = matches!(&change.live, ComparedValue::Text(role) if role == "primary");
         is_expected(report, change) && change.subject == Subject::Role && is_primary
     };
     let nodes = report.nodes.iter().filter(|node| node.differences().iter().any(is_new_primary));

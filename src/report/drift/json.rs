@@ -3,23 +3,23 @@
 
 use serde::Serialize;
 
-use super::Report;
+use super::DriftReport;
 use super::advice::advice;
 use super::fix::DriftFix;
-use crate::change::{Accepted, Change, NodeReport, Side, Standing};
+use crate::change::{AcceptedChange, Change, ComparedValue, DriftSource, NodeReport};
 use crate::diagnostic::{Sources, Span};
 use crate::report::json;
 
 const FORMAT: &str = "cachewright.drift";
 const VERSION: u32 = 2;
 
-pub(super) fn render(report: &Report<'_>) -> String {
+pub(super) fn render(report: &DriftReport<'_>) -> String {
     let tally = report.tally();
     let document = DriftDocument {
         format: FORMAT,
         version: VERSION,
         spec: &report.model.name,
-        asked_at: report.asked_at,
+        asked_at: report.queried_at,
         nodes: (0..report.nodes.len()).map(|index| node(report, index)).collect(),
         baseline: report.baseline.map(|baseline| BaselineJson {
             file: baseline.name,
@@ -38,7 +38,7 @@ pub(super) fn render(report: &Report<'_>) -> String {
             unobserved: tally.unobserved,
             drifted: tally.drifted,
             drift: tally.drift,
-            moved: tally.moved,
+            moved: tally.expected,
             unreadable: tally.unreadable,
             accepted: tally.accepted,
         },
@@ -46,7 +46,7 @@ pub(super) fn render(report: &Report<'_>) -> String {
     json::text(&document)
 }
 
-fn node<'a>(report: &Report<'a>, index: usize) -> DriftNodeJson<'a> {
+fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
     let NodeReport { node, outcome, accepted: accepted_changes } = &report.nodes[index];
     let route = report.routes.get(index);
     let error = outcome.as_ref().err().map(|error| ErrorJson {
@@ -55,7 +55,7 @@ fn node<'a>(report: &Report<'a>, index: usize) -> DriftNodeJson<'a> {
         help: route.map(|route| advice(error, route)),
     });
     DriftNodeJson {
-        deployment: node.group(),
+        deployment: node.group_dir(),
         node: node.id().to_string(),
         host: &report.model.host(node.host()).name.value,
         address: route.map(|route| route.address.to_string()),
@@ -71,21 +71,21 @@ fn node<'a>(report: &Report<'a>, index: usize) -> DriftNodeJson<'a> {
     }
 }
 
-fn difference<'a>(report: &Report<'a>, index: usize, change: &'a Change) -> DifferenceJson<'a> {
+fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) -> DifferenceJson<'a> {
     DifferenceJson {
         subject: SubjectJson { kind: change.subject.kind(), name: change.subject.name() },
         class: change.class.name(),
-        drift: change.class.counts(report.deny_moved),
+        drift: change.class.counts_as_drift(report.deny_expected),
         wanted: side(&change.wanted),
         live: side(&change.live),
         fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
         note: change.note.as_deref(),
-        standing: change.standing.map(Standing::name),
+        standing: change.source.map(DriftSource::name),
         place: change.span.map(|span| location(report.sources, span)),
     }
 }
 
-fn accepted<'a>(report: &Report<'a>, index: usize, change: &'a Accepted) -> AcceptedJson<'a> {
+fn accepted<'a>(report: &DriftReport<'a>, index: usize, change: &'a AcceptedChange) -> AcceptedJson<'a> {
     AcceptedJson {
         difference: DifferenceJson { drift: false, ..difference(report, index, &change.difference) },
         reason: &change.reason,
@@ -93,18 +93,18 @@ fn accepted<'a>(report: &Report<'a>, index: usize, change: &'a Accepted) -> Acce
     }
 }
 
-fn side(side: &Side) -> SideJson<'_> {
+fn side(side: &ComparedValue) -> SideJson<'_> {
     match side {
-        Side::Text(text) => SideJson { kind: "text", text: Some(text) },
-        Side::Secret => SideJson { kind: "secret", text: None },
-        Side::Absent => SideJson { kind: "absent", text: None },
-        Side::Unknown => SideJson { kind: "unknown", text: None },
+        ComparedValue::Text(text) => SideJson { kind: "text", text: Some(text) },
+        ComparedValue::Secret => SideJson { kind: "secret", text: None },
+        ComparedValue::Absent => SideJson { kind: "absent", text: None },
+        ComparedValue::Unknown => SideJson { kind: "unknown", text: None },
     }
 }
 
 fn location(sources: &Sources, span: Span) -> LocationJson<'_> {
     let location = sources.locate(span);
-    LocationJson { file: location.file, line: location.at.line, column: location.at.column }
+    LocationJson { file: location.file, line: location.start.line, column: location.start.column }
 }
 
 #[derive(Serialize)]

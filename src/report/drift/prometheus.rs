@@ -5,8 +5,8 @@
 
 use std::fmt::Write as _;
 
-use super::Report;
-use crate::change::{Class, NodeReport};
+use super::DriftReport;
+use crate::change::{ChangeClass, NodeReport};
 use crate::escape::prometheus_label as label;
 
 const DIFFERENCES: &str = "cachewright_drift_differences";
@@ -14,14 +14,14 @@ const ACCEPTED: &str = "cachewright_drift_accepted_differences";
 const OBSERVED: &str = "cachewright_drift_node_observed";
 const LAST_RUN: &str = "cachewright_drift_last_run_timestamp_seconds";
 
-pub(super) fn render(report: &Report<'_>) -> String {
+pub(super) fn render(report: &DriftReport<'_>) -> String {
     // The collector merges the files of several specs, so the spec's name keeps their series distinct.
     let spec = label(&report.model.name);
     let mut out = String::new();
     let observed = || report.nodes.iter().filter(|node| node.outcome.is_ok());
     gauge_header(&mut out, DIFFERENCES, "Differences between a running server and the spec, by class.");
     for node in observed() {
-        for class in Class::ALL {
+        for class in ChangeClass::ALL {
             let count = node.differences().iter().filter(|change| change.class == class).count();
             let labels = node_labels(&spec, node);
             let _ = writeln!(out, "{DIFFERENCES}{{{labels},class=\"{}\"}} {count}", class.name());
@@ -41,7 +41,7 @@ pub(super) fn render(report: &Report<'_>) -> String {
         let _ = writeln!(out, "{OBSERVED}{{{}}} {observed}", node_labels(&spec, node));
     }
     gauge_header(&mut out, LAST_RUN, "When the servers were asked, in seconds of the Unix epoch.");
-    let _ = writeln!(out, "{LAST_RUN}{{spec=\"{spec}\"}} {}", report.asked_at);
+    let _ = writeln!(out, "{LAST_RUN}{{spec=\"{spec}\"}} {}", report.queried_at);
     out
 }
 
@@ -50,6 +50,6 @@ pub(in crate::report) fn gauge_header(out: &mut String, name: &str, help: &str) 
 }
 
 fn node_labels(spec: &str, NodeReport { node, .. }: &NodeReport<'_>) -> String {
-    let (deployment, node) = (label(&node.group()), label(&node.id().to_string()));
+    let (deployment, node) = (label(&node.group_dir()), label(&node.id().to_string()));
     format!("spec=\"{spec}\",deployment=\"{deployment}\",node=\"{node}\"")
 }

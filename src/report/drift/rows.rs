@@ -4,7 +4,7 @@
 use anstyle::{AnsiColor, Style};
 use unicode_width::UnicodeWidthStr;
 
-use crate::escape::visible_line;
+use crate::escape::escape_controls_inline;
 use crate::report::table::{prefix, wrap};
 
 use super::HumanOptions;
@@ -91,7 +91,7 @@ impl TerminalText {
     pub(in crate::report) fn paragraph(&mut self, label: &str, text: &str, style: Style) {
         let indent = label.width();
         let available = self.width().saturating_sub(indent).max(MIN_WIDTH / 2);
-        for (index, part) in wrap(&visible_line(text), available).iter().enumerate() {
+        for (index, part) in wrap(&escape_controls_inline(text), available).iter().enumerate() {
             let label = if index == 0 { label.to_owned() } else { " ".repeat(indent) };
             let part = self.paint(style, part);
             self.line(&format!("{label}{part}"));
@@ -142,7 +142,7 @@ impl TerminalText {
     /// A row, and what is below it.
     pub(super) fn row(&mut self, row: &DriftRow, columns: ColumnWidths) {
         let [subject, wanted, live] =
-            [&row.subject, &row.wanted, &row.live].map(|text| elide_middle(&visible_line(text)));
+            [&row.subject, &row.wanted, &row.live].map(|text| elide_middle(&escape_controls_inline(text)));
         let indent = " ".repeat(INDENT);
         if self.fits(row, columns) {
             let pad = |text: &str, width: usize| " ".repeat(width + GAP - text.width());
@@ -184,7 +184,7 @@ impl TerminalText {
 }
 
 fn display_width(text: &str) -> usize {
-    visible_line(text).width()
+    escape_controls_inline(text).width()
 }
 
 fn elide_middle(text: &str) -> String {

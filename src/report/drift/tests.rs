@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::change::rules::BASELINE_STALE;
-use crate::change::{Accepted, Action, Command, PasswordWord};
+use crate::change::{AcceptedChange, Action, PasswordArgument, ServerCommand};
 use crate::live::{Error, LoginSource, PasswordSource};
 use crate::model::AnyNode;
 use crate::pipeline::Compiled;
@@ -51,11 +51,11 @@ replicas = ["cache-b1"]
 port = 6381
 "#;
 
-fn text(text: &str) -> Side {
-    Side::Text(text.to_owned())
+fn text(text: &str) -> ComparedValue {
+    ComparedValue::Text(text.to_owned())
 }
 
-fn setting(name: &str, class: Class, wanted: &str, live: &str) -> Change {
+fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
     Change {
         subject: Subject::Setting(name.to_owned()),
         class,
@@ -64,20 +64,20 @@ fn setting(name: &str, class: Class, wanted: &str, live: &str) -> Change {
         action: None,
         span: None,
         note: None,
-        standing: None,
-        lets_in: false,
+        source: None,
+        allows_anonymous_access: false,
     }
 }
 
-fn command(words: &str) -> Command {
-    Command { words: words.split(' ').map(str::to_owned).collect(), ..Command::default() }
+fn command(words: &str) -> ServerCommand {
+    ServerCommand { words: words.split(' ').map(str::to_owned).collect(), ..ServerCommand::default() }
 }
 
 /// A spec, and what was found on some of its nodes.
 struct Fixture {
     compiled: Compiled,
     outcomes: BTreeMap<&'static str, Result<Vec<Change>, Error>>,
-    accepted: Vec<Accepted>,
+    accepted: Vec<AcceptedChange>,
 }
 
 impl Fixture {
@@ -91,13 +91,13 @@ impl Fixture {
             let start = SPEC.find(needle).unwrap();
             Some(Sources::span(fixture.compiled.model.as_ref().unwrap().span.source, start..start + 1))
         };
-        let mut memory = setting("maxmemory", Class::Changed, "4gb", "2gb");
+        let mut memory = setting("maxmemory", ChangeClass::Changed, "4gb", "2gb");
         memory.action = Some(Action::Commands(vec![command("CONFIG SET maxmemory 4gb")]));
         memory.span = span_of("maxmemory =");
-        memory.standing = Some(Standing::RunningOnly);
-        let mut databases = setting("databases", Class::NotInSpec, "16", "32");
+        memory.source = Some(DriftSource::RunningOnly);
+        let mut databases = setting("databases", ChangeClass::NotInSpec, "16", "32");
         databases.action = Some(Action::Restart);
-        let mut io = setting("io-threads", Class::NotInSpec, "1", "4");
+        let mut io = setting("io-threads", ChangeClass::NotInSpec, "1", "4");
         io.action = Some(Action::Restart);
         let rules =
             "~session:* ~cart:* resetchannels -@all +@read +client|setname +client|id +cluster|slots -keys";
@@ -110,36 +110,39 @@ impl Fixture {
             }),
             span: span_of("[redis.sessions.users.app]"),
             note: Some("it may also run flushall".to_owned()),
-            ..setting("", Class::Changed, rules, &format!("{rules} +flushall"))
+            ..setting("", ChangeClass::Changed, rules, &format!("{rules} +flushall"))
         };
         let secret = Change {
-            wanted: Side::Secret,
-            live: Side::Secret,
-            action: Some(Action::Commands(vec![Command {
-                password: Some(PasswordWord { prefix: "", reference: SecretRef::Env("REPLICA".to_owned()) }),
+            wanted: ComparedValue::Secret,
+            live: ComparedValue::Secret,
+            action: Some(Action::Commands(vec![ServerCommand {
+                password: Some(PasswordArgument {
+                    prefix: "",
+                    reference: SecretRef::Env("REPLICA".to_owned()),
+                }),
                 ..command("CONFIG SET masterauth")
             }])),
-            ..setting("masterauth", Class::Changed, "", "")
+            ..setting("masterauth", ChangeClass::Changed, "", "")
         };
-        let title = setting("proc-title-template", Class::NotInSpec, "{title}", "a\u{1b}[2Jb");
+        let title = setting("proc-title-template", ChangeClass::NotInSpec, "{title}", "a\u{1b}[2Jb");
         let save = Change {
-            standing: Some(Standing::Rewritten),
+            source: Some(DriftSource::Rewritten),
             action: Some(Action::Commands(vec![command("CONFIG REWRITE")])),
-            ..setting("save", Class::AtRestart, "", "900 1")
+            ..setting("save", ChangeClass::AtRestart, "", "900 1")
         };
         let moved = Change {
             subject: Subject::Role,
             note: Some("the initial primary was cache-a1; a failover or a command has changed it".to_owned()),
-            ..setting("", Class::Moved, "replica of 10.0.1.11 6379", "primary")
+            ..setting("", ChangeClass::Expected, "replica of 10.0.1.11 6379", "primary")
         };
         let unread = Change {
             subject: Subject::User("*".to_owned()),
-            wanted: Side::Unknown,
-            live: Side::Unknown,
+            wanted: ComparedValue::Unknown,
+            live: ComparedValue::Unknown,
             note: Some(
                 "ACL LIST: NOPERM User app has no permissions to run the 'acl|list' command".to_owned(),
             ),
-            ..setting("", Class::Unreadable, "", "")
+            ..setting("", ChangeClass::Unreadable, "", "")
         };
         let wrong = "WRONGPASS invalid username-password pair or user is disabled.";
         fixture.outcomes = BTreeMap::from([
@@ -153,19 +156,19 @@ impl Fixture {
         fixture
     }
 
-    fn emit(&self, format: Format, options: HumanOptions, deny_moved: bool) -> String {
+    fn emit(&self, format: LiveFormat, options: HumanOptions, deny_moved: bool) -> String {
         let model = self.compiled.model.as_ref().unwrap();
         let reports: Vec<NodeReport<'_>> = AnyNode::all(model)
             .map(|node| NodeReport {
                 node,
                 outcome: self.outcomes.get(node.name().as_str()).cloned().unwrap_or_else(|| Ok(Vec::new())),
-                accepted: self.accepted.iter().filter(|_| node.group() == "queue").cloned().collect(),
+                accepted: self.accepted.iter().filter(|_| node.group_dir() == "queue").cloned().collect(),
             })
             .collect();
         let password = PasswordSource::Spec(SecretRef::Env("CATALOG_PASSWORD".to_owned()));
         let route = |node: &AnyNode<'_>| Route {
-            address: crate::live::address_of(model, node),
-            via: (node.group() == "queue").then(|| "127.0.0.1:16380".parse().unwrap()),
+            address: crate::live::declared_address(model, node),
+            via: (node.group_dir() == "queue").then(|| "127.0.0.1:16380".parse().unwrap()),
             login: Some(LoginSource { user: None, password: password.clone() }),
             tls_options: Vec::new(),
         };
@@ -179,22 +182,22 @@ impl Fixture {
         )];
         let baseline =
             AppliedBaseline { name: "baseline.toml", sources: &sources, diagnostics: &diagnostics };
-        let report = Report {
+        let report = DriftReport {
             model,
             sources: &self.compiled.sources,
             nodes: &reports,
             routes: &routes,
             version_warnings: &[],
             baseline: (!self.accepted.is_empty()).then_some(baseline),
-            deny_moved,
-            asked_at: 1_800_000_000,
+            deny_expected: deny_moved,
+            queried_at: 1_800_000_000,
         };
         super::emit(&report, format, options)
     }
 
     fn with_baseline(mut self) -> Self {
-        self.accepted.push(Accepted {
-            difference: setting("hz", Class::Changed, "10", "20"),
+        self.accepted.push(AcceptedChange {
+            difference: setting("hz", ChangeClass::Changed, "10", "20"),
             reason: "a <test> & more".to_owned(),
             until: Date { year: 2027, month: 3, day: 1 },
         });
@@ -209,9 +212,9 @@ fn with_width(width: usize) -> HumanOptions {
 #[test]
 fn clean_is_one_line() {
     let options = HumanOptions::default();
-    assert_eq!(Fixture::clean().emit(Format::Human, options, false), "no drift: 6 nodes compared\n");
+    assert_eq!(Fixture::clean().emit(LiveFormat::Human, options, false), "no drift: 6 nodes compared\n");
     assert_eq!(
-        Fixture::clean().with_baseline().emit(Format::Human, options, false),
+        Fixture::clean().with_baseline().emit(LiveFormat::Human, options, false),
         "no drift: 6 nodes compared; 1 difference accepted in baseline.toml\n"
     );
 }
@@ -221,21 +224,21 @@ fn unchecked_nodes_are_not_reported_as_clean() {
     let mut fixture = Fixture::clean();
     let nodes =
         ["catalog/cache-a1", "catalog/cache-b1", "queue/cache-a1", "sessions/cache-a1", "sessions/cache-b1"];
-    fixture.outcomes = nodes.into_iter().map(|node| (node, Err(Error::NoAnswer))).collect();
+    fixture.outcomes = nodes.into_iter().map(|node| (node, Err(Error::Timeout))).collect();
     let last = |fixture: &Fixture| {
-        let text = fixture.emit(Format::Human, HumanOptions::default(), false);
+        let text = fixture.emit(LiveFormat::Human, HumanOptions::default(), false);
         (text.lines().last().unwrap().to_owned(), text.matches("use `--timeout`").count())
     };
     let line = "no drift on 1 node, could not check 5 of 6 nodes".to_owned();
     // The advice is the same for all of them, and printed once.
     assert_eq!(last(&fixture), (line, 1));
-    fixture.outcomes.insert("sessions/cache-c1", Err(Error::NoAnswer));
+    fixture.outcomes.insert("sessions/cache-c1", Err(Error::Timeout));
     assert_eq!(last(&fixture).0, "could not check 6 of 6 nodes");
 }
 
 #[test]
 fn human_at_80_columns() {
-    let report = Fixture::everything().emit(Format::Human, with_width(80), false);
+    let report = Fixture::everything().emit(LiveFormat::Human, with_width(80), false);
     insta::assert_snapshot!(report);
     for line in report.lines().filter(|line| !line.contains("redis-cli")) {
         assert!(unicode_width::UnicodeWidthStr::width(line) <= 80, "{line}");
@@ -244,32 +247,44 @@ fn human_at_80_columns() {
 
 #[test]
 fn human_at_120_columns() {
-    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(Format::Human, with_width(120), true));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
+        LiveFormat::Human,
+        with_width(120),
+        true
+    ));
 }
 
 #[test]
 fn human_in_colours_is_the_same_text() {
-    let plain = Fixture::everything().emit(Format::Human, with_width(80), false);
+    let plain = Fixture::everything().emit(LiveFormat::Human, with_width(80), false);
     let colored =
-        Fixture::everything().emit(Format::Human, HumanOptions { color: true, ..with_width(80) }, false);
+        Fixture::everything().emit(LiveFormat::Human, HumanOptions { color: true, ..with_width(80) }, false);
     assert_ne!(plain, colored);
     assert_eq!(anstream::adapter::strip_str(&colored).to_string(), plain);
 }
 
 #[test]
 fn json() {
-    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(Format::Json, with_width(80), false));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
+        LiveFormat::Json,
+        with_width(80),
+        false
+    ));
 }
 
 #[test]
 fn junit() {
-    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(Format::Junit, with_width(80), false));
+    insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
+        LiveFormat::Junit,
+        with_width(80),
+        false
+    ));
 }
 
 #[test]
 fn github() {
     insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
-        Format::Github,
+        LiveFormat::Github,
         with_width(80),
         false
     ));
@@ -278,7 +293,7 @@ fn github() {
 #[test]
 fn prometheus() {
     insta::assert_snapshot!(Fixture::everything().with_baseline().emit(
-        Format::Prometheus,
+        LiveFormat::Prometheus,
         with_width(80),
         false
     ));

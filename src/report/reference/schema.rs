@@ -12,7 +12,7 @@ use super::modules;
 use super::settings::Dialect;
 use crate::diagnostic::{Rule, RuleGroup};
 use crate::servers::catalog::Catalog;
-use crate::spec::shape::{Field, Form as ScalarForm, Presence, Record, Shape, prose};
+use crate::spec::shape::{Field, Form, Presence, Record, Shape, join_doc_lines};
 use crate::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET, WatchSpec};
 
 /// The name of the definition of a secret reference.
@@ -90,7 +90,7 @@ impl SchemaBuilder {
             Shape::Scalar(scalar) => any_of(&scalar.forms.iter().map(form).collect::<Vec<_>>()),
             Shape::Words(words) => {
                 let (words, docs): (Vec<_>, Vec<_>) =
-                    words.words.iter().map(|(word, doc)| (*word, prose(doc))).unzip();
+                    words.words.iter().map(|(word, doc)| (*word, join_doc_lines(doc))).unzip();
                 json!({ "enum": words, "x-taplo": { "docs": { "enumValues": docs } } })
             }
             Shape::Record(record) | Shape::OneKey(record) | Shape::WithSentinelSettings(record) => {
@@ -154,7 +154,7 @@ impl SchemaBuilder {
         }
         let mut table = json!({
             "type": "object",
-            "description": prose(record.doc),
+            "description": join_doc_lines(record.doc),
             "properties": properties,
             "additionalProperties": reference(NO_SUCH_KEY),
         });
@@ -307,28 +307,28 @@ fn any_of(schemas: &[Value]) -> Value {
     Value::Object(all)
 }
 
-fn form(form: &ScalarForm) -> Value {
+fn form(form: &Form) -> Value {
     match *form {
-        ScalarForm::Bool => json!({ "type": "boolean" }),
-        ScalarForm::Integer(i64::MIN, i64::MAX) => json!({ "type": "integer" }),
-        ScalarForm::Integer(min, i64::MAX) => json!({ "type": "integer", "minimum": min }),
-        ScalarForm::Integer(min, max) => json!({ "type": "integer", "minimum": min, "maximum": max }),
-        ScalarForm::Text(None) => json!({ "type": "string", "minLength": 1 }),
-        ScalarForm::Text(Some(pattern)) => json!({ "type": "string", "pattern": pattern }),
-        ScalarForm::Date => json!({ "type": "string", "format": "date" }),
+        Form::Bool => json!({ "type": "boolean" }),
+        Form::Integer(i64::MIN, i64::MAX) => json!({ "type": "integer" }),
+        Form::Integer(min, i64::MAX) => json!({ "type": "integer", "minimum": min }),
+        Form::Integer(min, max) => json!({ "type": "integer", "minimum": min, "maximum": max }),
+        Form::Text(None) => json!({ "type": "string", "minLength": 1 }),
+        Form::Text(Some(pattern)) => json!({ "type": "string", "pattern": pattern }),
+        Form::Date => json!({ "type": "string", "format": "date" }),
     }
 }
 
 /// The description of a key in editors.
 fn description(field: &Field) -> String {
-    let mut text = prose(field.doc);
+    let mut text = join_doc_lines(field.doc);
     if field.presence == Presence::Required {
         text.push_str(" Required, in one of the layers.");
     }
     if let Shape::Words(words) = (field.shape)() {
         for (word, doc) in words.words {
             // Writing to a String cannot fail.
-            let _ = write!(text, " `{word}`: {}", prose(doc));
+            let _ = write!(text, " `{word}`: {}", join_doc_lines(doc));
         }
     }
     text

@@ -10,9 +10,9 @@ use serde_json::{Map, Value, json};
 
 use super::schema::{NO_SUCH_KEY, merge, reference};
 use super::value_hint::ValueHint;
-use crate::report::catalog::{Scope, directive_hover, option_hover, sentinel_hover};
-use crate::servers::catalog::sentinel::{self, Scope as AppliesTo, SentinelDirective, SentinelRepeat};
-use crate::servers::catalog::{Catalog, Engine, Owner, directives, memcached};
+use crate::report::catalog::{VersionScope, directive_hover, option_hover, sentinel_hover};
+use crate::servers::catalog::sentinel::{self, SentinelDirective, SentinelRepeat, SentinelScope};
+use crate::servers::catalog::{Catalog, Engine, SettingOwner, directives, memcached};
 use crate::spec::UNSET;
 
 /// Which settings a table has. The name of its parent table decides.
@@ -98,10 +98,10 @@ impl Dialect {
             Dialect::Engine(engine) => engine_settings(engine, learned),
             Dialect::Sentinel => {
                 let shared = [Engine::Redis, Engine::Valkey].map(|engine| engine_settings(engine, learned));
-                union(shared.into_iter().chain([sentinel_settings(AppliesTo::Global)]))
+                union(shared.into_iter().chain([sentinel_settings(SentinelScope::Global)]))
             }
             Dialect::Any => union(Engine::ALL.map(|engine| Dialect::Engine(engine).all(learned))),
-            Dialect::Watch => sentinel_settings(AppliesTo::Primary),
+            Dialect::Watch => sentinel_settings(SentinelScope::Primary),
         }
     }
 
@@ -192,8 +192,8 @@ fn engine_settings(engine: Engine, learned: &[Catalog]) -> SchemaSettings {
 /// Every directive under each of its names.
 fn catalog_settings(catalog: Catalog) -> SchemaSettings {
     let mut all = SchemaSettings::new();
-    let Some(scope) = Scope::all(catalog) else { return all };
-    for directive in directives(catalog).iter().filter(|directive| directive.owner != Owner::Server) {
+    let Some(scope) = VersionScope::all(catalog) else { return all };
+    for directive in directives(catalog).iter().filter(|directive| directive.owner != SettingOwner::Server) {
         let Some(hint) = ValueHint::for_directive(directive) else { continue };
         let hover_text = directive_hover(directive, scope);
         for name in directive.names() {
@@ -211,7 +211,7 @@ fn catalog_settings(catalog: Catalog) -> SchemaSettings {
 }
 
 fn options() -> SchemaSettings {
-    let Some(scope) = Scope::all(Engine::Memcached) else { return SchemaSettings::new() };
+    let Some(scope) = VersionScope::all(Engine::Memcached) else { return SchemaSettings::new() };
     let settings = memcached::options().iter().filter_map(|option| {
         let setting = SchemaSetting {
             hover_text: option_hover(option, scope),
@@ -225,7 +225,7 @@ fn options() -> SchemaSettings {
 }
 
 /// The directives of sentinel.conf with one scope, for Redis and Valkey, by every spelling.
-fn sentinel_settings(applies_to: AppliesTo) -> SchemaSettings {
+fn sentinel_settings(applies_to: SentinelScope) -> SchemaSettings {
     let mut all = SchemaSettings::new();
     for in_engines in sentinel_directives(applies_to).into_values() {
         let directives = in_engines.iter().map(|(directive, _)| *directive);
@@ -244,10 +244,10 @@ fn sentinel_settings(applies_to: AppliesTo) -> SchemaSettings {
 
 /// The directives that a spec can set by name, with the engines that have them.
 fn sentinel_directives(
-    applies_to: AppliesTo,
-) -> BTreeMap<&'static str, Vec<(&'static SentinelDirective, Scope)>> {
+    applies_to: SentinelScope,
+) -> BTreeMap<&'static str, Vec<(&'static SentinelDirective, VersionScope)>> {
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for scope in [Engine::Redis, Engine::Valkey].into_iter().filter_map(Scope::all) {
+    for scope in [Engine::Redis, Engine::Valkey].into_iter().filter_map(VersionScope::all) {
         for directive in sentinel::directives(scope.engine) {
             if directive.scope == applies_to && is_settable(directive) {
                 all.entry(directive.name).or_default().push((directive, scope));
@@ -260,5 +260,5 @@ fn sentinel_directives(
 /// A spec cannot set Sentinel's own state, or `monitor`, which is derived from the topology.
 fn is_settable(directive: &SentinelDirective) -> bool {
     let once = directive.revisions.iter().any(|facts| facts.repeat == SentinelRepeat::Once);
-    directive.owner != Owner::Server && !once
+    directive.owner != SettingOwner::Server && !once
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::schema::{SCALAR_SETTING, SECRET_SETTING, reference};
 use crate::servers::catalog::memcached::{MemcachedOption, OptionValue};
 use crate::servers::catalog::sentinel::{SentinelArgKind, SentinelDirective, SentinelRepeat};
-use crate::servers::catalog::{Directive, Kind, Special};
+use crate::servers::catalog::{Directive, SpecialSyntax, ValueKind};
 use crate::servers::value::takes_list;
 
 /// The union over all versions. Constructors return `None` for entries that a spec cannot set.
@@ -23,13 +23,13 @@ impl ValueHint {
     pub(super) fn for_directive(directive: &Directive) -> Option<Self> {
         let mut hint = ValueHint { is_secret: directive.secret, ..ValueHint::default() };
         for facts in directive.revisions {
-            if let Kind::Enum(words) | Kind::Flags(words) = facts.kind {
+            if let ValueKind::Enum(words) | ValueKind::Flags(words) = facts.kind {
                 hint.enum_values.extend(words.iter().map(|word| word.word));
             }
             hint.add_types(match facts.kind {
-                Kind::Enum(_) | Kind::Special(Special::NotInFiles) => &[],
-                Kind::Bool => &["boolean"],
-                Kind::Integer(_) => &["integer"],
+                ValueKind::Enum(_) | ValueKind::Special(SpecialSyntax::NotInFiles) => &[],
+                ValueKind::Bool => &["boolean"],
+                ValueKind::Integer(_) => &["integer"],
                 _ if takes_list(facts) => &["string", "array"],
                 _ => &["string"],
             });

@@ -10,7 +10,7 @@ use super::versioned::{NoFields, Revision, Versioned};
 /// An ACL keyword (`allkeys`) or prefix (`~`).
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct AclRule {
+pub struct AclKeyword {
     /// The keyword or prefix. Keywords are case-insensitive.
     #[serde(skip)]
     pub text: &'static str,
@@ -63,7 +63,7 @@ pub struct AclBehaviour {
     pub duplicate_user: DuplicateUser,
     /// New users can use all channels, unless `acl-pubsub-default` is set.
     pub channels_open: bool,
-    pub subcommands: Subcommands,
+    pub subcommands: SubcommandRules,
     pub sanitize_printed: SanitizePrinted,
 }
 
@@ -79,7 +79,7 @@ pub enum DuplicateUser {
 /// What can follow the `|` in `+command|...`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Subcommands {
+pub enum SubcommandRules {
     /// Any first argument, unchecked; `-command|...` is rejected.
     AnyFirstArgument,
     /// A subcommand of the command, after `+` and `-`; for a command without subcommands, any first argument
@@ -99,7 +99,7 @@ pub enum SanitizePrinted {
 }
 
 /// A command, or a subcommand as `command|subcommand`. Its name is in lower case.
-pub type Command = Versioned<NoFields, CommandProperties>;
+pub type CatalogCommand = Versioned<NoFields, CommandProperties>;
 
 /// The facts about a command for a range of versions.
 pub type CommandFacts = Revision<CommandProperties>;
@@ -114,12 +114,12 @@ pub struct CommandProperties {
 }
 
 /// The ACL keywords and prefixes of all versions of an engine, sorted.
-pub fn rules(catalog: impl Into<Catalog>) -> &'static [AclRule] {
+pub fn rules(catalog: impl Into<Catalog>) -> &'static [AclKeyword] {
     &catalog.into().tables.acl_rules
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Category {
+pub struct AclCategory {
     /// Its name in the server's spelling, without `@`.
     pub name: &'static str,
     /// The first version with a command in it.
@@ -127,19 +127,19 @@ pub struct Category {
 }
 
 /// The categories of an engine, sorted by name.
-pub fn categories(catalog: impl Into<Catalog>) -> &'static [Category] {
+pub fn categories(catalog: impl Into<Catalog>) -> &'static [AclCategory] {
     &catalog.into().tables.commands.1
 }
 
 /// Looks up a category, including `all`, by its case-insensitive name without `@`.
-pub fn category(catalog: impl Into<Catalog>, name: &str) -> Option<Category> {
-    let all = Category { name: "all", since: Version::default() };
+pub fn category(catalog: impl Into<Catalog>, name: &str) -> Option<AclCategory> {
+    let all = AclCategory { name: "all", since: Version::default() };
     let mut known = categories(catalog).iter().copied().chain([all]);
     known.find(|category| category.name.eq_ignore_ascii_case(name))
 }
 
 /// Every command and subcommand in any version of an engine, sorted by name.
-pub fn commands(catalog: impl Into<Catalog>) -> &'static [Command] {
+pub fn commands(catalog: impl Into<Catalog>) -> &'static [CatalogCommand] {
     &catalog.into().tables.commands.0
 }
 
@@ -148,13 +148,13 @@ pub fn command(
     catalog: impl Into<Catalog>,
     name: &str,
     subcommand: Option<&str>,
-) -> Option<&'static Command> {
+) -> Option<&'static CatalogCommand> {
     let catalog = catalog.into();
-    position(catalog, name, subcommand).map(|index| &commands(catalog)[index])
+    command_index(catalog, name, subcommand).map(|index| &commands(catalog)[index])
 }
 
 /// The index of a command or subcommand in [`commands`].
-pub fn position(catalog: impl Into<Catalog>, name: &str, subcommand: Option<&str>) -> Option<usize> {
+pub fn command_index(catalog: impl Into<Catalog>, name: &str, subcommand: Option<&str>) -> Option<usize> {
     let commands = commands(catalog);
     // Names are nearly always in lower case, and comparing them directly is much faster.
     let exact = |name: &str| commands.binary_search_by(|command| command.name.cmp(name)).ok();
@@ -175,7 +175,7 @@ pub fn subcommands<C: Into<Catalog>>(
     catalog: C,
     name: &str,
     version: Version,
-) -> impl Iterator<Item = &'static Command> + use<C> {
+) -> impl Iterator<Item = &'static CatalogCommand> + use<C> {
     let prefix = format!("{}|", name.to_ascii_lowercase());
     let commands = commands(catalog);
     let first = commands.partition_point(|command| command.name < prefix.as_str());

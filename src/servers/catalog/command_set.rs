@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
-use super::acl::{self, Command, Subcommands};
+use super::acl::{self, CatalogCommand, SubcommandRules};
 use super::{Catalog, Version};
 
 /// A set of commands and subcommands, identified by their index in [`acl::commands`].
@@ -38,13 +38,13 @@ impl CommandSet {
         }
     }
 
-    pub fn has_all(&self, other: &CommandSet) -> bool {
+    pub fn is_superset(&self, other: &CommandSet) -> bool {
         other.0.iter().enumerate().all(|(index, word)| word & !self.0.get(index).unwrap_or(&0) == 0)
     }
 
     /// Unlike `==`, this ignores trailing zero words.
     pub fn is_same(&self, other: &CommandSet) -> bool {
-        self.has_all(other) && other.has_all(self)
+        self.is_superset(other) && other.is_superset(self)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -52,7 +52,7 @@ impl CommandSet {
     }
 
     /// The indexes of its commands, in ascending order.
-    pub fn places(&self) -> impl Iterator<Item = usize> + '_ {
+    pub fn indexes(&self) -> impl Iterator<Item = usize> + '_ {
         let bits = |(index, word): (usize, &u64)| {
             let word = *word;
             (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| index * 64 + bit)
@@ -69,14 +69,14 @@ pub struct VersionCommands {
     /// The commands that a category rule applies to, including their subcommands if the version has any.
     pub categories: BTreeMap<&'static str, CommandSet>,
     /// Whether subcommands are separate commands.
-    pub known_only: bool,
+    pub has_subcommands: bool,
 }
 
 type CommandCache = HashMap<(Catalog, Version), Arc<VersionCommands>>;
 
 impl VersionCommands {
     /// Cached for the lifetime of the process.
-    pub fn of(catalog: Catalog, version: Version) -> Arc<Self> {
+    pub fn for_version(catalog: Catalog, version: Version) -> Arc<Self> {
         static CACHE: LazyLock<Mutex<CommandCache>> = LazyLock::new(Mutex::default);
         // The map is valid even if another thread panicked.
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -84,10 +84,13 @@ impl VersionCommands {
     }
 
     fn build(catalog: Catalog, version: Version) -> Self {
-        let known_only =
-            acl::behaviour(catalog, version).is_some_and(|known| known.subcommands == Subcommands::KnownOnly);
-        let mut commands =
-            VersionCommands { all: CommandSet::default(), categories: BTreeMap::new(), known_only };
+        let known_only = acl::behaviour(catalog, version)
+            .is_some_and(|known| known.subcommands == SubcommandRules::KnownOnly);
+        let mut commands = VersionCommands {
+            all: CommandSet::default(),
+            categories: BTreeMap::new(),
+            has_subcommands: known_only,
+        };
         for (index, command) in acl::commands(catalog).iter().enumerate() {
             let Some(facts) = command.at(version) else { continue };
             commands.all.insert(index);
@@ -107,11 +110,11 @@ impl VersionCommands {
 }
 
 /// The indexes of a command's subcommands that the version has.
-fn subcommands(catalog: Catalog, command: &Command, version: Version) -> impl Iterator<Item = usize> {
+fn subcommands(catalog: Catalog, command: &CatalogCommand, version: Version) -> impl Iterator<Item = usize> {
     let names = acl::subcommands(catalog, command.name, version);
     names.filter_map(move |sub| {
         let (name, sub) = sub.name.split_once('|')?;
-        acl::position(catalog, name, Some(sub))
+        acl::command_index(catalog, name, Some(sub))
     })
 }
 
@@ -132,11 +135,11 @@ mod tests {
     fn sets_of_different_length_can_be_combined() {
         let mut commands = set(&[1, 64]);
         commands.set_all(&set(&[2, 300]), true);
-        assert_eq!(commands.places().collect::<Vec<_>>(), [1, 2, 64, 300]);
+        assert_eq!(commands.indexes().collect::<Vec<_>>(), [1, 2, 64, 300]);
         assert!(
-            commands.has_all(&set(&[64, 300]))
-                && !commands.has_all(&set(&[3]))
-                && !set(&[1]).has_all(&commands)
+            commands.is_superset(&set(&[64, 300]))
+                && !commands.is_superset(&set(&[3]))
+                && !set(&[1]).is_superset(&commands)
         );
         commands.set_all(&set(&[1, 2, 64, 300, 900]), false);
         assert!(commands.is_empty() && !commands.contains(900));
@@ -146,8 +149,8 @@ mod tests {
     #[test]
     fn categories_include_subcommands_if_they_are_separate() {
         let is_admin = |version: &str, sub| {
-            let commands = VersionCommands::of(Engine::Redis.into(), version.parse().unwrap());
-            let index = acl::position(Engine::Redis, "config", Some(sub)).unwrap();
+            let commands = VersionCommands::for_version(Engine::Redis.into(), version.parse().unwrap());
+            let index = acl::command_index(Engine::Redis, "config", Some(sub)).unwrap();
             commands.categories["admin"].contains(index)
         };
         assert!(is_admin("7.0.15", "set"));

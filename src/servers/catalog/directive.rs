@@ -13,7 +13,7 @@ use super::versioned::{Revision, Versioned};
 pub type Directive = Versioned<DirectiveDetails, DirectiveProperties>;
 
 /// The facts about a directive for a range of versions.
-pub type Facts = Revision<DirectiveProperties>;
+pub type DirectiveFacts = Revision<DirectiveProperties>;
 
 /// The fields of a directive that are the same in all versions.
 #[derive(Debug, Deserialize)]
@@ -21,11 +21,11 @@ pub type Facts = Revision<DirectiveProperties>;
 pub struct DirectiveDetails {
     /// Its index among the directives of its engine.
     #[serde(skip)]
-    pub place: u16,
+    pub index: u16,
     /// The section of redis.conf that it belongs to.
     #[serde(default)]
-    pub group: Group,
-    /// Whether distributions backported it to versions before [`Facts::since`], with a security fix.
+    pub group: DirectiveGroup,
+    /// Whether distributions backported it to versions before [`DirectiveFacts::since`], with a security fix.
     #[serde(default)]
     pub backported: bool,
     /// Why the default depends on the host or the build, if it does.
@@ -36,7 +36,7 @@ pub struct DirectiveDetails {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct DirectiveProperties {
-    pub kind: Kind,
+    pub kind: ValueKind,
     /// The default as printed by `CONFIG GET` on a new server that was started with a configuration file. `None` if
     /// nothing is printed, or if it depends on the environment (`dir`).
     pub default: Option<&'static str>,
@@ -47,7 +47,7 @@ pub struct DirectiveProperties {
     #[serde(default = "default_true")]
     pub runtime: bool,
     #[serde(default)]
-    pub shown: Shown,
+    pub shown: Visibility,
     #[serde(default)]
     pub repeat: Repeat,
     /// The build feature that it needs; see [`DirectiveProperties::without_feature`].
@@ -73,7 +73,7 @@ const fn default_true() -> bool {
 /// The kind of a directive's values, and how the server parses them.
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
-pub enum Kind {
+pub enum ValueKind {
     /// `yes` or `no` (case-insensitive).
     Bool,
     /// One of a list of words (case-insensitive), in the server's order.
@@ -83,13 +83,13 @@ pub enum Kind {
     #[serde(borrow, deserialize_with = "list")]
     Flags(&'static [EnumWord]),
     /// A decimal integer.
-    Integer(Numeric),
+    Integer(NumericRange),
     /// A number of bytes with an optional unit (`1k` is 1000, `1kb` is 1024).
-    Memory(Numeric),
+    Memory(NumericRange),
     /// A number of bytes or a percentage (of maxmemory), up to `max_percent`.
-    MemoryOrPercent { numeric: Numeric, max_percent: u8 },
+    MemoryOrPercent { numeric: NumericRange, max_percent: u8 },
     /// An octal number. The bounds are plain numbers.
-    Octal(Numeric),
+    Octal(NumericRange),
     Text {
         /// Whether an empty string means "not set".
         #[serde(default)]
@@ -103,7 +103,7 @@ pub enum Kind {
         binary: bool,
     },
     /// Has its own grammar, implemented in [`crate::servers::value`].
-    Special(Special),
+    Special(SpecialSyntax),
     /// Accepted with one argument, but without effect.
     Ignored,
 }
@@ -139,13 +139,13 @@ impl From<RawEnumWord> for EnumWord {
 
 /// The bounds and unit of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Numeric {
+pub struct NumericRange {
     pub min: i128,
     pub max: i128,
-    pub unit: Unit,
+    pub unit: ValueUnit,
 }
 
-impl FromStr for Numeric {
+impl FromStr for NumericRange {
     type Err = String;
 
     /// Parses `0..65535 tcp-port`. A bound can be a type name: `i32` is `i32::MAX`, and `-i32` is `i32::MIN`.
@@ -165,13 +165,13 @@ impl FromStr for Numeric {
         let bounds = range.split_once("..").and_then(|(low, high)| Some((bound(low)?, bound(high)?)));
         let (min, max) =
             bounds.filter(|(min, max)| min <= max).ok_or_else(|| format!("{text:?} is not a range"))?;
-        let unit = Unit::deserialize(unit.into_deserializer());
+        let unit = ValueUnit::deserialize(unit.into_deserializer());
         let unit = unit.map_err(|error: serde::de::value::Error| error.to_string())?;
-        Ok(Numeric { min, max, unit })
+        Ok(NumericRange { min, max, unit })
     }
 }
 
-impl<'de> Deserialize<'de> for Numeric {
+impl<'de> Deserialize<'de> for NumericRange {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         parsed(deserializer)
     }
@@ -180,7 +180,7 @@ impl<'de> Deserialize<'de> for Numeric {
 /// What a number counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Unit {
+pub enum ValueUnit {
     None,
     Bytes,
     Kilobytes,
@@ -228,7 +228,7 @@ pub enum TextRule {
 /// Directives with their own grammar, and how it differs between versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
-pub enum Special {
+pub enum SpecialSyntax {
     /// Addresses, separated by spaces (`bind`, `rdma-bind`).
     Bind {
         /// The minimum number of addresses on a line: 1 on 6.x.
@@ -292,7 +292,7 @@ pub enum Special {
 /// How `CONFIG GET` shows a directive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Shown {
+pub enum Visibility {
     /// Under `CONFIG GET *`.
     #[default]
     Listed,
@@ -336,7 +336,7 @@ pub enum WithoutFeature {
 /// Who controls the value of a directive on a running fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Owner {
+pub enum SettingOwner {
     /// The team, through the spec's `config`.
     #[default]
     Operator,
@@ -349,7 +349,7 @@ pub enum Owner {
 /// The section of redis.conf that a directive belongs to, in the order of a rendered file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Group {
+pub enum DirectiveGroup {
     Includes,
     Modules,
     Network,

@@ -1,18 +1,18 @@
 //! The directives of redis.conf and valkey.conf, by engine.
 
-use super::directive::{Directive, Group};
+use super::directive::{Directive, DirectiveGroup};
 use super::handle::Catalog;
-use super::minor::Minor;
+use super::minor::MinorVersion;
 use super::version::Version;
 
 /// The supported minor versions of an engine, oldest first.
-pub fn supported(catalog: impl Into<Catalog>) -> &'static [Minor] {
+pub fn supported_minors(catalog: impl Into<Catalog>) -> &'static [MinorVersion] {
     &catalog.into().tables.minors
 }
 
 /// The minor version that contains `version`, or the nearest older one.
-pub fn minor(catalog: impl Into<Catalog>, version: Version) -> Option<&'static Minor> {
-    supported(catalog).iter().rfind(|minor| minor.range.first <= version)
+pub fn minor(catalog: impl Into<Catalog>, version: Version) -> Option<&'static MinorVersion> {
+    supported_minors(catalog).iter().rfind(|minor| minor.range.first <= version)
 }
 
 /// Every directive of an engine in any supported version, sorted by name; empty for memcached, whose options are in
@@ -23,11 +23,14 @@ pub fn directives(catalog: impl Into<Catalog>) -> &'static [Directive] {
 
 /// The directive with this name, alias or old name in any version of the engine (case-insensitive).
 pub fn directive(catalog: impl Into<Catalog>, name: &str) -> Option<&'static Directive> {
-    spelled(catalog, name).map(|(directive, _)| directive)
+    directive_and_spelling(catalog, name).map(|(directive, _)| directive)
 }
 
 /// Like [`directive`], together with the matching name in lower case.
-pub fn spelled(catalog: impl Into<Catalog>, name: &str) -> Option<(&'static Directive, &'static str)> {
+pub fn directive_and_spelling(
+    catalog: impl Into<Catalog>,
+    name: &str,
+) -> Option<(&'static Directive, &'static str)> {
     let tables = catalog.into().tables;
     // Names are nearly always in lower case.
     let found = tables.spellings.get_key_value(name);
@@ -36,6 +39,9 @@ pub fn spelled(catalog: impl Into<Catalog>, name: &str) -> Option<(&'static Dire
 }
 
 /// The directives of one section of the configuration file, sorted by name.
-pub fn in_group(catalog: impl Into<Catalog>, group: Group) -> impl Iterator<Item = &'static Directive> {
+pub fn in_group(
+    catalog: impl Into<Catalog>,
+    group: DirectiveGroup,
+) -> impl Iterator<Item = &'static Directive> {
     directives(catalog).iter().filter(move |directive| directive.group == group)
 }

@@ -2,28 +2,28 @@
 
 use std::collections::BTreeSet;
 
-use super::acl::{self, AclRule, Command};
+use super::acl::{self, AclKeyword, CatalogCommand};
 use super::directive::Directive;
-use super::memcached::{self, MemcachedOption, Spelling};
+use super::memcached::{self, MemcachedOption, OptionSyntax};
 use super::sentinel::{self, SentinelDirective};
 use super::{Engine, VersionRange, closest, directives};
 
 /// A named catalog item. Converts to a label for its kind, such as `directive`.
 #[derive(Debug, Clone, Copy, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
-pub enum Entry {
+pub enum CatalogItem {
     Directive(&'static Directive),
     Sentinel(&'static SentinelDirective),
     /// A memcached option.
     Option(&'static MemcachedOption),
-    Command(&'static Command),
+    Command(&'static CatalogCommand),
     /// An ACL category, without `@`.
     Category(&'static str),
     #[strum(serialize = "ACL rule")]
-    Rule(&'static AclRule),
+    Rule(&'static AclKeyword),
 }
 
-impl Entry {
+impl CatalogItem {
     pub fn kind(&self) -> &'static str {
         self.into()
     }
@@ -31,63 +31,64 @@ impl Entry {
     /// Its name, in a form that [`exact`] finds.
     pub fn name(&self) -> String {
         match self {
-            Entry::Directive(directive) => directive.name.to_owned(),
-            Entry::Sentinel(directive) => format!("sentinel {}", directive.name),
-            Entry::Option(option) => option.name.to_owned(),
-            Entry::Command(command) => command.name.to_owned(),
-            Entry::Category(name) => format!("@{name}"),
-            Entry::Rule(rule) => rule.text.to_owned(),
+            CatalogItem::Directive(directive) => directive.name.to_owned(),
+            CatalogItem::Sentinel(directive) => format!("sentinel {}", directive.name),
+            CatalogItem::Option(option) => option.name.to_owned(),
+            CatalogItem::Command(command) => command.name.to_owned(),
+            CatalogItem::Category(name) => format!("@{name}"),
+            CatalogItem::Rule(rule) => rule.text.to_owned(),
         }
     }
 
     /// A one-line description; empty for commands and categories, which have none in the catalog.
     pub fn about(&self) -> &'static str {
         match self {
-            Entry::Directive(directive) => directive.about,
-            Entry::Sentinel(directive) => directive.about,
-            Entry::Option(option) => option.about,
-            Entry::Rule(rule) => rule.about,
-            Entry::Command(_) | Entry::Category(_) => "",
+            CatalogItem::Directive(directive) => directive.about,
+            CatalogItem::Sentinel(directive) => directive.about,
+            CatalogItem::Option(option) => option.about,
+            CatalogItem::Rule(rule) => rule.about,
+            CatalogItem::Command(_) | CatalogItem::Category(_) => "",
         }
     }
 
     /// Whether some version of the range has it.
     pub fn exists_in(&self, versions: VersionRange) -> bool {
         match self {
-            Entry::Directive(directive) => directive.within(versions).next().is_some(),
-            Entry::Sentinel(directive) => directive.within(versions).next().is_some(),
-            Entry::Option(option) => option.within(versions).next().is_some(),
-            Entry::Command(command) => command.within(versions).next().is_some(),
-            Entry::Rule(rule) => rule.since <= versions.last,
-            Entry::Category(_) => true,
+            CatalogItem::Directive(directive) => directive.within(versions).next().is_some(),
+            CatalogItem::Sentinel(directive) => directive.within(versions).next().is_some(),
+            CatalogItem::Option(option) => option.within(versions).next().is_some(),
+            CatalogItem::Command(command) => command.within(versions).next().is_some(),
+            CatalogItem::Rule(rule) => rule.since <= versions.last,
+            CatalogItem::Category(_) => true,
         }
     }
 }
 
 /// Finds items by name, alias or old name, ignoring case. Also accepts `sentinel NAME`, `--option` and
 /// `command|subcommand`.
-pub fn exact(engine: Engine, name: &str) -> Vec<Entry> {
+pub fn exact(engine: Engine, name: &str) -> Vec<CatalogItem> {
     let mut found = Vec::new();
-    found.extend(super::directive(engine, name).map(Entry::Directive));
+    found.extend(super::directive(engine, name).map(CatalogItem::Directive));
     let bare = name
         .split_once(' ')
         .filter(|(first, _)| first.eq_ignore_ascii_case("sentinel"))
         .map_or(name, |(_, rest)| rest);
-    found.extend(sentinel::directive(engine, bare.trim()).map(Entry::Sentinel));
+    found.extend(sentinel::directive(engine, bare.trim()).map(CatalogItem::Sentinel));
     if engine == Engine::Memcached {
-        found.extend(option(name).map(Entry::Option));
+        found.extend(option(name).map(CatalogItem::Option));
     }
     match name.strip_prefix('@') {
         Some(category) => {
-            found.extend(acl::category(engine, category).map(|category| Entry::Category(category.name)));
+            found
+                .extend(acl::category(engine, category).map(|category| CatalogItem::Category(category.name)));
         }
         None => {
             let (command, sub) = name.split_once('|').map_or((name, None), |(name, sub)| (name, Some(sub)));
-            found.extend(acl::command(engine, command, sub).map(Entry::Command));
+            found.extend(acl::command(engine, command, sub).map(CatalogItem::Command));
         }
     }
     let rules = acl::rules(engine).iter();
-    found.extend(rules.filter(|rule| rule.text.eq_ignore_ascii_case(name)).map(Entry::Rule));
+    found.extend(rules.filter(|rule| rule.text.eq_ignore_ascii_case(name)).map(CatalogItem::Rule));
     found
 }
 
@@ -106,13 +107,18 @@ fn option(name: &str) -> Option<&'static MemcachedOption> {
 }
 
 /// Finds items whose name contains `part`.
-pub fn containing(engine: Engine, part: &str) -> Vec<Entry> {
+pub fn containing(engine: Engine, part: &str) -> Vec<CatalogItem> {
     let part = part.to_ascii_lowercase();
     let matches = |name: &str| name.contains(&part);
     let mut found = Vec::new();
-    found.extend(directives(engine).iter().filter(|item| item.names().any(matches)).map(Entry::Directive));
     found.extend(
-        sentinel::directives(engine).iter().filter(|item| item.names().any(matches)).map(Entry::Sentinel),
+        directives(engine).iter().filter(|item| item.names().any(matches)).map(CatalogItem::Directive),
+    );
+    found.extend(
+        sentinel::directives(engine)
+            .iter()
+            .filter(|item| item.names().any(matches))
+            .map(CatalogItem::Sentinel),
     );
     if engine == Engine::Memcached {
         found.extend(
@@ -123,21 +129,21 @@ pub fn containing(engine: Engine, part: &str) -> Vec<Entry> {
                         item.revisions.iter().any(|facts| facts.stat.is_some_and(|stat| matches(stat.name)));
                     stat || matches(&item.name.to_ascii_lowercase())
                 })
-                .map(Entry::Option),
+                .map(CatalogItem::Option),
         );
     }
-    found.extend(acl::commands(engine).iter().filter(|item| matches(item.name)).map(Entry::Command));
+    found.extend(acl::commands(engine).iter().filter(|item| matches(item.name)).map(CatalogItem::Command));
     found.extend(
         acl::categories(engine)
             .iter()
             .filter(|category| format!("@{}", category.name).contains(&part))
-            .map(|category| Entry::Category(category.name)),
+            .map(|category| CatalogItem::Category(category.name)),
     );
     found
 }
 
 /// Suggestions for a misspelled name.
-pub fn resembling(engines: &[Engine], name: &str) -> Vec<&'static str> {
+pub fn similar_names(engines: &[Engine], name: &str) -> Vec<&'static str> {
     let mut names = BTreeSet::new();
     for engine in engines {
         names.extend(directives(*engine).iter().flat_map(Directive::names));
@@ -147,7 +153,7 @@ pub fn resembling(engines: &[Engine], name: &str) -> Vec<&'static str> {
             names.extend(
                 memcached::options()
                     .iter()
-                    .filter(|item| item.spelling == Spelling::Extended || item.name.len() > 1)
+                    .filter(|item| item.spelling == OptionSyntax::Extended || item.name.len() > 1)
                     .map(|item| item.name),
             );
         }
@@ -191,9 +197,9 @@ mod tests {
 
     #[test]
     fn parts_and_typos_lead_to_suggestions() {
-        let names: Vec<String> = containing(Engine::Redis, "maxmem").iter().map(Entry::name).collect();
+        let names: Vec<String> = containing(Engine::Redis, "maxmem").iter().map(CatalogItem::name).collect();
         assert!(names.contains(&"maxmemory-policy".to_owned()), "{names:?}");
-        assert_eq!(resembling(&Engine::ALL, "maxmemmory").first(), Some(&"maxmemory"));
-        assert_eq!(resembling(&Engine::ALL, "qqqqqqqq"), Vec::<&str>::new());
+        assert_eq!(similar_names(&Engine::ALL, "maxmemmory").first(), Some(&"maxmemory"));
+        assert_eq!(similar_names(&Engine::ALL, "qqqqqqqq"), Vec::<&str>::new());
     }
 }

@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Deserializer};
 
-use super::directive::Numeric;
-use super::reader::{DataFile, DataReader, Problem, list, pairs, parse, unless_empty};
+use super::directive::NumericRange;
+use super::reader::{CatalogError, DataFile, DataReader, list, pairs, parse, unless_empty};
 use super::version::{Engine, Version, VersionRange};
 use super::versioned::{Revision, Versioned};
 
@@ -22,7 +22,7 @@ pub type OptionFacts = Revision<OptionProperties>;
 #[serde(deny_unknown_fields)]
 pub struct OptionDetails {
     #[serde(default, rename = "flag", deserialize_with = "letter")]
-    pub spelling: Spelling,
+    pub spelling: OptionSyntax,
     /// Whether repeated options accumulate (`listen`, `ext_path`); otherwise, the last one wins.
     #[serde(default)]
     pub accumulates: bool,
@@ -30,7 +30,7 @@ pub struct OptionDetails {
 
 /// How an option is written on the command line.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Spelling {
+pub enum OptionSyntax {
     /// `-m 64`, `--memory-limit=64`.
     Flag {
         short: char,
@@ -43,8 +43,8 @@ pub enum Spelling {
 }
 
 /// Deserializes the short flag. [`load`] fills in the long name.
-fn letter<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Spelling, D::Error> {
-    char::deserialize(deserializer).map(|short| Spelling::Flag { short, long: None })
+fn letter<'de, D: Deserializer<'de>>(deserializer: D) -> Result<OptionSyntax, D::Error> {
+    char::deserialize(deserializer).map(|short| OptionSyntax::Flag { short, long: None })
 }
 
 /// The version-dependent fields of an option.
@@ -107,13 +107,13 @@ pub enum OptionValue {
         takes_value: bool,
     },
     /// Read by `atoi`: leading digits count, the rest is ignored, and no digits mean 0 (`1g` is 1).
-    Atoi(Numeric),
+    Atoi(NumericRange),
     /// Read by `safe_strtol`: a whole number up to the end or a space; anything else is rejected. It silently wraps
     /// after 32 bits.
-    Strtol(Numeric),
+    Strtol(NumericRange),
     /// Read by `safe_strtoul`: like [`OptionValue::Strtol`], but unsigned. Kilobytes and megabytes are multiplied
     /// with 32 bits and silently wrap (measured on 1.6.18: `ext_wbuf_size=4294967295` becomes 4293918720 bytes).
-    Strtoul(Numeric),
+    Strtoul(NumericRange),
     /// Read by `atof`: the number at the start counts, the rest is ignored.
     Atof {
         /// The value must be greater than this.
@@ -132,7 +132,7 @@ pub enum OptionValue {
     Octal,
     /// Read by `atoi`, times 1024 for a final `k` and times 1048576 for a final `m`, in upper or lower case. There is
     /// no `g`.
-    Size(Numeric),
+    Size(NumericRange),
     /// Only its first character counts.
     Char,
     /// One of these words, in exactly this case.
@@ -177,12 +177,12 @@ pub enum MemcachedFeature {
 impl MemcachedFeature {
     /// Whether a build has it. Usual builds have SASL, storage on disk and socket cookies; only special ones have the
     /// others (`build = { modules = true }`).
-    pub const fn is_in(self, build: super::version::Build) -> bool {
+    pub const fn is_enabled_in(self, build: super::version::Build) -> bool {
         match self {
             MemcachedFeature::Tls => build.tls,
             MemcachedFeature::Sasl | MemcachedFeature::Extstore | MemcachedFeature::SockCookie => true,
             MemcachedFeature::Proxy | MemcachedFeature::DropPrivileges | MemcachedFeature::Debug => {
-                build.modules.has_others()
+                build.modules.has_unknown()
             }
         }
     }
@@ -235,7 +235,7 @@ pub enum StatFormat {
 /// [`OptionProperties::requires`] and [`OptionProperties::forces`]. Also, `napi-ids` must not exceed `threads`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Limits {
+pub struct OptionLimits {
     /// The size of a slab page in bytes. `slab_chunk_max` must divide it and `max-item-size`, and must not exceed the
     /// latter.
     pub page_size: u32,
@@ -245,28 +245,28 @@ pub struct Limits {
     pub hot_and_warm_percent: u8,
     /// The default of `hashpower`.
     pub default_hashpower: u8,
-    /// Pairs of maximum thread count and item lock table size, ascending; see [`Limits::item_lock_power`].
+    /// Pairs of maximum thread count and item lock table size, ascending; see [`OptionLimits::item_lock_power`].
     #[serde(deserialize_with = "list")]
     pub item_lock_powers: &'static [(u32, u8)],
 }
 
-impl Limits {
+impl OptionLimits {
     /// The size of the table of item locks, as a power of two; `hashpower` must be greater.
     pub fn item_lock_power(&self, threads: u32) -> Option<u8> {
         self.item_lock_powers.iter().find(|(max_threads, _)| threads <= *max_threads).map(|(_, power)| *power)
     }
 }
 
-static BUILT_IN: LazyLock<(Limits, Vec<MemcachedOption>)> =
+static BUILT_IN: LazyLock<(OptionLimits, Vec<MemcachedOption>)> =
     LazyLock::new(|| load().unwrap_or_else(|problems| panic!("invalid built-in catalog: {problems:?}")));
 
-fn load() -> Result<(Limits, Vec<MemcachedOption>), Vec<Problem>> {
+fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
     static FILE: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/memcached.toml")));
     let mut schema = DataReader::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
     let limits = schema.take("limits")?;
     let mut options: Vec<MemcachedOption> = schema.entries(&["flag", "accumulates"])?;
     for option in &mut options {
-        if let Spelling::Flag { long, .. } = &mut option.details.spelling {
+        if let OptionSyntax::Flag { long, .. } = &mut option.details.spelling {
             *long = (option.name.len() > 1).then_some(option.name);
         }
     }
@@ -274,7 +274,7 @@ fn load() -> Result<(Limits, Vec<MemcachedOption>), Vec<Problem>> {
 }
 
 /// Conditions for combinations of options, the same in every supported version.
-pub fn limits() -> &'static Limits {
+pub fn limits() -> &'static OptionLimits {
     &BUILT_IN.0
 }
 
@@ -290,7 +290,9 @@ pub fn option(name: &str) -> Option<&'static MemcachedOption> {
 
 /// The option with this letter on the command line.
 pub fn flag(letter: char) -> Option<&'static MemcachedOption> {
-    options().iter().find(|option| matches!(option.spelling, Spelling::Flag { short, .. } if short == letter))
+    options()
+        .iter()
+        .find(|option| matches!(option.spelling, OptionSyntax::Flag { short, .. } if short == letter))
 }
 
 /// The option for this row of `stats settings`; if there are several, the one that is not a negation.
@@ -336,7 +338,7 @@ mod tests {
                 "{}",
                 entry.name
             );
-            if let Spelling::Flag { short, .. } = entry.spelling {
+            if let OptionSyntax::Flag { short, .. } = entry.spelling {
                 assert!(letters.insert(short), "-{short} twice");
                 assert_eq!(flag(short).unwrap().name, entry.name);
             }
@@ -381,7 +383,7 @@ mod tests {
         };
         assert_eq!(
             (unit("1.6.23"), unit("1.6.24")),
-            (super::super::Unit::Bytes, super::super::Unit::Kilobytes)
+            (super::super::ValueUnit::Bytes, super::super::ValueUnit::Kilobytes)
         );
         assert!(facts_at("proxy_arg", "1.6.25").is_none() && facts_at("proxy_arg", "1.6.26").is_some());
         assert!(

@@ -10,8 +10,8 @@ use super::version::{Version, VersionRange};
 /// A release series, such as 7.2.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub struct Minor {
-    /// All its patch releases, including those after [`Minor::last_known`].
+pub struct MinorVersion {
+    /// All its patch releases, including those after [`MinorVersion::last_known`].
     #[serde(skip)]
     pub range: VersionRange,
     /// The last patch release for which the facts are known.
@@ -32,10 +32,10 @@ pub struct Minor {
 /// RDB versions that Redis uses since 7.4 and that Valkey cannot load (`RDB_FOREIGN_VERSION_MIN`, rdb.h).
 const REDIS_ONLY_RDB_VERSIONS: Range<u8> = 12..80;
 
-impl Minor {
+impl MinorVersion {
     /// Whether its servers load the data files of another minor version. If not, they refuse to start; only append-only
     /// files of 7.0 and later are silently ignored by 6.x.
-    pub fn loads(&self, other: &Minor) -> bool {
+    pub fn can_load_data_from(&self, other: &MinorVersion) -> bool {
         other.rdb <= self.rdb
             && (self.rdb < REDIS_ONLY_RDB_VERSIONS.end || !REDIS_ONLY_RDB_VERSIONS.contains(&other.rdb))
     }

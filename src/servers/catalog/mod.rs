@@ -23,15 +23,17 @@ mod tests;
 
 pub use command_set::{CommandSet, VersionCommands};
 pub use directive::{
-    Directive, EnumWord, Facts, Group, Kind, Numeric, Owner, Repeat, Shown, Special, TextRule, Unit,
-    WithoutFeature,
+    Directive, DirectiveFacts, DirectiveGroup, EnumWord, NumericRange, Repeat, SettingOwner, SpecialSyntax,
+    TextRule, ValueKind, ValueUnit, Visibility, WithoutFeature,
 };
-pub use directives::{directive, directives, in_group, minor, spelled, supported};
+pub use directives::{directive, directive_and_spelling, directives, in_group, minor, supported_minors};
 pub use handle::Catalog;
-pub use learned::{Changes, Learned};
-pub use minor::{Minor, UnknownDirectives};
-pub use reader::{Entry, Problem};
+pub use learned::{FactChanges, LearnedFacts};
+pub use minor::{MinorVersion, UnknownDirectives};
+pub use reader::{CatalogError, FactTable};
 pub use suggest::{closest, suggest};
-pub use tables::secrets;
-pub use version::{BadVersion, Build, Engine, Feature, Modules, Release, Target, Version, VersionRange};
+pub use tables::secret_setting_names;
+pub use version::{
+    Build, Engine, Feature, Modules, ParseVersionError, Release, Target, Version, VersionRange,
+};
 pub use versioned::{Revision, Versioned};

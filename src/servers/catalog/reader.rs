@@ -7,43 +7,43 @@ use serde::de::value::MapDeserializer;
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::{Map, Value};
 
-use super::learned::Changes;
+use super::learned::FactChanges;
 use super::version::{Engine, Version};
 use super::versioned::{Revision, Versioned};
 
 /// An untyped table from a data file: a whole entry, or the fields that a version changes.
-pub type Entry = Map<String, Value>;
+pub type FactTable = Map<String, Value>;
 
 /// Borrowed for `'static`, so that typed facts can borrow their strings.
 type RawFields = BTreeMap<&'static str, &'static Value>;
 
 /// An embedded data file, parsed on first use.
-pub(super) type DataFile = LazyLock<Entry>;
+pub(super) type DataFile = LazyLock<FactTable>;
 
-pub(super) fn parse(text: &str) -> Entry {
+pub(super) fn parse(text: &str) -> FactTable {
     toml::from_str(text).unwrap_or_else(|problem| panic!("invalid built-in catalog: {problem}"))
 }
 
 /// An invalid entry in built-in or learned data.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Problem {
+pub struct CatalogError {
     pub name: String,
     pub message: String,
 }
 
-impl From<Problem> for Vec<Problem> {
-    fn from(problem: Problem) -> Self {
+impl From<CatalogError> for Vec<CatalogError> {
+    fn from(problem: CatalogError) -> Self {
         vec![problem]
     }
 }
 
 /// Facts about one release, which replace the built-in ones for a range of versions.
 #[derive(Clone, Copy)]
-pub(super) struct Overlay {
+pub(super) struct LearnedOverlay {
     pub(super) release: Version,
     pub(super) since: Version,
     pub(super) until: Option<Version>,
-    pub(super) changes: &'static Changes,
+    pub(super) changes: &'static FactChanges,
 }
 
 /// The untyped fields of an entry in a range of versions.
@@ -56,33 +56,33 @@ struct RawRevision {
 
 /// Reads one data file for one engine.
 pub(super) struct DataReader {
-    entries: &'static Entry,
+    entries: &'static FactTable,
     /// Top-level keys that were read separately, and that [`Self::entries`] skips.
     consumed: Vec<&'static str>,
     engine: Engine,
     /// The first supported version of the engine.
     first: Version,
-    overlay: Option<Overlay>,
+    overlay: Option<LearnedOverlay>,
 }
 
 impl DataReader {
-    pub(super) fn new(entries: &'static Entry, engine: Engine, first: Version) -> Self {
+    pub(super) fn new(entries: &'static FactTable, engine: Engine, first: Version) -> Self {
         DataReader { entries, consumed: Vec::new(), engine, first, overlay: None }
     }
 
-    pub(super) fn with_overlay(self, overlay: Option<Overlay>) -> Self {
+    pub(super) fn with_overlay(self, overlay: Option<LearnedOverlay>) -> Self {
         DataReader { overlay, ..self }
     }
 
     /// Reads a top-level value that is not an entry.
-    pub(super) fn take<T: Deserialize<'static>>(&mut self, name: &'static str) -> Result<T, Problem> {
+    pub(super) fn take<T: Deserialize<'static>>(&mut self, name: &'static str) -> Result<T, CatalogError> {
         self.consumed.push(name);
         let value = self.entries.get(name).unwrap_or(&Value::Null);
         T::deserialize(value).map_err(|error| data_error(name, error))
     }
 
     /// Descends into a table.
-    pub(super) fn within(self, name: &str) -> Result<Self, Problem> {
+    pub(super) fn within(self, name: &str) -> Result<Self, CatalogError> {
         let entries = table(name, self.entries.get(name).unwrap_or(&Value::Null))?;
         Ok(DataReader { entries, consumed: Vec::new(), ..self })
     }
@@ -91,7 +91,7 @@ impl DataReader {
     pub(super) fn behaviour<F: Deserialize<'static>>(
         &mut self,
         name: &'static str,
-    ) -> Result<Vec<Revision<F>>, Problem> {
+    ) -> Result<Vec<Revision<F>>, CatalogError> {
         self.consumed.push(name);
         let entry = table(name, self.entries.get(name).unwrap_or(&Value::Null))?;
         decode_revisions(name, self.revisions(name, fields(entry))?)
@@ -101,7 +101,7 @@ impl DataReader {
     pub(super) fn entries<D: Deserialize<'static>, F: Deserialize<'static>>(
         &self,
         details: &[&str],
-    ) -> Result<Vec<Versioned<D, F>>, Vec<Problem>> {
+    ) -> Result<Vec<Versioned<D, F>>, Vec<CatalogError>> {
         let (mut all, mut errors) = (Vec::new(), Vec::new());
         let mut read = |name: &'static str, shared: RawFields, revisions: Vec<RawRevision>| {
             if revisions.is_empty() {
@@ -116,7 +116,7 @@ impl DataReader {
             let is_shared = |field: &str| ["about", "owner", "secret", "from-spec"].contains(&field);
             entry.into_iter().partition(|(field, _)| is_shared(field) || details.contains(field))
         };
-        let mut unmatched: BTreeMap<&String, &Option<Entry>> =
+        let mut unmatched: BTreeMap<&String, &Option<FactTable>> =
             self.overlay.iter().flat_map(|overlay| overlay.changes).collect();
         for (name, value) in self.entries.iter().filter(|(name, _)| !self.consumed.contains(&name.as_str())) {
             let entry = match value {
@@ -154,7 +154,7 @@ impl DataReader {
 
     /// The revisions of an entry, oldest first; empty if the engine lacks it. Each `from` table changes the previous
     /// revision.
-    fn revisions(&self, name: &str, mut entry: RawFields) -> Result<Vec<RawRevision>, Problem> {
+    fn revisions(&self, name: &str, mut entry: RawFields) -> Result<Vec<RawRevision>, CatalogError> {
         let since = match entry.remove("since") {
             None => vec![self.first],
             Some(since) => self.versions(name, since)?,
@@ -196,14 +196,14 @@ impl DataReader {
     }
 
     /// The versions of this engine that a `since` or `until` names; a list may name several.
-    fn versions(&self, name: &str, value: &Value) -> Result<Vec<Version>, Problem> {
+    fn versions(&self, name: &str, value: &Value) -> Result<Vec<Version>, CatalogError> {
         let texts = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
         let versions = texts.iter().map(|text| self.version(name, text.as_str().unwrap_or_default()));
         versions.filter_map(Result::transpose).collect()
     }
 
     /// Parses `7.0.0` (any engine) or `valkey 8.0.0`. Returns `None` for a version of another engine.
-    fn version(&self, name: &str, text: &str) -> Result<Option<Version>, Problem> {
+    fn version(&self, name: &str, text: &str) -> Result<Option<Version>, CatalogError> {
         let (engine, version) = text.split_once(' ').unwrap_or((self.engine.name(), text));
         let version = version
             .parse()
@@ -217,7 +217,7 @@ fn versioned<D: Deserialize<'static>, F: Deserialize<'static>>(
     name: &'static str,
     mut shared: RawFields,
     revisions: Vec<RawRevision>,
-) -> Result<Versioned<D, F>, Problem> {
+) -> Result<Versioned<D, F>, CatalogError> {
     let mut revisions = decode_revisions(name, revisions)?;
     let newest = revisions.last().map_or(name, |facts| facts.name);
     for facts in &mut revisions {
@@ -237,7 +237,7 @@ fn versioned<D: Deserialize<'static>, F: Deserialize<'static>>(
 fn decode_revisions<F: Deserialize<'static>>(
     name: &'static str,
     revisions: Vec<RawRevision>,
-) -> Result<Vec<Revision<F>>, Problem> {
+) -> Result<Vec<Revision<F>>, CatalogError> {
     let read = |RawRevision { since, until, mut fields }: RawRevision| {
         let current: Option<&'static str> = take(name, &mut fields, "name")?;
         let aliases: Vec<&'static str> = take(name, &mut fields, "aliases")?;
@@ -256,29 +256,29 @@ fn take<T: Deserialize<'static> + Default>(
     name: &str,
     fields: &mut RawFields,
     field: &str,
-) -> Result<T, Problem> {
+) -> Result<T, CatalogError> {
     let value = fields.remove(field).map(T::deserialize).transpose();
     value.map(Option::unwrap_or_default).map_err(|error| data_error(name, error))
 }
 
-fn decode<T: Deserialize<'static>>(name: &str, fields: RawFields) -> Result<T, Problem> {
+fn decode<T: Deserialize<'static>>(name: &str, fields: RawFields) -> Result<T, CatalogError> {
     T::deserialize(MapDeserializer::new(fields.into_iter()))
         .map_err(|error: serde_json::Error| data_error(name, error))
 }
 
-fn fields(entry: &'static Entry) -> RawFields {
+fn fields(entry: &'static FactTable) -> RawFields {
     entry.iter().map(|(name, value)| (name.as_str(), value)).collect()
 }
 
-fn table(name: &str, value: &'static Value) -> Result<&'static Entry, Problem> {
+fn table(name: &str, value: &'static Value) -> Result<&'static FactTable, CatalogError> {
     value.as_object().ok_or_else(|| data_error(name, "it is not a table"))
 }
 
-pub(super) fn data_error(name: &str, message: impl std::fmt::Display) -> Problem {
-    Problem { name: name.to_owned(), message: message.to_string() }
+pub(super) fn data_error(name: &str, message: impl std::fmt::Display) -> CatalogError {
+    CatalogError { name: name.to_owned(), message: message.to_string() }
 }
 
-impl Overlay {
+impl LearnedOverlay {
     /// The name of an entry in the overlay's release.
     fn name<'n>(&self, entry: &'n str, revisions: &'n [RawRevision]) -> &'n str {
         let current = revisions.iter().find(|revision| revision.covers(self.release));

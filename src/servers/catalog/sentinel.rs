@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 
-use super::directive::Numeric;
+use super::directive::NumericRange;
 use super::handle::Catalog;
 use super::reader::list;
 use super::version::Version;
@@ -20,14 +20,14 @@ pub type SentinelFacts = Revision<SentinelProperties>;
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SentinelDetails {
-    pub scope: Scope,
+    pub scope: SentinelScope,
 }
 
 /// The version-dependent fields of a Sentinel directive.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SentinelProperties {
-    /// The arguments, without the primary's name that a directive of [`Scope::Primary`] starts with.
+    /// The arguments, without the primary's name that a directive of [`SentinelScope::Primary`] starts with.
     #[serde(deserialize_with = "list")]
     pub args: &'static [SentinelArg],
     pub default: Option<&'static str>,
@@ -61,7 +61,7 @@ impl SentinelFacts {
 /// What a Sentinel directive applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Scope {
+pub enum SentinelScope {
     /// One monitored primary, named by the first argument.
     Primary,
     /// The Sentinel itself.
@@ -84,7 +84,7 @@ pub struct SentinelArg {
 pub enum SentinelArgKind {
     /// Read by `atoi`: leading digits count, the rest is ignored, and no digits mean 0. The bounds apply to the
     /// number after reading.
-    Atoi(Numeric),
+    Atoi(NumericRange),
     /// `yes` or `no`.
     Bool,
     /// An address, or a host name if [`SentinelBehaviour::host_names`] and `resolve-hostnames yes` allow it.
@@ -160,7 +160,7 @@ pub fn directives(catalog: impl Into<Catalog>) -> &'static [SentinelDirective] {
 
 /// The directive with this name or alias in any version of the engine (case-insensitive).
 pub fn directive(catalog: impl Into<Catalog>, name: &str) -> Option<&'static SentinelDirective> {
-    directives(catalog).iter().find(|directive| directive.revisions.iter().any(|facts| facts.knows(name)))
+    directives(catalog).iter().find(|directive| directive.revisions.iter().any(|facts| facts.has_name(name)))
 }
 
 /// How this version of Sentinel treats its file.

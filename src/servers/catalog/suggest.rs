@@ -1,6 +1,6 @@
 //! Suggestions for unknown names.
 
-use super::directive::{Facts, Kind, Shown};
+use super::directive::{DirectiveFacts, ValueKind, Visibility};
 use super::directives::directives;
 use super::handle::Catalog;
 use super::version::VersionRange;
@@ -17,7 +17,7 @@ const MIN_PARTIAL_MATCH_LEN: usize = 6;
 /// Names are compared without case and separators, so that `maxmemory_policy` and `max-memory` are exact.
 pub fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name: &str) -> Vec<&'static str> {
     let known = directives(catalog).iter().flat_map(|directive| {
-        directive.within(versions).filter(|facts| is_suggestible(facts)).flat_map(Facts::names)
+        directive.within(versions).filter(|facts| is_suggestible(facts)).flat_map(DirectiveFacts::names)
     });
     closest(name, known)
 }
@@ -41,8 +41,8 @@ pub fn closest(name: &str, candidates: impl Iterator<Item = &'static str>) -> Ve
 }
 
 /// Directives without effect and those of special builds are not suggested.
-fn is_suggestible(facts: &Facts) -> bool {
-    facts.kind != Kind::Ignored && facts.shown != Shown::SpecialBuilds
+fn is_suggestible(facts: &DirectiveFacts) -> bool {
+    facts.kind != ValueKind::Ignored && facts.shown != Visibility::SpecialBuilds
 }
 
 fn normalize(name: &str) -> String {

@@ -5,11 +5,11 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-use super::acl::{AclBehaviour, AclRule, Category, Command};
+use super::acl::{AclBehaviour, AclCategory, AclKeyword, CatalogCommand};
 use super::directive::Directive;
-use super::learned::Learned;
-use super::minor::{Minor, UnknownDirectives};
-use super::reader::{DataFile, DataReader, Entry, Overlay, Problem, data_error, parse};
+use super::learned::LearnedFacts;
+use super::minor::{MinorVersion, UnknownDirectives};
+use super::reader::{CatalogError, DataFile, DataReader, FactTable, LearnedOverlay, data_error, parse};
 use super::sentinel::{SentinelBehaviour, SentinelDirective};
 use super::version::{Engine, Version, VersionRange};
 use super::versioned::{NoFields, Revision, Versioned};
@@ -27,7 +27,7 @@ fn lazy<T>(read: impl FnOnce() -> T + Send + 'static) -> Lazy<T> {
     LazyLock::new(Box::new(read))
 }
 
-fn expect_valid<T>(read: Result<T, Vec<Problem>>) -> T {
+fn expect_valid<T>(read: Result<T, Vec<CatalogError>>) -> T {
     read.unwrap_or_else(|problems| panic!("invalid built-in catalog: {problems:?}"))
 }
 
@@ -35,14 +35,14 @@ type SentinelTables = (Vec<SentinelDirective>, Vec<Revision<SentinelBehaviour>>)
 
 #[derive(Debug)]
 pub(super) struct Tables {
-    pub(super) minors: Vec<Minor>,
+    pub(super) minors: Vec<MinorVersion>,
     pub(super) directives: Vec<Directive>,
     /// The directives by all their names in any version, in lower case.
     pub(super) spellings: HashMap<&'static str, u16>,
     pub(super) sentinel: Lazy<SentinelTables>,
-    pub(super) acl_rules: Vec<AclRule>,
+    pub(super) acl_rules: Vec<AclKeyword>,
     pub(super) acl_behaviour: Vec<Revision<AclBehaviour>>,
-    pub(super) commands: Lazy<(Vec<Command>, Vec<Category>)>,
+    pub(super) commands: Lazy<(Vec<CatalogCommand>, Vec<AclCategory>)>,
 }
 
 impl Tables {
@@ -62,18 +62,21 @@ impl Tables {
     }
 
     /// Reads the built-in data and applies the learned facts.
-    pub(super) fn read(engine: Engine, learned: Option<&'static Learned>) -> Result<Tables, Vec<Problem>> {
+    pub(super) fn read(
+        engine: Engine,
+        learned: Option<&'static LearnedFacts>,
+    ) -> Result<Tables, Vec<CatalogError>> {
         let first = Version::new(0, 0, 0);
         let versions = DataReader::new(&VERSIONS, engine, first).within(engine.name())?;
         let minors =
             versions.entries(&["last-known", "measured", "verified", "unknown-directives", "rdb"])?;
-        let minors = minors.into_iter().map(|entry: Versioned<Minor, NoFields>| {
+        let minors = minors.into_iter().map(|entry: Versioned<MinorVersion, NoFields>| {
             let range = entry.name.parse().map_err(|error| data_error(entry.name, error))?;
-            Ok(Minor { range, ..entry.details })
+            Ok(MinorVersion { range, ..entry.details })
         });
-        let mut minors: Vec<Minor> = minors.collect::<Result<_, Problem>>()?;
+        let mut minors: Vec<MinorVersion> = minors.collect::<Result<_, CatalogError>>()?;
         minors.sort_by_key(|minor| minor.range.first);
-        let overlay = learned.map(|learned| Overlay {
+        let overlay = learned.map(|learned| LearnedOverlay {
             release: learned.version,
             since: add_minor(&mut minors, learned.version),
             until: minors.iter().map(|minor| minor.range.first).find(|first| *first > learned.version),
@@ -97,7 +100,7 @@ impl Tables {
         tables.directives =
             schema(&DIRECTIVES).with_overlay(overlay).entries(&["group", "backported", "default-varies"])?;
         for (index, directive) in (0..).zip(&mut tables.directives) {
-            directive.details.place = index;
+            directive.details.index = index;
             if directive.about.is_empty() {
                 directive.about = "Learned from a server, without a description";
             }
@@ -107,7 +110,7 @@ impl Tables {
 
         let mut acl = schema(&ACL);
         tables.acl_behaviour = acl.behaviour("meta")?;
-        let rule = |entry: Versioned<AclRule, NoFields>| AclRule {
+        let rule = |entry: Versioned<AclKeyword, NoFields>| AclKeyword {
             text: entry.name,
             about: entry.about,
             since: entry.revisions[0].since,
@@ -120,7 +123,7 @@ impl Tables {
             None => lazy(move || expect_valid(commands(&schema(&COMMANDS)))),
             // Learned commands may be invalid, so read them now to report errors.
             Some((overlay, learned)) => {
-                let overlay = Overlay { changes: &learned.commands, ..overlay };
+                let overlay = LearnedOverlay { changes: &learned.commands, ..overlay };
                 let commands = commands(&schema(&COMMANDS).with_overlay(Some(overlay)))?;
                 lazy(move || commands)
             }
@@ -131,10 +134,10 @@ impl Tables {
 
 /// The names of all settings that hold secrets, in any version of any engine. Reads only the names, because every spec
 /// is searched for secrets, but few have settings of all engines.
-pub fn secrets() -> impl Iterator<Item = &'static str> {
+pub fn secret_setting_names() -> impl Iterator<Item = &'static str> {
     let entries = [&DIRECTIVES, &SENTINEL].into_iter().flat_map(|file| file.iter());
     entries.filter(|(_, entry)| entry["secret"] == true).flat_map(|(name, entry)| {
-        let changes = entry["from"].as_object().into_iter().flat_map(Entry::values);
+        let changes = entry["from"].as_object().into_iter().flat_map(FactTable::values);
         let other_names = changes.chain([entry]).flat_map(|state| {
             state["aliases"]
                 .as_array()
@@ -147,19 +150,19 @@ pub fn secrets() -> impl Iterator<Item = &'static str> {
     })
 }
 
-fn sentinel(mut schema: DataReader) -> Result<SentinelTables, Vec<Problem>> {
+fn sentinel(mut schema: DataReader) -> Result<SentinelTables, Vec<CatalogError>> {
     let behaviour = schema.behaviour("meta")?;
     Ok((schema.entries(&["scope"])?, behaviour))
 }
 
-fn commands(schema: &DataReader) -> Result<(Vec<Command>, Vec<Category>), Vec<Problem>> {
-    let commands: Vec<Command> = schema.entries(&[])?;
+fn commands(schema: &DataReader) -> Result<(Vec<CatalogCommand>, Vec<AclCategory>), Vec<CatalogError>> {
+    let commands: Vec<CatalogCommand> = schema.entries(&[])?;
     let categories = categories(&commands);
     Ok((commands, categories))
 }
 
 /// Adds the release's minor version if it is new, with the properties of the previous one. Returns its first patch.
-fn add_minor(minors: &mut Vec<Minor>, release: Version) -> Version {
+fn add_minor(minors: &mut Vec<MinorVersion>, release: Version) -> Version {
     let index = minors.partition_point(|minor| minor.range.first <= release);
     let previous = index.checked_sub(1).map(|index| &mut minors[index]);
     match previous {
@@ -173,7 +176,7 @@ fn add_minor(minors: &mut Vec<Minor>, release: Version) -> Version {
                 previous.map_or((UnknownDirectives::Fatal, 0), |minor| (minor.unknown, minor.rdb));
             minors.insert(
                 index,
-                Minor { range, last_known: release, measured: &[], verified: &[], unknown, rdb },
+                MinorVersion { range, last_known: release, measured: &[], verified: &[], unknown, rdb },
             );
             range.first
         }
@@ -181,7 +184,7 @@ fn add_minor(minors: &mut Vec<Minor>, release: Version) -> Version {
 }
 
 /// Every category with commands, and the first version with such a command.
-fn categories(commands: &[Command]) -> Vec<Category> {
+fn categories(commands: &[CatalogCommand]) -> Vec<AclCategory> {
     let mut first = BTreeMap::new();
     for facts in commands.iter().flat_map(|command| command.revisions) {
         for name in facts.categories {
@@ -189,12 +192,12 @@ fn categories(commands: &[Command]) -> Vec<Category> {
             *since = facts.since.min(*since);
         }
     }
-    first.into_iter().map(|(name, since)| Category { name, since }).collect()
+    first.into_iter().map(|(name, since)| AclCategory { name, since }).collect()
 }
 
 fn spellings(directives: &[Directive]) -> HashMap<&'static str, u16> {
     let names = |directive: &Directive| {
-        let index = directive.place;
+        let index = directive.index;
         directive.names().map(move |name| (name, index))
     };
     directives.iter().flat_map(names).collect()

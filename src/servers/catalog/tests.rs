@@ -6,7 +6,7 @@ const REDIS_LIKE: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
 /// The interesting versions: the first, last known and measured ones of each minor version.
 fn versions(engine: Engine) -> Vec<Version> {
-    let mut versions: Vec<Version> = supported(engine)
+    let mut versions: Vec<Version> = supported_minors(engine)
         .iter()
         .flat_map(|minor| {
             [minor.range.first, minor.last_known].into_iter().chain(minor.measured.iter().copied())
@@ -18,8 +18,8 @@ fn versions(engine: Engine) -> Vec<Version> {
 }
 
 /// The facts for a version, without those of modules.
-fn at(engine: Engine, version: Version) -> impl Iterator<Item = &'static Facts> {
-    let is_core = |facts: &&Facts| {
+fn at(engine: Engine, version: Version) -> impl Iterator<Item = &'static DirectiveFacts> {
+    let is_core = |facts: &&DirectiveFacts| {
         facts.needs.is_none_or(|needs| matches!(needs, Feature::Tls | Feature::Defrag | Feature::Systemd))
     };
     directives(engine).iter().filter_map(move |directive| directive.at(version)).filter(is_core)
@@ -52,10 +52,10 @@ fn counts_match_running_servers() {
     ];
     for (engine, version, expected) in measured {
         let version: Version = version.parse().unwrap();
-        let rows = |facts: &Facts| match facts.shown {
-            Shown::Listed => 1 + facts.aliases.len(),
-            Shown::ByAlias => facts.aliases.len(),
-            Shown::ByExactName | Shown::Never | Shown::SpecialBuilds => 0,
+        let rows = |facts: &DirectiveFacts| match facts.shown {
+            Visibility::Listed => 1 + facts.aliases.len(),
+            Visibility::ByAlias => facts.aliases.len(),
+            Visibility::ByExactName | Visibility::Never | Visibility::SpecialBuilds => 0,
         };
         let counts = (
             at(engine, version).count(),
@@ -91,13 +91,17 @@ fn every_spelling_is_found_in_any_case_and_means_one_directive() {
                 let Some(facts) = directive.at(version) else { continue };
                 for name in std::iter::once(facts.name).chain(facts.aliases.iter().copied()) {
                     assert!(seen.insert(name), "{engine} {version}: {name} twice");
-                    let (found, spelling) = spelled(engine, &name.to_ascii_uppercase()).unwrap();
+                    let (found, spelling) =
+                        directive_and_spelling(engine, &name.to_ascii_uppercase()).unwrap();
                     assert_eq!((found.name, spelling), (directive.name, name));
-                    assert!(facts.knows(name));
+                    assert!(facts.has_name(name));
                 }
             }
         }
-        assert!(spelled(engine, "maxmemory ").is_none() && spelled(engine, "").is_none());
+        assert!(
+            directive_and_spelling(engine, "maxmemory ").is_none()
+                && directive_and_spelling(engine, "").is_none()
+        );
     }
 }
 
@@ -114,24 +118,27 @@ fn descriptions_are_short_plain_and_unique() {
     }
 }
 
-fn is_valid_default(facts: &Facts, default: &str) -> bool {
-    let within = |numeric: Numeric| default.parse().is_ok_and(|n: i128| numeric.min <= n && n <= numeric.max);
+fn is_valid_default(facts: &DirectiveFacts, default: &str) -> bool {
+    let within =
+        |numeric: NumericRange| default.parse().is_ok_and(|n: i128| numeric.min <= n && n <= numeric.max);
     match facts.kind {
-        Kind::Bool => matches!(default, "yes" | "no"),
-        Kind::Enum(words) => words.iter().any(|word| word.prints == default),
-        Kind::Flags(words) => default.split(' ').all(|part| words.iter().any(|word| word.prints == part)),
-        Kind::Integer(numeric) | Kind::Memory(numeric) | Kind::MemoryOrPercent { numeric, .. } => {
-            within(numeric)
+        ValueKind::Bool => matches!(default, "yes" | "no"),
+        ValueKind::Enum(words) => words.iter().any(|word| word.prints == default),
+        ValueKind::Flags(words) => {
+            default.split(' ').all(|part| words.iter().any(|word| word.prints == part))
         }
-        Kind::Octal(numeric) => {
+        ValueKind::Integer(numeric)
+        | ValueKind::Memory(numeric)
+        | ValueKind::MemoryOrPercent { numeric, .. } => within(numeric),
+        ValueKind::Octal(numeric) => {
             i128::from_str_radix(default, 8).is_ok_and(|n| numeric.min <= n && n <= numeric.max)
         }
-        Kind::Text { max_bytes, .. } => max_bytes.is_none_or(|max| default.len() <= max as usize),
-        Kind::Special(Special::UncheckedMemory | Special::UncheckedOctal | Special::NotInFiles) => {
-            default.parse::<u64>().is_ok()
-        }
-        Kind::Special(_) => true,
-        Kind::Ignored => false,
+        ValueKind::Text { max_bytes, .. } => max_bytes.is_none_or(|max| default.len() <= max as usize),
+        ValueKind::Special(
+            SpecialSyntax::UncheckedMemory | SpecialSyntax::UncheckedOctal | SpecialSyntax::NotInFiles,
+        ) => default.parse::<u64>().is_ok(),
+        ValueKind::Special(_) => true,
+        ValueKind::Ignored => false,
     }
 }
 
@@ -148,7 +155,7 @@ fn every_default_is_a_value_of_its_kind() {
                         facts.since
                     );
                 } else {
-                    let has_no_default = matches!(facts.shown, Shown::Never) || facts.name == "dir";
+                    let has_no_default = matches!(facts.shown, Visibility::Never) || facts.name == "dir";
                     assert!(has_no_default, "{engine} {} {} has no default", facts.name, facts.since);
                 }
             }
@@ -160,8 +167,8 @@ fn every_default_is_a_value_of_its_kind() {
 fn patches_of_6_x_differ() {
     let facts = |name, version: &str| directive(Engine::Redis, name).unwrap().at(version.parse().unwrap());
     assert!(facts("oom-score-adj", "6.0.6").is_none());
-    assert_eq!(facts("oom-score-adj", "6.0.9").unwrap().kind, Kind::Bool);
-    assert!(matches!(facts("oom-score-adj", "6.0.10").unwrap().kind, Kind::Enum(_)));
+    assert_eq!(facts("oom-score-adj", "6.0.9").unwrap().kind, ValueKind::Bool);
+    assert!(matches!(facts("oom-score-adj", "6.0.10").unwrap().kind, ValueKind::Enum(_)));
     assert!(facts("replica-announced", "6.2.1").is_none() && facts("replica-announced", "6.2.2").is_some());
     assert!(!facts("port", "6.2.0").unwrap().runtime && facts("port", "6.2.1").unwrap().runtime);
     assert!(!facts("bind", "6.2.0").unwrap().runtime && facts("bind", "6.2.14").unwrap().runtime);
@@ -173,17 +180,17 @@ fn old_names_and_aliases_lead_to_the_newest() {
     assert_eq!(directive.name, "hash-max-listpack-entries");
     let old = directive.at(Version::new(6, 2, 14)).unwrap();
     assert_eq!((old.name, old.renamed), ("hash-max-ziplist-entries", Some("hash-max-listpack-entries")));
-    assert!(!old.knows("hash-max-listpack-entries"));
+    assert!(!old.has_name("hash-max-listpack-entries"));
     let new = directive.at(Version::new(7, 0, 15)).unwrap();
-    assert!(new.renamed.is_none() && new.knows("hash-max-ziplist-entries"));
+    assert!(new.renamed.is_none() && new.has_name("hash-max-ziplist-entries"));
     assert_eq!(super::directive(Engine::Valkey, "masterauth").unwrap().name, "primaryauth");
 }
 
 #[test]
 fn supported_minors_are_in_order_and_hold_their_versions() {
     for engine in REDIS_LIKE {
-        assert!(supported(engine).is_sorted_by(|a, b| a.range.first < b.range.first));
-        for minor in supported(engine) {
+        assert!(supported_minors(engine).is_sorted_by(|a, b| a.range.first < b.range.first));
+        for minor in supported_minors(engine) {
             for version in minor.measured.iter().chain(minor.verified).chain([&minor.last_known]) {
                 assert!(minor.range.contains(*version), "{engine} {version}");
             }

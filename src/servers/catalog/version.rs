@@ -4,7 +4,7 @@ use serde::Deserialize;
 use std::fmt;
 use std::str::FromStr;
 
-use super::directives::supported;
+use super::directives::supported_minors;
 use super::handle::Catalog;
 use super::reader::parsed;
 
@@ -74,12 +74,12 @@ impl fmt::Display for Version {
 }
 
 impl FromStr for Version {
-    type Err = BadVersion;
+    type Err = ParseVersionError;
 
     /// Reads `6.2.14`; a minor version alone (`6.2`) is a [`VersionRange`], not a version.
-    fn from_str(text: &str) -> Result<Self, BadVersion> {
+    fn from_str(text: &str) -> Result<Self, ParseVersionError> {
         let range: VersionRange = text.parse()?;
-        if range.first == range.last { Ok(range.first) } else { Err(BadVersion) }
+        if range.first == range.last { Ok(range.first) } else { Err(ParseVersionError) }
     }
 }
 
@@ -91,7 +91,7 @@ impl<'de> Deserialize<'de> for Version {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a version is written as `7.2` (any patch of it) or `7.2.6`")]
-pub struct BadVersion;
+pub struct ParseVersionError;
 
 /// The possible versions of a declaration: one patch release, or every patch of a minor version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -128,14 +128,14 @@ impl fmt::Display for VersionRange {
 }
 
 impl FromStr for VersionRange {
-    type Err = BadVersion;
+    type Err = ParseVersionError;
 
-    fn from_str(text: &str) -> Result<Self, BadVersion> {
-        fn number<T: FromStr>(part: Option<&str>) -> Result<T, BadVersion> {
-            let part = part.ok_or(BadVersion)?;
+    fn from_str(text: &str) -> Result<Self, ParseVersionError> {
+        fn number<T: FromStr>(part: Option<&str>) -> Result<T, ParseVersionError> {
+            let part = part.ok_or(ParseVersionError)?;
             let is_canonical =
                 part.bytes().all(|b| b.is_ascii_digit()) && (part == "0" || !part.starts_with('0'));
-            if is_canonical { part.parse().map_err(|_| BadVersion) } else { Err(BadVersion) }
+            if is_canonical { part.parse().map_err(|_| ParseVersionError) } else { Err(ParseVersionError) }
         }
         let mut parts = text.split('.');
         let (major, minor) = (number(parts.next())?, number(parts.next())?);
@@ -143,7 +143,7 @@ impl FromStr for VersionRange {
             None => VersionRange::minor(major, minor),
             patch @ Some(_) => VersionRange::exactly(Version::new(major, minor, number(patch)?)),
         };
-        if parts.next().is_some() { Err(BadVersion) } else { Ok(range) }
+        if parts.next().is_some() { Err(ParseVersionError) } else { Ok(range) }
     }
 }
 
@@ -163,7 +163,7 @@ impl fmt::Display for Release {
 
 impl Release {
     /// Reads the version, and the engine if it is named.
-    pub fn parts(text: &str) -> Result<(Option<Engine>, VersionRange), BadVersion> {
+    pub fn parse_parts(text: &str) -> Result<(Option<Engine>, VersionRange), ParseVersionError> {
         let named = |engine: &Engine| text.strip_prefix(engine.name())?.strip_prefix(['-', ' ', ':']);
         let named = Engine::ALL.iter().find_map(|engine| Some((*engine, named(engine)?)));
         let (engine, version) = named.map_or((None, text), |(engine, version)| (Some(engine), version));
@@ -172,10 +172,10 @@ impl Release {
 }
 
 impl FromStr for Release {
-    type Err = BadVersion;
+    type Err = ParseVersionError;
 
-    fn from_str(text: &str) -> Result<Self, BadVersion> {
-        let (engine, versions) = Release::parts(text)?;
+    fn from_str(text: &str) -> Result<Self, ParseVersionError> {
+        let (engine, versions) = Release::parse_parts(text)?;
         Ok(Release { engine: engine.unwrap_or(Engine::Redis), versions })
     }
 }
@@ -202,11 +202,11 @@ impl Modules {
     pub const ANY: Self = Modules(u8::MAX);
 
     /// Only unknown modules.
-    pub const OTHERS: Self = Modules(1 << 7);
+    pub const UNKNOWN: Self = Modules(1 << 7);
 
     /// Whether there may be unknown modules.
-    pub const fn has_others(self) -> bool {
-        self.0 & Self::OTHERS.0 != 0
+    pub const fn has_unknown(self) -> bool {
+        self.0 & Self::UNKNOWN.0 != 0
     }
 
     #[must_use]
@@ -281,14 +281,14 @@ impl Target {
     }
 
     /// The facts about a running server, whose engine may differ from the declared one.
-    pub fn catalog_of(&self, engine: Engine) -> Catalog {
+    pub fn catalog_for(&self, engine: Engine) -> Catalog {
         if engine == self.engine { self.catalog } else { engine.into() }
     }
 
     /// Whether it is newer than all known versions. The facts about the newest one are then used, and unknown names
     /// may be new.
     pub fn is_unknown(&self) -> bool {
-        let newest = supported(self).last();
+        let newest = supported_minors(self).last();
         newest.is_some_and(|newest| newest.range.last < self.versions.first)
     }
 }
@@ -302,8 +302,8 @@ mod tests {
         let read = |text: &str| text.parse::<Release>().map(|release| release.to_string());
         assert_eq!(read("8.10"), Ok("Redis 8.10".to_owned()));
         assert_eq!(read("valkey-9.0.1"), Ok("Valkey 9.0.1".to_owned()));
-        assert_eq!(read("valkey"), Err(BadVersion));
-        assert_eq!(read("keydb-6.3"), Err(BadVersion));
+        assert_eq!(read("valkey"), Err(ParseVersionError));
+        assert_eq!(read("keydb-6.3"), Err(ParseVersionError));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use serde::Deserialize;
 
-use super::directive::Owner;
+use super::directive::SettingOwner;
 use super::version::{Version, VersionRange};
 
 /// A directive, an option or a command, with facts for every supported version.
@@ -16,7 +16,7 @@ pub struct Versioned<D, F: 'static> {
     /// A one-line description without a final period; empty for commands.
     pub about: &'static str,
     /// Who controls its value on a running fleet.
-    pub owner: Owner,
+    pub owner: SettingOwner,
     /// The value must never be shown.
     pub secret: bool,
     /// The key of the spec that sets it, optionally with an explanation; `None` if it can only be set by name.
@@ -73,7 +73,7 @@ impl<F> Revision<F> {
     }
 
     /// Whether these versions know it by this name (case-insensitive).
-    pub fn knows(&self, spelling: &str) -> bool {
+    pub fn has_name(&self, spelling: &str) -> bool {
         self.names().any(|name| name.eq_ignore_ascii_case(spelling))
     }
 

@@ -5,11 +5,11 @@
 
 use std::fmt;
 
-use super::{Format, Problem, Span, Unrepresentable, Word};
+use super::{ByteRange, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
 
 /// Whether an option has a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Takes {
+pub enum TakesValue {
     Nothing,
     /// Always: `-m 64`, `-m64`, `--memory-limit 64`, `--memory-limit=64`.
     Value,
@@ -23,42 +23,42 @@ pub struct OptionSpec<'a> {
     pub name: &'a str,
     /// The short form without `-`. For memcached, long names with the same short form are the same option.
     pub short: Option<char>,
-    pub takes: Takes,
+    pub takes: TakesValue,
 }
 
 /// A byte range within one argument.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Place {
+pub struct ArgLocation {
     /// Index of the argument.
     pub arg: usize,
     /// Bytes within it.
-    pub span: Span,
+    pub span: ByteRange,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Item<'a> {
+pub enum ArgvItem<'a> {
     Option {
         spec: OptionSpec<'a>,
         /// The option as written: `-v` of `-vvv` is one byte, `--memory-limit` is all of it.
-        location: Place,
-        value: Option<Value>,
+        location: ArgLocation,
+        value: Option<ArgValue>,
     },
     /// An argument that is not an option. memcached silently ignores it.
-    Operand(Place),
+    Operand(ArgLocation),
     /// `--`: no options after it.
-    Terminator(Place),
+    Terminator(ArgLocation),
     /// An argument that makes memcached exit with an error.
-    Bad { location: Place, problem: Problem },
+    Invalid { location: ArgLocation, problem: SyntaxErrorKind },
 }
 
 #[derive(Clone, PartialEq, Eq)]
-pub struct Value {
+pub struct ArgValue {
     pub bytes: Vec<u8>,
     /// Their span: in the option's argument, or in the next one.
-    pub location: Place,
+    pub location: ArgLocation,
 }
 
-impl fmt::Debug for Value {
+impl fmt::Debug for ArgValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Value({} bytes at {:?})", self.bytes.len(), self.location)
     }
@@ -68,7 +68,7 @@ impl fmt::Debug for Value {
 /// continues after them.
 ///
 /// Options can follow operands. Long names can be abbreviated if only one option matches.
-pub fn read_argv<'a, A: AsRef<[u8]>>(args: &[A], specs: &[OptionSpec<'a>]) -> Vec<Item<'a>> {
+pub fn read_argv<'a, A: AsRef<[u8]>>(args: &[A], specs: &[OptionSpec<'a>]) -> Vec<ArgvItem<'a>> {
     let mut parser =
         ArgvParser { args: args.iter().map(AsRef::as_ref).collect(), specs, next: 0, items: vec![] };
     while parser.next < parser.args.len() {
@@ -81,33 +81,36 @@ struct ArgvParser<'s, 'a, 'b> {
     args: Vec<&'b [u8]>,
     specs: &'s [OptionSpec<'a>],
     next: usize,
-    items: Vec<Item<'a>>,
+    items: Vec<ArgvItem<'a>>,
 }
 
 impl<'b> ArgvParser<'_, '_, 'b> {
     fn parse_argument(&mut self) {
         let arg = self.next;
         let bytes = self.args[arg];
-        let whole = Place { arg, span: Span::new(0, bytes.len()) };
+        let whole = ArgLocation { arg, span: ByteRange::new(0, bytes.len()) };
         self.next += 1;
         match bytes {
             b"--" => {
-                self.items.push(Item::Terminator(whole));
+                self.items.push(ArgvItem::Terminator(whole));
                 while self.next < self.args.len() {
-                    let span = Span::new(0, self.args[self.next].len());
-                    self.items.push(Item::Operand(Place { arg: self.next, span }));
+                    let span = ByteRange::new(0, self.args[self.next].len());
+                    self.items.push(ArgvItem::Operand(ArgLocation { arg: self.next, span }));
                     self.next += 1;
                 }
             }
             [b'-', b'-', long @ ..] => self.parse_long_option(arg, long),
             [b'-', _, ..] => self.parse_short_options(arg, bytes),
             // A single `-` is an operand.
-            _ => self.items.push(Item::Operand(whole)),
+            _ => self.items.push(ArgvItem::Operand(whole)),
         }
     }
 
-    fn push_error(&mut self, arg: usize, start: usize, end: usize, problem: Problem) {
-        self.items.push(Item::Bad { location: Place { arg, span: Span::new(start, end) }, problem });
+    fn push_error(&mut self, arg: usize, start: usize, end: usize, problem: SyntaxErrorKind) {
+        self.items.push(ArgvItem::Invalid {
+            location: ArgLocation { arg, span: ByteRange::new(start, end) },
+            problem,
+        });
     }
 
     fn parse_long_option(&mut self, arg: usize, text: &'b [u8]) {
@@ -118,56 +121,60 @@ impl<'b> ArgvParser<'_, '_, 'b> {
             Ok(spec) => spec,
             Err(problem) => return self.push_error(arg, 0, end, problem),
         };
-        let inline = equals.map(|offset| Value {
+        let inline = equals.map(|offset| ArgValue {
             bytes: text[offset + 1..].to_vec(),
-            location: Place { arg, span: Span::new(offset + 3, text.len() + 2) },
+            location: ArgLocation { arg, span: ByteRange::new(offset + 3, text.len() + 2) },
         });
         let value = match (spec.takes, inline) {
-            (Takes::Nothing, Some(_)) => {
-                return self.push_error(arg, end, text.len() + 2, Problem::UnexpectedValue);
+            (TakesValue::Nothing, Some(_)) => {
+                return self.push_error(arg, end, text.len() + 2, SyntaxErrorKind::UnexpectedValue);
             }
-            (Takes::Value, None) => match self.take_next() {
-                None => return self.push_error(arg, 0, end, Problem::MissingValue),
+            (TakesValue::Value, None) => match self.take_next() {
+                None => return self.push_error(arg, 0, end, SyntaxErrorKind::MissingValue),
                 next => next,
             },
             (_, inline) => inline,
         };
-        self.items.push(Item::Option { spec, location: Place { arg, span: Span::new(0, end) }, value });
+        self.items.push(ArgvItem::Option {
+            spec,
+            location: ArgLocation { arg, span: ByteRange::new(0, end) },
+            value,
+        });
     }
 
     /// `-vvm64`: short options, until one uses the rest as its value.
     fn parse_short_options(&mut self, arg: usize, bytes: &[u8]) {
         for (offset, &byte) in bytes.iter().enumerate().skip(1) {
-            let location = Place { arg, span: Span::new(offset, offset + 1) };
+            let location = ArgLocation { arg, span: ByteRange::new(offset, offset + 1) };
             let Some(spec) = self.find_short(byte) else {
-                self.push_error(arg, offset, offset + 1, Problem::UnknownOption);
+                self.push_error(arg, offset, offset + 1, SyntaxErrorKind::UnknownOption);
                 continue;
             };
-            if spec.takes != Takes::Value {
-                self.items.push(Item::Option { spec, location, value: None });
+            if spec.takes != TakesValue::Value {
+                self.items.push(ArgvItem::Option { spec, location, value: None });
                 continue;
             }
             let rest = &bytes[offset + 1..];
             let value = if rest.is_empty() {
                 self.take_next()
             } else {
-                let location = Place { arg, span: Span::new(offset + 1, bytes.len()) };
-                Some(Value { bytes: rest.to_vec(), location })
+                let location = ArgLocation { arg, span: ByteRange::new(offset + 1, bytes.len()) };
+                Some(ArgValue { bytes: rest.to_vec(), location })
             };
             match value {
-                None => self.push_error(arg, offset, offset + 1, Problem::MissingValue),
-                value => self.items.push(Item::Option { spec, location, value }),
+                None => self.push_error(arg, offset, offset + 1, SyntaxErrorKind::MissingValue),
+                value => self.items.push(ArgvItem::Option { spec, location, value }),
             }
             return;
         }
     }
 
     /// The next argument as a value, even if it looks like an option.
-    fn take_next(&mut self) -> Option<Value> {
+    fn take_next(&mut self) -> Option<ArgValue> {
         let bytes = self.args.get(self.next)?;
-        let location = Place { arg: self.next, span: Span::new(0, bytes.len()) };
+        let location = ArgLocation { arg: self.next, span: ByteRange::new(0, bytes.len()) };
         self.next += 1;
-        Some(Value { bytes: bytes.to_vec(), location })
+        Some(ArgValue { bytes: bytes.to_vec(), location })
     }
 }
 
@@ -176,7 +183,7 @@ impl<'a> ArgvParser<'_, 'a, '_> {
         self.specs.iter().find(|spec| spec.short == Some(char::from(byte))).copied()
     }
 
-    fn find_long(&self, name: &[u8]) -> Result<OptionSpec<'a>, Problem> {
+    fn find_long(&self, name: &[u8]) -> Result<OptionSpec<'a>, SyntaxErrorKind> {
         if let Some(exact) = self.specs.iter().find(|spec| spec.name.as_bytes() == name) {
             return Ok(*exact);
         }
@@ -187,13 +194,13 @@ impl<'a> ArgvParser<'_, 'a, '_> {
                 Some(first)
                     if first.short.is_none() || (first.short, first.takes) != (spec.short, spec.takes) =>
                 {
-                    return Err(Problem::AmbiguousOption);
+                    return Err(SyntaxErrorKind::AmbiguousOption);
                 }
                 Some(_) => {}
                 None => found = Some(*spec),
             }
         }
-        found.ok_or(Problem::UnknownOption)
+        found.ok_or(SyntaxErrorKind::UnknownOption)
     }
 }
 
@@ -207,8 +214,8 @@ pub struct SubOption {
 }
 
 impl SubOption {
-    pub fn problem(&self) -> Option<Problem> {
-        self.name.value.is_empty().then_some(Problem::EmptySubOption)
+    pub fn problem(&self) -> Option<SyntaxErrorKind> {
+        self.name.value.is_empty().then_some(SyntaxErrorKind::EmptySubOption)
     }
 }
 
@@ -223,7 +230,7 @@ pub fn read_sub_options(value: &[u8]) -> Vec<SubOption> {
     for part in value.split(|&byte| byte == b',') {
         let word = |from: usize, to: usize| Word {
             value: part[from..to].to_vec(),
-            span: Span::new(start + from, start + to),
+            span: ByteRange::new(start + from, start + to),
         };
         let equals = part.iter().position(|&byte| byte == b'=');
         let name = word(0, equals.unwrap_or(part.len()));
@@ -240,7 +247,7 @@ pub fn read_sub_options(value: &[u8]) -> Vec<SubOption> {
 pub fn write_option(name: &str, value: Option<&str>) -> Result<String, Unrepresentable> {
     let text = value.map_or_else(|| format!("--{name}"), |value| format!("--{name}={value}"));
     match text.find('\0') {
-        Some(_) => Err(Unrepresentable::new(Format::Argv, "a value", "contains a NUL byte")),
+        Some(_) => Err(Unrepresentable::new(TextFormat::Argv, "a value", "contains a NUL byte")),
         None => Ok(text),
     }
 }
@@ -255,9 +262,8 @@ pub fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable>
         let arg = arg.as_ref();
         if let Some(offset) = arg.find(['\n', '\0']) {
             let reason = "contains a line break or a NUL byte";
-            return Err(
-                Unrepresentable::new(Format::Argv, "an argument of a file of arguments", reason).at(offset)
-            );
+            return Err(Unrepresentable::new(TextFormat::Argv, "an argument of a file of arguments", reason)
+                .at(offset));
         }
         text.push_str(arg);
         text.push('\n');
@@ -270,7 +276,7 @@ pub fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable>
 /// # Errors
 /// A comma in a value, or a NUL byte; a name that is empty or contains a comma or `=`.
 pub fn write_sub_options(options: &[(&str, Option<&str>)]) -> Result<String, Unrepresentable> {
-    let unrepresentable = |what, reason| Unrepresentable::new(Format::Argv, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::Argv, what, reason);
     let mut parts = Vec::new();
     for (name, value) in options {
         if name.is_empty() || name.contains([',', '=', '\0']) {
@@ -294,38 +300,38 @@ mod tests {
 
     use super::*;
 
-    const fn spec(name: &'static str, short: char, takes: Takes) -> OptionSpec<'static> {
+    const fn spec(name: &'static str, short: char, takes: TakesValue) -> OptionSpec<'static> {
         OptionSpec { name, short: Some(short), takes }
     }
 
     const SPECS: &[OptionSpec<'static>] = &[
-        spec("memory-limit", 'm', Takes::Value),
-        spec("memory-file", 'e', Takes::Value),
-        spec("verbose", 'v', Takes::OptionalLong),
-        spec("extended", 'o', Takes::Value),
-        spec("enable-sasl", 'S', Takes::Nothing),
-        spec("enable-sasl-too", 'S', Takes::Nothing),
+        spec("memory-limit", 'm', TakesValue::Value),
+        spec("memory-file", 'e', TakesValue::Value),
+        spec("verbose", 'v', TakesValue::OptionalLong),
+        spec("extended", 'o', TakesValue::Value),
+        spec("enable-sasl", 'S', TakesValue::Nothing),
+        spec("enable-sasl-too", 'S', TakesValue::Nothing),
     ];
 
     /// Summarizes each item as `m=64`, `v`, `(operand)`, `--` or `!Error text`.
     fn read(line: &str) -> Vec<String> {
         let args: Vec<&str> = line.split(' ').collect();
-        let show = |location: Place| {
-            String::from_utf8_lossy(location.span.of(args[location.arg].as_bytes())).into_owned()
+        let show = |location: ArgLocation| {
+            String::from_utf8_lossy(location.span.slice(args[location.arg].as_bytes())).into_owned()
         };
         read_argv(&args, SPECS)
             .into_iter()
             .map(|item| match item {
-                Item::Option { spec, value, .. } => {
+                ArgvItem::Option { spec, value, .. } => {
                     let value = value.map(|value| {
                         assert_eq!(show(value.location).as_bytes(), value.bytes);
                         format!("={}", show(value.location))
                     });
                     format!("{}{}", spec.short.unwrap_or('?'), value.unwrap_or_default())
                 }
-                Item::Operand(location) => format!("({})", show(location)),
-                Item::Terminator(_) => "--".into(),
-                Item::Bad { location, problem } => format!("!{problem:?} {}", show(location)),
+                ArgvItem::Operand(location) => format!("({})", show(location)),
+                ArgvItem::Terminator(_) => "--".into(),
+                ArgvItem::Invalid { location, problem } => format!("!{problem:?} {}", show(location)),
             })
             .collect()
     }
@@ -369,10 +375,10 @@ mod tests {
         let names: Vec<_> = options.iter().map(|option| option.name.lossy()).collect();
         assert_eq!(names, ["a", "b", "", "ext_path"]);
         assert_eq!(options[1].value.as_ref().unwrap().value, b"c=d");
-        assert_eq!(options[3].value.as_ref().unwrap().span, Span::new(18, 23));
-        assert_eq!(options[2].problem(), Some(Problem::EmptySubOption));
+        assert_eq!(options[3].value.as_ref().unwrap().span, ByteRange::new(18, 23));
+        assert_eq!(options[2].problem(), Some(SyntaxErrorKind::EmptySubOption));
         assert!(read_sub_options(b"").is_empty());
-        assert_eq!(read_sub_options(b",")[0].problem(), Some(Problem::EmptySubOption));
+        assert_eq!(read_sub_options(b",")[0].problem(), Some(SyntaxErrorKind::EmptySubOption));
     }
 
     #[test]
@@ -395,8 +401,8 @@ mod tests {
             let mut seen = vec![false; args.len()];
             for item in &items {
                 let locations = match item {
-                    Item::Option { location, value, .. } => vec![Some(*location), value.as_ref().map(|v| v.location)],
-                    Item::Operand(location) | Item::Terminator(location) | Item::Bad { location, .. } => vec![Some(*location)],
+                    ArgvItem::Option { location, value, .. } => vec![Some(*location), value.as_ref().map(|v| v.location)],
+                    ArgvItem::Operand(location) | ArgvItem::Terminator(location) | ArgvItem::Invalid { location, .. } => vec![Some(*location)],
                 };
                 for location in locations.into_iter().flatten() {
                     prop_assert!(location.span.end as usize <= args[location.arg].len());
@@ -410,7 +416,7 @@ mod tests {
         fn written_options_are_read(value in "[ -~]{0,8}") {
             let arg = write_option("memory-limit", Some(&value)).unwrap();
             match read_argv(&[arg], SPECS).as_slice() {
-                [Item::Option { value: Some(read), .. }] => prop_assert_eq!(&read.bytes, value.as_bytes()),
+                [ArgvItem::Option { value: Some(read), .. }] => prop_assert_eq!(&read.bytes, value.as_bytes()),
                 other => prop_assert!(false, "{:?}", other),
             }
         }

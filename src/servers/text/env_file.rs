@@ -9,7 +9,7 @@ use std::fmt;
 use super::lines::lines;
 use super::mapped::MappedBytes;
 use super::systemd::split_mapped;
-use super::{Format, Problem, Span, SyntaxError, Unrepresentable, Word};
+use super::{ByteRange, SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EnvFile {
@@ -102,15 +102,15 @@ impl EnvParser<'_> {
         let start = self.pos;
         self.pos = self.find_any(b"=\n\r");
         let name = self.text[start..self.pos].trim_ascii_end();
-        let name = Word { value: name.to_vec(), span: Span::new(start, start + name.len()) };
+        let name = Word { value: name.to_vec(), span: ByteRange::new(start, start + name.len()) };
         if self.peek() != Some(b'=') {
-            self.errors.push(SyntaxError::new(name.span, Problem::NotAnAssignment));
+            self.errors.push(SyntaxError::new(name.span, SyntaxErrorKind::NotAnAssignment));
             return;
         }
         self.pos += 1;
         let (value, span) = self.value();
         if !is_name(&name.value) {
-            self.errors.push(SyntaxError::new(name.span, Problem::NotAnAssignment));
+            self.errors.push(SyntaxError::new(name.span, SyntaxErrorKind::NotAnAssignment));
             return;
         }
         let words = split_mapped(&value);
@@ -119,7 +119,7 @@ impl EnvParser<'_> {
     }
 
     /// Reads up to the line break that ends the value, and returns the span of the value.
-    fn value(&mut self) -> (MappedBytes, Span) {
+    fn value(&mut self) -> (MappedBytes, ByteRange) {
         let mut value = MappedBytes::default();
         let mut state = ValueState::Before;
         // Whitespace after this many bytes is trailing and is removed.
@@ -128,7 +128,7 @@ impl EnvParser<'_> {
         let mut end = self.pos;
         while let Some(byte) = self.peek() {
             let byte_pos = self.pos;
-            let mut source = Span::new(byte_pos, byte_pos + 1);
+            let mut source = ByteRange::new(byte_pos, byte_pos + 1);
             self.pos += 1;
             match (state, byte) {
                 (ValueState::Before | ValueState::Plain, b'\n' | b'\r') => break,
@@ -165,9 +165,9 @@ impl EnvParser<'_> {
             }
         }
         value.truncate(trimmed_len);
-        let span = Span::new(start.unwrap_or(end), end);
+        let span = ByteRange::new(start.unwrap_or(end), end);
         if let ValueState::Quoted(_) = state {
-            self.errors.push(SyntaxError::new(span, Problem::UnclosedQuote));
+            self.errors.push(SyntaxError::new(span, SyntaxErrorKind::UnclosedQuote));
         }
         (value, span)
     }
@@ -184,7 +184,7 @@ fn is_name(name: &[u8]) -> bool {
 /// A name with characters other than letters, digits and `_`, or a value with control characters other than tabs.
 /// Line breaks would be possible, but line-based tools would cut the value.
 pub fn write_variable(name: &str, value: &str) -> Result<String, Unrepresentable> {
-    let unrepresentable = |what, reason| Unrepresentable::new(Format::EnvironmentFile, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::EnvironmentFile, what, reason);
     if !is_name(name.as_bytes()) {
         return Err(unrepresentable(
             "a variable's name",
@@ -238,7 +238,7 @@ fn quote_word(arg: &str) -> String {
 pub fn looks_like_env_file(text: &[u8]) -> bool {
     let has_content = |line: &&[u8]| !matches!(line.first(), None | Some(b'#' | b';'));
     let mut has_assignment = false;
-    for line in lines(text).iter().map(|span| span.of(text).trim_ascii()).filter(has_content) {
+    for line in lines(text).iter().map(|span| span.slice(text).trim_ascii()).filter(has_content) {
         has_assignment = true;
         let name = line.split(|&byte| byte == b'=').next().unwrap_or_default();
         if name.len() == line.len() || !is_name(name) {
@@ -269,8 +269,8 @@ mod tests {
         let options = file.get("OPTIONS").unwrap();
         let words: Vec<_> = options.words.iter().map(|word| word.lossy()).collect();
         assert_eq!(words, ["-l", "127.0.0.1", "-o", "a b"]);
-        assert_eq!(options.words[1].span.of(text.as_bytes()), b"127.0.0.1");
-        assert_eq!(options.value.span.of(text.as_bytes()), b"\"-l 127.0.0.1 -o 'a b'\"");
+        assert_eq!(options.words[1].span.slice(text.as_bytes()), b"127.0.0.1");
+        assert_eq!(options.value.span.slice(text.as_bytes()), b"\"-l 127.0.0.1 -o 'a b'\"");
         assert!(looks_like_env_file(text.replace("USER ", "USER").as_bytes()));
         assert!(!looks_like_env_file(b"-m 64\n"));
     }
@@ -287,8 +287,15 @@ mod tests {
     #[test]
     fn ignored_lines() {
         let file = EnvFile::parse("-m 64\n1A=2\nB='x\n");
-        let problems: Vec<_> = file.errors().iter().map(|error| error.problem).collect();
-        assert_eq!(problems, [Problem::NotAnAssignment, Problem::NotAnAssignment, Problem::UnclosedQuote]);
+        let problems: Vec<_> = file.errors().iter().map(|error| error.kind).collect();
+        assert_eq!(
+            problems,
+            [
+                SyntaxErrorKind::NotAnAssignment,
+                SyntaxErrorKind::NotAnAssignment,
+                SyntaxErrorKind::UnclosedQuote
+            ]
+        );
     }
 
     #[test]

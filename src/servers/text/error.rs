@@ -1,8 +1,8 @@
-use super::Span;
+use super::ByteRange;
 
 /// A text format. Each has its own quoting, or none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, strum::Display)]
-pub enum Format {
+pub enum TextFormat {
     /// redis.conf, valkey.conf, and sentinel.conf as rendered.
     #[strum(to_string = "a configuration file of Redis")]
     RedisConf,
@@ -38,7 +38,7 @@ pub enum Format {
     .at.map(|offset| format!(" (byte {})", u64::from(offset) + 1)).unwrap_or_default()
 )]
 pub struct Unrepresentable {
-    pub format: Format,
+    pub format: TextFormat,
     /// What should be written: "a password", "the user name".
     pub what: &'static str,
     /// Why it cannot be written: "contains a space, which would end the word".
@@ -48,7 +48,7 @@ pub struct Unrepresentable {
 }
 
 impl Unrepresentable {
-    pub(crate) fn new(format: Format, what: &'static str, reason: &'static str) -> Self {
+    pub(crate) fn new(format: TextFormat, what: &'static str, reason: &'static str) -> Self {
         Self { format, what, reason, at: None }
     }
 
@@ -62,20 +62,20 @@ impl Unrepresentable {
 ///
 /// It never contains the text itself, which may be a secret, only its span.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{problem}")]
+#[error("{kind}")]
 pub struct SyntaxError {
-    pub span: Span,
-    pub problem: Problem,
+    pub span: ByteRange,
+    pub kind: SyntaxErrorKind,
 }
 
 impl SyntaxError {
-    pub(super) fn new(span: Span, problem: Problem) -> Self {
-        Self { span, problem }
+    pub(super) fn new(span: ByteRange, problem: SyntaxErrorKind) -> Self {
+        Self { span, kind: problem }
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum Problem {
+pub enum SyntaxErrorKind {
     /// A quote without its closing quote. Servers say "Unbalanced quotes in configuration line".
     #[error("this quote is not closed on its line")]
     UnclosedQuote,

@@ -1,14 +1,14 @@
 //! Splits a string at `\n` without losing a byte.
 
-use super::Span;
+use super::ByteRange;
 
 /// The spans of all lines, including line endings. There is no empty line after a final `\n`, and an empty string has
 /// no lines.
-pub(super) fn lines(text: &[u8]) -> Vec<Span> {
+pub(super) fn lines(text: &[u8]) -> Vec<ByteRange> {
     let mut start = 0;
     text.split_inclusive(|&byte| byte == b'\n')
         .map(|line| {
-            let span = Span::new(start, start + line.len());
+            let span = ByteRange::new(start, start + line.len());
             start += line.len();
             span
         })
@@ -16,12 +16,12 @@ pub(super) fn lines(text: &[u8]) -> Vec<Span> {
 }
 
 /// The span without the bytes of `set` at both ends.
-pub(super) fn trim(text: &[u8], span: Span, set: &[u8]) -> Span {
-    let bytes = span.of(text);
+pub(super) fn trim(text: &[u8], span: ByteRange, set: &[u8]) -> ByteRange {
+    let bytes = span.slice(text);
     let leading = bytes.iter().take_while(|byte| set.contains(byte)).count();
     let trailing = bytes.iter().skip(leading).rev().take_while(|byte| set.contains(byte)).count();
     let start = span.start as usize + leading;
-    Span::new(start, start + bytes.len() - leading - trailing)
+    ByteRange::new(start, start + bytes.len() - leading - trailing)
 }
 
 /// C's `isspace` in the C locale, which servers use.
@@ -36,7 +36,7 @@ mod tests {
     #[test]
     fn lines_keep_their_endings() {
         let text = b"a\r\n\nb";
-        let parts: Vec<&[u8]> = lines(text).into_iter().map(|span| span.of(text)).collect();
+        let parts: Vec<&[u8]> = lines(text).into_iter().map(|span| span.slice(text)).collect();
         assert_eq!(parts, [&b"a\r\n"[..], b"\n", b"b"]);
         assert!(lines(b"").is_empty());
         assert_eq!(lines(b"a\n").len(), 1);
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn trimming_all_leaves_an_empty_span_inside() {
-        assert_eq!(trim(b" \t ", Span::new(0, 3), b" \t"), Span::new(3, 3));
-        assert_eq!(trim(b" a b\r", Span::new(0, 5), b" \r"), Span::new(1, 4));
+        assert_eq!(trim(b" \t ", ByteRange::new(0, 3), b" \t"), ByteRange::new(3, 3));
+        assert_eq!(trim(b" a b\r", ByteRange::new(0, 5), b" \r"), ByteRange::new(1, 4));
     }
 }

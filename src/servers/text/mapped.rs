@@ -1,10 +1,10 @@
-use super::Span;
+use super::ByteRange;
 
 /// Unquoted or joined bytes, each mapped to its range in the source.
 #[derive(Clone, Default)]
 pub(super) struct MappedBytes {
     bytes: Vec<u8>,
-    origins: Vec<Span>,
+    origins: Vec<ByteRange>,
 }
 
 impl MappedBytes {
@@ -13,21 +13,21 @@ impl MappedBytes {
     pub(super) fn verbatim(bytes: &[u8], offset: u32) -> Self {
         let mut mapped = Self::default();
         for (index, &byte) in bytes.iter().enumerate() {
-            mapped.push(byte, Span::new(index, index + 1).shifted(offset));
+            mapped.push(byte, ByteRange::new(index, index + 1).shifted(offset));
         }
         mapped
     }
 
-    pub(super) fn push(&mut self, byte: u8, origin: Span) {
+    pub(super) fn push(&mut self, byte: u8, origin: ByteRange) {
         self.bytes.push(byte);
         self.origins.push(origin);
     }
 
     /// Adds a word: byte by byte if it was written without quotes, otherwise with its whole span.
-    pub(super) fn push_word(&mut self, value: &[u8], span: Span) {
+    pub(super) fn push_word(&mut self, value: &[u8], span: ByteRange) {
         let verbatim = span.range().len() == value.len();
         for (index, &byte) in value.iter().enumerate() {
-            let origin = if verbatim { Span::new(index, index + 1).shifted(span.start) } else { span };
+            let origin = if verbatim { ByteRange::new(index, index + 1).shifted(span.start) } else { span };
             self.push(byte, origin);
         }
     }
@@ -43,20 +43,20 @@ impl MappedBytes {
     }
 
     /// Where byte `index` came from.
-    pub(super) fn origin(&self, index: usize) -> Span {
+    pub(super) fn origin(&self, index: usize) -> ByteRange {
         self.origins.get(index).or(self.origins.last()).copied().unwrap_or_default()
     }
 
     /// Maps a range of these bytes back to the source.
-    pub(super) fn source(&self, span: Span) -> Span {
+    pub(super) fn source(&self, span: ByteRange) -> ByteRange {
         let first = self.origin(span.start as usize);
         if span.is_empty() {
-            return Span { start: first.start, end: first.start };
+            return ByteRange { start: first.start, end: first.start };
         }
         first.to(self.origin(span.end as usize - 1))
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u8, Span)> + '_ {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u8, ByteRange)> + '_ {
         self.bytes.iter().copied().zip(self.origins.iter().copied())
     }
 }

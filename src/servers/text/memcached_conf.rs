@@ -9,11 +9,11 @@
 
 use super::lines::{is_space, lines};
 use super::mapped::MappedBytes;
-use super::{Format, Problem, Span, SyntaxError, Unrepresentable, Word};
+use super::{ByteRange, SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
 
 /// A file, the meaning of its lines, and the resulting arguments of memcached.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemcachedConf {
+pub struct MemcachedConfFile {
     text: Vec<u8>,
     lines: Vec<MemcachedLine>,
     words: Vec<Word>,
@@ -23,7 +23,7 @@ pub struct MemcachedConf {
 /// One line, including its line break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedLine {
-    pub span: Span,
+    pub span: ByteRange,
     pub kind: MemcachedLineKind,
 }
 
@@ -39,23 +39,23 @@ pub enum MemcachedLineKind {
     Arguments,
 }
 
-impl MemcachedConf {
-    /// Reads a file. This never fails; errors are in [`MemcachedConf::errors`].
+impl MemcachedConfFile {
+    /// Reads a file. This never fails; errors are in [`MemcachedConfFile::errors`].
     pub fn parse(text: impl Into<Vec<u8>>) -> Self {
         let text = text.into();
         let mut errors = Vec::new();
         let mut joined = MappedBytes::default();
         let mut parsed_lines = Vec::new();
         for span in lines(&text) {
-            if let Some(nul) = span.of(&text).iter().position(|&byte| byte == 0) {
-                let source = Span::new(nul, nul + 1).shifted(span.start);
-                errors.push(SyntaxError::new(source, Problem::Nul));
+            if let Some(nul) = span.slice(&text).iter().position(|&byte| byte == 0) {
+                let source = ByteRange::new(nul, nul + 1).shifted(span.start);
+                errors.push(SyntaxError::new(source, SyntaxErrorKind::Nul));
             }
             let kept = strip_comments(&text, span);
             let kind = classify_line(kept.bytes());
             if kind == MemcachedLineKind::Arguments {
                 if !joined.bytes().is_empty() {
-                    joined.push(b' ', Span { start: span.start, end: span.start });
+                    joined.push(b' ', ByteRange { start: span.start, end: span.start });
                 }
                 kept.iter().for_each(|(byte, source)| joined.push(byte, source));
             }
@@ -88,8 +88,8 @@ impl MemcachedConf {
 
 /// The line without comments and surrounding whitespace. A comment begins at a `#` without a backslash before it and
 /// ends before the next `#`, which is then checked in the same way.
-fn strip_comments(text: &[u8], span: Span) -> MappedBytes {
-    let line = span.of(text);
+fn strip_comments(text: &[u8], span: ByteRange) -> MappedBytes {
+    let line = span.slice(text);
     let mut kept = MappedBytes::default();
     let mut comment = false;
     for (index, &byte) in line.iter().enumerate() {
@@ -97,7 +97,7 @@ fn strip_comments(text: &[u8], span: Span) -> MappedBytes {
             comment = index == 0 || line[index - 1] != b'\\';
         }
         if !comment && (!is_space(byte) || !kept.bytes().is_empty()) {
-            kept.push(byte, Span::new(index, index + 1).shifted(span.start));
+            kept.push(byte, ByteRange::new(index, index + 1).shifted(span.start));
         }
     }
     let blanks = kept.bytes().iter().rev().take_while(|&&byte| is_space(byte)).count();
@@ -171,7 +171,7 @@ impl ShellWords<'_> {
         let start = self.pos;
         let mut value = Vec::new();
         if self.peek(0) == Some(b'~') {
-            self.report(start, start + 1, Problem::ShellExpansion);
+            self.report(start, start + 1, SyntaxErrorKind::ShellExpansion);
         }
         while let Some(byte) = self.peek(0) {
             match byte {
@@ -185,7 +185,7 @@ impl ShellWords<'_> {
             }
         }
         let end = self.pos.min(self.text.bytes().len());
-        Word { value, span: self.text.source(Span::new(start, end)) }
+        Word { value, span: self.text.source(ByteRange::new(start, end)) }
     }
 
     fn quoted(&mut self, quote: u8, value: &mut Vec<u8>) {
@@ -204,19 +204,19 @@ impl ShellWords<'_> {
                 _ => self.push(byte, if quote == b'"' { b"$`" } else { b"" }, value),
             }
         }
-        self.report(open, open + 1, Problem::UnclosedQuote);
+        self.report(open, open + 1, SyntaxErrorKind::UnclosedQuote);
     }
 
     fn push(&mut self, byte: u8, special: &[u8], value: &mut Vec<u8>) {
         if special.contains(&byte) {
-            self.report(self.pos, self.pos + 1, Problem::ShellExpansion);
+            self.report(self.pos, self.pos + 1, SyntaxErrorKind::ShellExpansion);
         }
         value.push(byte);
         self.pos += 1;
     }
 
-    fn report(&mut self, start: usize, end: usize, problem: Problem) {
-        self.errors.push(SyntaxError::new(self.text.source(Span::new(start, end)), problem));
+    fn report(&mut self, start: usize, end: usize, problem: SyntaxErrorKind) {
+        self.errors.push(SyntaxError::new(self.text.source(ByteRange::new(start, end)), problem));
     }
 }
 
@@ -226,7 +226,7 @@ impl ShellWords<'_> {
 /// A first argument that does not start with `-`, or with `-d` or `-h`, because the script drops such lines; a line
 /// break or a NUL byte.
 pub fn write_line<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable> {
-    let unrepresentable = |what, reason| Unrepresentable::new(Format::MemcachedConf, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::MemcachedConf, what, reason);
     match args.first().map(AsRef::as_ref) {
         Some(first) if first.starts_with("-d") || first.starts_with("-h") => {
             return Err(unrepresentable(
@@ -282,12 +282,12 @@ mod tests {
     use super::*;
 
     fn words(text: &str) -> Vec<String> {
-        MemcachedConf::parse(text).words().iter().map(|word| word.lossy().into_owned()).collect()
+        MemcachedConfFile::parse(text).words().iter().map(|word| word.lossy().into_owned()).collect()
     }
 
-    fn problems(text: &str) -> Vec<(Problem, Span)> {
-        let conf = MemcachedConf::parse(text);
-        conf.errors().iter().map(|error| (error.problem, error.span)).collect()
+    fn problems(text: &str) -> Vec<(SyntaxErrorKind, ByteRange)> {
+        let conf = MemcachedConfFile::parse(text);
+        conf.errors().iter().map(|error| (error.kind, error.span)).collect()
     }
 
     #[test]
@@ -295,11 +295,11 @@ mod tests {
         let text =
             "# memcached\n-d\nlogfile /var/log/memcached.log\n\n-m 64 # megabytes\r\n-l 127.0.0.1\n-vv";
         assert_eq!(words(text), ["-m", "64", "-l", "127.0.0.1", "-vv"]);
-        let conf = MemcachedConf::parse(text);
+        let conf = MemcachedConfFile::parse(text);
         let kinds: Vec<_> = conf.lines().iter().map(|line| line.kind).collect();
         assert_eq!(kinds, [Blank, Dropped, Directive, Blank, Arguments, Arguments, Arguments]);
         let limit = &conf.words()[1];
-        assert_eq!(limit.span.of(conf.to_bytes()), b"64");
+        assert_eq!(limit.span.slice(conf.to_bytes()), b"64");
         assert_eq!(conf.errors(), []);
     }
 
@@ -329,17 +329,17 @@ mod tests {
 
     #[test]
     fn shell_expansions_are_errors() {
-        assert_eq!(problems("-m $X"), [(Problem::ShellExpansion, Span::new(3, 4))]);
+        assert_eq!(problems("-m $X"), [(SyntaxErrorKind::ShellExpansion, ByteRange::new(3, 4))]);
         assert_eq!(
             problems("-m 1\n-s ~/x; \"`\""),
             [
-                (Problem::ShellExpansion, Span::new(8, 9)),
-                (Problem::ShellExpansion, Span::new(11, 12)),
-                (Problem::ShellExpansion, Span::new(14, 15)),
+                (SyntaxErrorKind::ShellExpansion, ByteRange::new(8, 9)),
+                (SyntaxErrorKind::ShellExpansion, ByteRange::new(11, 12)),
+                (SyntaxErrorKind::ShellExpansion, ByteRange::new(14, 15)),
             ]
         );
-        assert_eq!(problems("-s 'a"), [(Problem::UnclosedQuote, Span::new(3, 4))]);
-        assert_eq!(problems("-m 1\0")[0].0, Problem::Nul);
+        assert_eq!(problems("-s 'a"), [(SyntaxErrorKind::UnclosedQuote, ByteRange::new(3, 4))]);
+        assert_eq!(problems("-m 1\0")[0].0, SyntaxErrorKind::Nul);
     }
 
     #[test]
@@ -355,13 +355,13 @@ mod tests {
     proptest! {
         #[test]
         fn arbitrary_bytes_round_trip(text in proptest::collection::vec(any::<u8>(), 0..120)) {
-            let conf = MemcachedConf::parse(text.clone());
+            let conf = MemcachedConfFile::parse(text.clone());
             prop_assert_eq!(conf.to_bytes(), &text[..]);
         }
 
         #[test]
         fn spans_stay_in_bounds(text in "[-dh0ax#'\"\\\\$~ \n]{0,24}") {
-            let conf = MemcachedConf::parse(text.as_str());
+            let conf = MemcachedConfFile::parse(text.as_str());
             for word in conf.words() {
                 prop_assert!(word.span.end as usize <= text.len() && !word.span.is_empty());
             }

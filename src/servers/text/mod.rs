@@ -20,5 +20,5 @@ mod span;
 pub mod sysctl;
 pub mod systemd;
 
-pub use error::{Format, Problem, SyntaxError, Unrepresentable};
-pub use span::{Span, Word};
+pub use error::{SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable};
+pub use span::{ByteRange, Word};

@@ -5,14 +5,14 @@
 //! At the next start, a value that needed quotes is read differently or rejected.
 
 use super::conf::split_args;
-use super::{Format, Unrepresentable};
+use super::{TextFormat, Unrepresentable};
 
 /// Checks whether an argument stays the same when it is written without quotes and read again.
 ///
 /// # Errors
 /// An argument that is empty, or that `sdssplitargs` would split or change because of whitespace, quotes or NUL bytes.
 pub fn survives_rewrite(arg: &[u8]) -> Result<(), Unrepresentable> {
-    let unrepresentable = |reason| Unrepresentable::new(Format::SentinelRewrite, "a value", reason);
+    let unrepresentable = |reason| Unrepresentable::new(TextFormat::SentinelRewrite, "a value", reason);
     if arg.is_empty() {
         return Err(unrepresentable("is empty and would disappear"));
     }

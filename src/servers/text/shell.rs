@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::{Format, Unrepresentable};
+use super::{TextFormat, Unrepresentable};
 
 /// One word for a script: bare if that is safe everywhere in a command, otherwise in single quotes. The empty word is
 /// `''`.
@@ -11,7 +11,7 @@ use super::{Format, Unrepresentable};
 /// A NUL byte, which no variable, argument or file name can contain.
 pub fn quote(word: &str) -> Result<Cow<'_, str>, Unrepresentable> {
     if let Some(nul) = word.find('\0') {
-        return Err(Unrepresentable::new(Format::Shell, "a word", "contains a NUL byte").at(nul));
+        return Err(Unrepresentable::new(TextFormat::Shell, "a word", "contains a NUL byte").at(nul));
     }
     if !word.is_empty() && word.bytes().all(is_bare) {
         return Ok(Cow::Borrowed(word));

@@ -5,12 +5,12 @@ use std::fmt;
 ///
 /// Offsets have 32 bits and saturate: beyond 4 GiB, a range may be wrong, but slicing never panics.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct Span {
+pub struct ByteRange {
     pub start: u32,
     pub end: u32,
 }
 
-impl Span {
+impl ByteRange {
     pub fn new(start: usize, end: usize) -> Self {
         let narrow = |offset: usize| u32::try_from(offset).unwrap_or(u32::MAX);
         Self { start: narrow(start), end: narrow(end) }
@@ -37,12 +37,12 @@ impl Span {
     }
 
     /// The spanned bytes of `text`; empty if the span is outside.
-    pub fn of(self, text: &[u8]) -> &[u8] {
+    pub fn slice(self, text: &[u8]) -> &[u8] {
         text.get(self.range()).unwrap_or_default()
     }
 }
 
-impl fmt::Debug for Span {
+impl fmt::Debug for ByteRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}..{}", self.start, self.end)
     }
@@ -54,7 +54,7 @@ pub struct Word {
     /// The bytes that the program reads.
     pub value: Vec<u8>,
     /// The span of the word, including quotes.
-    pub span: Span,
+    pub span: ByteRange,
 }
 
 impl Word {

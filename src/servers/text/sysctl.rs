@@ -1,6 +1,6 @@
 //! Lines of sysctl.d files (sysctl.d(5)) for systemd-sysctl and sysctl.
 
-use super::{Format, Unrepresentable};
+use super::{TextFormat, Unrepresentable};
 
 /// A line `NAME = value`, without a line break.
 ///
@@ -8,7 +8,7 @@ use super::{Format, Unrepresentable};
 /// An invalid name of a kernel setting, or a value that is empty, has control characters, or begins or ends with a
 /// blank.
 pub fn write_setting(name: &str, value: &str) -> Result<String, Unrepresentable> {
-    let unrepresentable = |what, reason| Unrepresentable::new(Format::Sysctl, what, reason);
+    let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::Sysctl, what, reason);
     // A leading `-` would ignore errors, and `*` would match several settings.
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:".contains(&byte);
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) || !name.bytes().all(is_allowed) {

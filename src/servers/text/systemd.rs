@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use super::mapped::MappedBytes;
-use super::{Format, Unrepresentable, Word};
+use super::{TextFormat, Unrepresentable, Word};
 
 /// One argument of `ExecStart=` and similar settings. Specifiers (`%`) and variables (`$`) are escaped by doubling.
 /// Not for the first word, the program: systemd reads a leading `@`, `-`, `:`, `+` or `!` as a flag, even in quotes.
@@ -13,7 +13,7 @@ use super::{Format, Unrepresentable, Word};
 /// A NUL byte.
 pub fn quote_exec(word: &str) -> Result<String, Unrepresentable> {
     if let Some(nul) = word.find('\0') {
-        return Err(Unrepresentable::new(Format::SystemdExec, "a word", "contains a NUL byte").at(nul));
+        return Err(Unrepresentable::new(TextFormat::SystemdExec, "a word", "contains a NUL byte").at(nul));
     }
     let bare = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:,@+=~^#[]*?".contains(&byte);
     if !word.is_empty() && word.bytes().all(bare) {
@@ -46,7 +46,7 @@ pub fn quote_exec(word: &str) -> Result<String, Unrepresentable> {
 /// A NUL byte, a line break, surrounding whitespace (systemd trims it), or a backslash at the end, which would
 /// continue the line.
 pub fn escape_value(value: &str) -> Result<String, Unrepresentable> {
-    let unrepresentable = |reason| Unrepresentable::new(Format::SystemdValue, "a value", reason);
+    let unrepresentable = |reason| Unrepresentable::new(TextFormat::SystemdValue, "a value", reason);
     if let Some(offset) = value.find(['\0', '\n', '\r']) {
         return Err(unrepresentable("contains a NUL byte or a line break").at(offset));
     }
@@ -67,7 +67,7 @@ pub fn write_path_list<P: AsRef<str>>(paths: &[P]) -> Result<String, Unrepresent
         let path = path.as_ref();
         if let Some(offset) = path.find(|c: char| c.is_control() || matches!(c, '"' | '\'' | '\\')) {
             let reason = "contains a quote, a backslash or a control character";
-            return Err(Unrepresentable::new(Format::SystemdValue, "a path", reason).at(offset));
+            return Err(Unrepresentable::new(TextFormat::SystemdValue, "a path", reason).at(offset));
         }
         let path = path.replace('%', "%%");
         if !list.is_empty() {

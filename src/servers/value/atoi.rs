@@ -1,42 +1,42 @@
 //! The lenient number parsers that sentinel.c and memcached.c use.
 
-use crate::servers::catalog::Numeric;
+use crate::servers::catalog::NumericRange;
 
 use super::cnum::{is_space, strtoll, until_nul};
-use super::reason::{IntegerFault, Misread, Reason};
+use super::reason::{IntegerError, Misread, ValueError};
 
 /// The parsed number, and how it was misread, if at all.
-pub(super) type NumberResult<T> = Result<(T, Option<Misread>), Reason>;
+pub(super) type NumberResult<T> = Result<(T, Option<Misread>), ValueError>;
 
 /// `atoi`: reads leading digits and keeps the low 32 bits. The bounds apply to the result.
-pub(super) fn read_atoi(numeric: Numeric, text: &[u8]) -> NumberResult<i32> {
+pub(super) fn read_atoi(numeric: NumericRange, text: &[u8]) -> NumberResult<i32> {
     let number = strtoll(text, 10);
     let value = number.as_int();
     check_bounds(numeric, i128::from(value))?;
     let garbage = !number.digits || !number.rest.is_empty() || text.contains(&0);
     let misread = if garbage {
-        Some(Misread::GarbageRead)
+        Some(Misread::NotNumeric)
     } else {
-        (number.overflow || i64::from(value) != number.value).then_some(Misread::CutTo32Bits)
+        (number.overflow || i64::from(value) != number.value).then_some(Misread::TruncatedTo32Bits)
     };
     Ok((value, misread))
 }
 
 /// memcached's `safe_strtol`: reads a number up to the end or whitespace, and keeps the low 32 bits.
-pub(super) fn read_strtol(numeric: Numeric, text: &[u8]) -> NumberResult<i32> {
+pub(super) fn read_strtol(numeric: NumericRange, text: &[u8]) -> NumberResult<i32> {
     let number = strtoll(text, 10);
     if !number.digits || number.overflow || !is_number_end(number.rest) {
-        return Err(Reason::NotAnInteger(IntegerFault::Other));
+        return Err(ValueError::NotAnInteger(IntegerError::Other));
     }
     let value = number.as_int();
     check_bounds(numeric, i128::from(value))?;
-    let truncated = (i64::from(value) != number.value).then_some(Misread::CutTo32Bits);
+    let truncated = (i64::from(value) != number.value).then_some(Misread::TruncatedTo32Bits);
     Ok((value, garbage(number.rest).or(truncated)))
 }
 
 /// memcached's `safe_strtoul`: like [`read_strtol`], but unsigned.
-pub(super) fn read_strtoul(numeric: Numeric, text: &[u8]) -> NumberResult<u32> {
-    let invalid = Reason::NotAnInteger(IntegerFault::Other);
+pub(super) fn read_strtoul(numeric: NumericRange, text: &[u8]) -> NumberResult<u32> {
+    let invalid = ValueError::NotAnInteger(IntegerError::Other);
     let text = until_nul(text);
     let start = text.iter().position(|&byte| !is_space(byte)).unwrap_or(text.len());
     let (negative, digits) = match text.get(start) {
@@ -56,7 +56,7 @@ pub(super) fn read_strtoul(numeric: Numeric, text: &[u8]) -> NumberResult<u32> {
     let [a, b, c, d, ..] = number.to_le_bytes();
     let value = u32::from_le_bytes([a, b, c, d]);
     check_bounds(numeric, i128::from(value))?;
-    let truncated = (u64::from(value) != number).then_some(Misread::CutTo32Bits);
+    let truncated = (u64::from(value) != number).then_some(Misread::TruncatedTo32Bits);
     Ok((value, garbage(&text[end..]).or(truncated)))
 }
 
@@ -115,23 +115,24 @@ pub(super) fn is_number_end(rest: &[u8]) -> bool {
 }
 
 fn garbage(rest: &[u8]) -> Option<Misread> {
-    rest.iter().any(|&byte| !is_space(byte)).then_some(Misread::GarbageRead)
+    rest.iter().any(|&byte| !is_space(byte)).then_some(Misread::NotNumeric)
 }
 
-fn check_bounds(numeric: Numeric, value: i128) -> Result<(), Reason> {
+fn check_bounds(numeric: NumericRange, value: i128) -> Result<(), ValueError> {
     if numeric.min <= value && value <= numeric.max {
         Ok(())
     } else {
-        Err(Reason::OutOfRange { min: numeric.min, max: numeric.max, octal: false })
+        Err(ValueError::OutOfRange { min: numeric.min, max: numeric.max, octal: false })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::servers::catalog::Unit;
+    use crate::servers::catalog::ValueUnit;
 
-    const ANY: Numeric = Numeric { min: i32::MIN as i128, max: u32::MAX as i128, unit: Unit::None };
+    const ANY: NumericRange =
+        NumericRange { min: i32::MIN as i128, max: u32::MAX as i128, unit: ValueUnit::None };
 
     #[test]
     fn strict_readers_reject_trailing_text() {
@@ -143,7 +144,7 @@ mod tests {
         }
         assert_eq!(read_strtol(ANY, b"-7").unwrap().0, -7);
         assert!(read_strtol(ANY, b"9223372036854775808").is_err());
-        assert_eq!(read_atoi(ANY, b"1g").unwrap(), (1, Some(Misread::GarbageRead)));
+        assert_eq!(read_atoi(ANY, b"1g").unwrap(), (1, Some(Misread::NotNumeric)));
     }
 
     #[test]

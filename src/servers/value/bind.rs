@@ -1,8 +1,8 @@
 //! `bind` and `rdma-bind`: addresses to listen on.
 
 use super::cnum::{is_space, until_nul};
-use super::context::{ParseContext, ParsedValue};
-use super::reason::Reason;
+use super::context::{ParseContext, ParseOutcome};
+use super::reason::ValueError;
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -20,13 +20,13 @@ pub(super) fn read_addresses(
     context: ParseContext<'_>,
     bounds: BindRules,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     if args.len() < usize::from(bounds.min) {
         return context.unmatched_arity("one address or more", args);
     }
     let mut addresses = arguments(context.server, args);
     if addresses.len() > usize::from(bounds.max) {
-        return Err(Reason::TooManyAddresses { max: bounds.max.into() });
+        return Err(ValueError::TooManyAddresses { max: bounds.max.into() });
     }
     if bounds.min == 0 && matches!(addresses.as_slice(), [only] if only.is_empty()) {
         addresses.clear();
@@ -36,13 +36,13 @@ pub(super) fn read_addresses(
     }
     for address in &addresses {
         if !bounds.optional_prefix && uses_6_2_syntax(address) {
-            return Err(Reason::NewAddress(address.clone()));
+            return Err(ValueError::UnsupportedAddressSyntax(address.clone()));
         }
         if !is_usable(address) {
-            return Err(Reason::UnusableAddress);
+            return Err(ValueError::UnusableAddress);
         }
     }
-    Ok(ParsedValue::exact(Value::Addresses(addresses)))
+    Ok(ParseOutcome::exact(Value::Addresses(addresses)))
 }
 
 /// Whether a server could listen there on some machine: a name or address without whitespace. The C library itself

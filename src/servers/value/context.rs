@@ -1,8 +1,10 @@
 //! The inputs and the result of parsing a directive's value for one server version.
 
-use crate::servers::catalog::{Build, Directive, Engine, Facts, Feature, UnknownDirectives, Version, minor};
+use crate::servers::catalog::{
+    Build, Directive, DirectiveFacts, Engine, Feature, UnknownDirectives, Version, minor,
+};
 
-use super::reason::{Misread, Reason, Stage};
+use super::reason::{FailureStage, Misread, ValueError};
 use super::value::Value;
 
 /// The first version that splits a single argument at whitespace if a directive takes several. It is the only parser
@@ -41,10 +43,10 @@ impl ServerVersion {
     }
 
     /// The stage at which a line fails if its name and argument count match no directive.
-    pub(super) fn unmatched_stage(self, arg_count: usize) -> Stage {
+    pub(super) fn unmatched_stage(self, arg_count: usize) -> FailureStage {
         let minor = minor(self.engine, self.version);
         let queues_unknown = minor.is_some_and(|minor| minor.unknown == UnknownDirectives::AllAreQueued);
-        if queues_unknown && arg_count > 0 { Stage::Start } else { Stage::Parse }
+        if queues_unknown && arg_count > 0 { FailureStage::Start } else { FailureStage::Parse }
     }
 
     /// See [`RESPLIT_SINCE`].
@@ -57,7 +59,7 @@ impl ServerVersion {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ParseContext<'a> {
     pub(super) directive: &'a Directive,
-    pub(super) facts: &'static Facts,
+    pub(super) facts: &'static DirectiveFacts,
     pub(super) server: ServerVersion,
     pub(super) build: Build,
 }
@@ -69,46 +71,46 @@ impl ParseContext<'_> {
     }
 
     /// The arity error for a directive that the server matches by name and argument count.
-    pub(super) fn unmatched_arity<T>(self, wanted: &'static str, args: &[&[u8]]) -> Result<T, Reason> {
+    pub(super) fn unmatched_arity<T>(self, wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueError> {
         Err(wrong_arity(wanted, args, self.server.unmatched_stage(args.len())))
     }
 }
 
 /// The arity error for a directive in the server's `configs` table.
-pub(super) fn arity<T>(wanted: &'static str, args: &[&[u8]]) -> Result<T, Reason> {
-    Err(wrong_arity(wanted, args, Stage::Parse))
+pub(super) fn arity<T>(wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueError> {
+    Err(wrong_arity(wanted, args, FailureStage::Parse))
 }
 
 /// The argument of a directive that takes exactly one.
-pub(super) fn single_arg<'a>(args: &[&'a [u8]]) -> Result<&'a [u8], Reason> {
+pub(super) fn single_arg<'a>(args: &[&'a [u8]]) -> Result<&'a [u8], ValueError> {
     match args {
         [arg] => Ok(arg),
         _ => arity("one value", args),
     }
 }
 
-fn wrong_arity(wanted: &'static str, args: &[&[u8]], stage: Stage) -> Reason {
+fn wrong_arity(wanted: &'static str, args: &[&[u8]], stage: FailureStage) -> ValueError {
     let comment = args.iter().skip(1).any(|arg| arg.starts_with(b"#"));
-    if comment && stage == Stage::Parse {
-        Reason::TrailingComment
+    if comment && stage == FailureStage::Parse {
+        ValueError::TrailingComment
     } else {
-        Reason::WrongArity { wanted, got: args.len(), stage }
+        ValueError::WrongArity { wanted, got: args.len(), stage }
     }
 }
 
 /// How a server reads the arguments of one line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct ParsedValue {
+pub(super) struct ParseOutcome {
     pub(super) value: Value,
     pub(super) misread: Option<Misread>,
 }
 
-impl ParsedValue {
+impl ParseOutcome {
     pub(super) fn exact(value: Value) -> Self {
-        ParsedValue { value, misread: None }
+        ParseOutcome { value, misread: None }
     }
 
     pub(super) fn new(value: Value, misread: Option<Misread>) -> Self {
-        ParsedValue { value, misread }
+        ParseOutcome { value, misread }
     }
 }

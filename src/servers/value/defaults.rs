@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
-use super::observed::observed;
+use super::observed::parse_config_get;
 use super::value::Value;
 use crate::servers::catalog::{Catalog, Directive, VersionRange, directives};
 
@@ -18,7 +18,7 @@ pub struct Defaults {
 impl Defaults {
     /// The defaults of some versions. They are cached while the program runs, because many deployments have the same
     /// versions.
-    pub fn of(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
+    pub fn for_versions(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
         static CACHE: LazyLock<Mutex<HashMap<(Catalog, VersionRange), &'static Defaults>>> =
             LazyLock::new(Mutex::default);
         let catalog = catalog.into();
@@ -32,14 +32,16 @@ impl Defaults {
 
     /// The default of one of the engine's directives. `None` if there is none, or if it differs between the versions.
     pub fn get(&self, directive: &Directive) -> Option<&Value> {
-        self.values[usize::from(directive.place)].get_or_init(|| self.read(directive)).as_ref()
+        self.values[usize::from(directive.index)].get_or_init(|| self.read(directive)).as_ref()
     }
 
     fn read(&self, directive: &Directive) -> Option<Value> {
         let default = directive.at(self.versions.last)?.default?;
         let mut defaults = directive.within(self.versions).map(|facts| facts.default);
         let same = defaults.all(|other| other == Some(default));
-        same.then(|| observed(directive, self.catalog.engine(), self.versions.last, default.as_bytes()))?
+        same.then(|| {
+            parse_config_get(directive, self.catalog.engine(), self.versions.last, default.as_bytes())
+        })?
     }
 }
 
@@ -49,7 +51,8 @@ mod tests {
     use crate::servers::catalog::{Engine, directive};
 
     fn default(versions: &str, name: &str) -> Option<&'static Value> {
-        Defaults::of(Engine::Redis, versions.parse().unwrap()).get(directive(Engine::Redis, name).unwrap())
+        Defaults::for_versions(Engine::Redis, versions.parse().unwrap())
+            .get(directive(Engine::Redis, name).unwrap())
     }
 
     #[test]

@@ -3,25 +3,25 @@
 use crate::servers::catalog::{EnumWord, WithoutFeature};
 
 use super::cnum::until_nul;
-use super::context::{ParseContext, ParsedValue};
-use super::reason::{Misread, Reason, Stage};
+use super::context::{ParseContext, ParseOutcome};
+use super::reason::{FailureStage, Misread, ValueError};
 use super::resplit::arguments;
 use super::value::Value;
 
-pub(super) fn read_bool(context: ParseContext<'_>, arg: &[u8]) -> Result<ParsedValue, Reason> {
+pub(super) fn read_bool(context: ParseContext<'_>, arg: &[u8]) -> Result<ParseOutcome, ValueError> {
     let (word, misread) = c_string(arg);
     let yes = if word.eq_ignore_ascii_case(b"yes") {
         true
     } else if word.eq_ignore_ascii_case(b"no") {
         false
     } else {
-        return Err(Reason::NotABool);
+        return Err(ValueError::NotABool);
     };
     let missing_feature =
         context.missing_feature().filter(|_| yes && context.facts.without_feature == WithoutFeature::OffOnly);
     match missing_feature {
-        Some(feature) => Err(Reason::NeedsFeature { feature, stage: Stage::Parse }),
-        None => Ok(ParsedValue::new(Value::Bool(yes), misread)),
+        Some(feature) => Err(ValueError::NeedsFeature { feature, stage: FailureStage::Parse }),
+        None => Ok(ParseOutcome::new(Value::Bool(yes), misread)),
     }
 }
 
@@ -29,11 +29,11 @@ pub(super) fn read_word(
     context: ParseContext<'_>,
     words: &'static [EnumWord],
     arg: &[u8],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let (text, truncated) = c_string(arg);
     let word = find(words, text)?;
     let missing_feature = word.needs.filter(|feature| !context.build.has(*feature));
-    Ok(ParsedValue::new(Value::Word(word.prints), truncated.or(missing_feature.map(Misread::NoEffect))))
+    Ok(ParseOutcome::new(Value::Word(word.prints), truncated.or(missing_feature.map(Misread::NoEffect))))
 }
 
 /// Parses a set of flags. The default value represents the empty set.
@@ -41,17 +41,17 @@ pub(super) fn read_flags(
     context: ParseContext<'_>,
     words: &'static [EnumWord],
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let args = arguments(context.server, args);
     if args.is_empty() {
-        return Err(Reason::NotInEnum { words: names(words) });
+        return Err(ValueError::NotInEnum { words: names(words) });
     }
     let mut set = Vec::new();
     for arg in &args {
         set.push(find(words, until_nul(arg))?.word);
     }
     if set.contains(&"save") && set.contains(&"nosave") {
-        return Err(Reason::ExclusiveWords("save", "nosave"));
+        return Err(ValueError::ExclusiveWords("save", "nosave"));
     }
     // In `cluster-slot-stats-enabled`, `yes` means all statistics, and is printed in their place.
     if set.contains(&"yes") || ["cpu", "net", "mem"].iter().all(|word| set.contains(word)) {
@@ -64,15 +64,15 @@ pub(super) fn read_flags(
     if flags.is_empty() {
         flags.extend(empty_flag);
     }
-    Ok(ParsedValue::exact(Value::Flags(flags)))
+    Ok(ParseOutcome::exact(Value::Flags(flags)))
 }
 
 /// The word for a string, ignoring case.
-fn find(words: &'static [EnumWord], text: &[u8]) -> Result<&'static EnumWord, Reason> {
+fn find(words: &'static [EnumWord], text: &[u8]) -> Result<&'static EnumWord, ValueError> {
     words
         .iter()
         .find(|word| word.word.as_bytes().eq_ignore_ascii_case(text))
-        .ok_or_else(|| Reason::NotInEnum { words: names(words) })
+        .ok_or_else(|| ValueError::NotInEnum { words: names(words) })
 }
 
 fn names(words: &'static [EnumWord]) -> Vec<&'static str> {
@@ -82,5 +82,5 @@ fn names(words: &'static [EnumWord]) -> Vec<&'static str> {
 /// The text up to its first NUL byte, and whether something was cut off.
 pub(super) fn c_string(arg: &[u8]) -> (&[u8], Option<Misread>) {
     let word = until_nul(arg);
-    (word, (word.len() < arg.len()).then_some(Misread::CutAtNul))
+    (word, (word.len() < arg.len()).then_some(Misread::TruncatedAtNul))
 }

@@ -17,7 +17,7 @@ pub struct FileSettings {
 
 /// A combination with which a server does not start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum FileProblem {
+pub enum StartupError {
     /// `replicaof` with `cluster-enabled yes`: in a cluster, shards define the replicas.
     ReplicaofInCluster,
     /// `user` lines together with an `aclfile`.
@@ -27,9 +27,9 @@ pub enum FileProblem {
     /// TLS is used without a certificate and its key.
     TlsWithoutCertificate,
     /// Peer certificates are required, but no CA is configured.
-    TlsWithoutAuthority,
+    TlsWithoutCa,
     /// Two of `port`, `tls-port` and the port of the cluster's bus are the same.
-    SamePortTwice { port: u16 },
+    DuplicatePort { port: u16 },
     /// The port of the cluster bus, 10000 higher, would exceed 65535.
     ClusterBusPort {
         port: u16,
@@ -105,35 +105,35 @@ impl FileValues for FileSettings {
 /// The offset of the cluster bus port from the port for clients (`CLUSTER_PORT_INCR`).
 const BUS_OFFSET: u16 = 10_000;
 
-/// Finds combinations of values with which a server of the target does not start, in the order of [`FileProblem`].
+/// Finds combinations of values with which a server of the target does not start, in the order of [`StartupError`].
 ///
 /// It does not check the machine: certificates, free ports and directories. Sources: the ends of
 /// loadServerConfigFromString (config.c) and `ACLLoadUsersAtStartup` (acl.c), initServer (server.c), tlsConfigure
 /// (tls.c) and clusterInit (cluster.c), from 6.0.16 to 7.4.1 and Valkey 8.0.1.
-pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<FileProblem> {
+pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupError> {
     let mut problems = Vec::new();
     let cluster = settings.is_on("cluster-enabled");
     if cluster && matches!(settings.value("replicaof"), Some(Value::Primary(Some(_)))) {
-        problems.push(FileProblem::ReplicaofInCluster);
+        problems.push(StartupError::ReplicaofInCluster);
     }
     if settings.has_user_lines() && settings.is_set("aclfile") {
-        problems.push(FileProblem::UsersAndAclFile);
+        problems.push(StartupError::UsersAndAclFile);
     }
     problems.extend(tls_problem(settings, target));
     problems.extend(port_problems(settings, cluster, target));
     let no_address = has_no_address(settings, target);
     let no_port = settings.port("port", 6379) == 0 && settings.port("tls-port", 0) == 0;
     if (no_port || no_address) && !settings.is_set("unixsocket") {
-        problems.push(FileProblem::ListensNowhere);
+        problems.push(StartupError::ListensNowhere);
     }
     if cluster && no_address {
-        problems.push(FileProblem::ClusterWithoutAddress);
+        problems.push(StartupError::ClusterWithoutAddress);
     }
     problems
 }
 
 /// The first thing that is missing for TLS, in the order of the server's checks. Part of [`file_rules`].
-pub fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<FileProblem> {
+pub fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
     let peers = settings.is_on("tls-replication") || settings.is_on("tls-cluster");
     if !peers && settings.port("tls-port", 0) == 0 {
         return None;
@@ -141,16 +141,16 @@ pub fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<FilePr
     let checks_clients = settings.value("tls-auth-clients") != Some(&Value::Word("no"));
     let has_ca = settings.is_set("tls-ca-cert-file") || settings.is_set("tls-ca-cert-dir");
     if !target.build.tls {
-        Some(FileProblem::TlsNotBuilt)
+        Some(StartupError::TlsNotBuilt)
     } else if !settings.is_set("tls-cert-file") || !settings.is_set("tls-key-file") {
-        Some(FileProblem::TlsWithoutCertificate)
+        Some(StartupError::TlsWithoutCertificate)
     } else {
-        ((checks_clients || peers) && !has_ca).then_some(FileProblem::TlsWithoutAuthority)
+        ((checks_clients || peers) && !has_ca).then_some(StartupError::TlsWithoutCa)
     }
 }
 
 /// Finds an out-of-range bus port and duplicate ports.
-fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> Vec<FileProblem> {
+fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> Vec<StartupError> {
     let (port, tls_port) = (settings.port("port", 6379), settings.port("tls-port", 0));
     let mut bus = 0;
     let mut problems = Vec::new();
@@ -164,14 +164,14 @@ fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> 
             }
             Some(default_bus_port) => bus = default_bus_port,
             None => {
-                problems.push(FileProblem::ClusterBusPort { port: client_port, max: u16::MAX - BUS_OFFSET });
+                problems.push(StartupError::ClusterBusPort { port: client_port, max: u16::MAX - BUS_OFFSET });
             }
         }
     }
     let mut ports = [port, tls_port, bus];
     ports.sort_unstable();
     let duplicate = ports.windows(2).find(|pair| pair[0] == pair[1] && pair[0] != 0).map(|pair| pair[0]);
-    problems.extend(duplicate.map(|port| FileProblem::SamePortTwice { port }));
+    problems.extend(duplicate.map(|port| StartupError::DuplicatePort { port }));
     problems.sort_unstable();
     problems
 }

@@ -1,24 +1,24 @@
 //! Combines repeated lines of a directive: the last one wins, or they accumulate, or they merge per client class.
 
-use crate::servers::catalog::{Directive, Kind, Repeat, Special, Target};
+use crate::servers::catalog::{Directive, Repeat, SpecialSyntax, Target, ValueKind};
 
 use super::context::ParseContext;
 use super::output_limits::{OutputLimits, limits_line};
 use super::save::{SaveLine, save_line};
-use super::validate::{Judgement, judge, newest_context};
+use super::validate::{Validation, newest_context, validate_directive};
 use super::value::Value;
 
 /// The combined effect of all lines of one directive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Folded {
+pub struct FoldedLines {
     /// One result per line.
-    pub judgements: Vec<Judgement>,
+    pub validations: Vec<Validation>,
     /// The effective values after the last line: one, or several for directives whose lines form a list (`user`,
     /// `loadmodule`, `rename-command`, `include`). Empty if a line is rejected or there are no lines.
     pub values: Vec<Value>,
 }
 
-impl Folded {
+impl FoldedLines {
     /// The last effective value.
     pub fn value(&self) -> Option<&Value> {
         self.values.last()
@@ -26,8 +26,9 @@ impl Folded {
 }
 
 /// Validates the lines of one directive (under any of its names) in the order of the file.
-pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], target: &Target) -> Folded {
-    let judgements: Vec<Judgement> = lines.iter().map(|args| judge(directive, args, target)).collect();
+pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], target: &Target) -> FoldedLines {
+    let judgements: Vec<Validation> =
+        lines.iter().map(|args| validate_directive(directive, args, target)).collect();
     let values: Option<Vec<Value>> =
         judgements.iter().map(|validation| validation.value().cloned()).collect();
     let context = newest_context(directive, target);
@@ -35,7 +36,7 @@ pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], targe
         (Some(values), Some(context)) => effective_values(context, lines, values),
         _ => Vec::new(),
     };
-    Folded { judgements, values }
+    FoldedLines { validations: judgements, values }
 }
 
 /// The effective values, if all lines are accepted.
@@ -48,8 +49,10 @@ fn effective_values<A: AsRef<[u8]>>(
         return values;
     }
     match (context.facts.repeat, context.facts.kind) {
-        (_, Kind::Special(Special::Save { strict })) => vec![fold_save_points(context, strict, lines)],
-        (_, Kind::Special(Special::ClientOutputBufferLimit { strict })) => {
+        (_, ValueKind::Special(SpecialSyntax::Save { strict })) => {
+            vec![fold_save_points(context, strict, lines)]
+        }
+        (_, ValueKind::Special(SpecialSyntax::ClientOutputBufferLimit { strict })) => {
             vec![fold_output_limits(context, strict, lines)]
         }
         (Repeat::Accumulate, _) => values,

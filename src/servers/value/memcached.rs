@@ -1,14 +1,14 @@
 //! Values of memcached's options, read like `main` in memcached.c and `storage_read_config` in storage.c (1.6.18 to
 //! 1.6.45). [`super::memcached_rules`] checks what depends on other options.
 
-use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionValue, Spelling};
+use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax, OptionValue};
 use crate::servers::catalog::{Target, Version};
 
 use super::atoi::{is_number_end, read_atoi, read_strtol, read_strtoul, strtod};
 use super::cnum::{strtoll, until_nul};
-use super::context::ParsedValue;
-use super::reason::{Misread, Reason, Stage};
-use super::validate::{Judgement, validate_per_version};
+use super::context::ParseOutcome;
+use super::reason::{FailureStage, Misread, ValueError};
+use super::validate::{Validation, validate_per_version};
 use super::value::Value;
 
 /// The first version that skips whitespace before the value of a flag (`main` of memcached.c).
@@ -22,13 +22,13 @@ const BUCKETS_SINCE: Version = Version::new(1, 6, 25);
 
 /// Validates an option, given with or without a value, for every version of the target. The canonical value is a string
 /// that would be read the same way again: sizes in bytes, words and paths as written, empty for switches.
-pub fn judge_option(option: &MemcachedOption, value: Option<&str>, target: &Target) -> Judgement {
+pub fn validate_option(option: &MemcachedOption, value: Option<&str>, target: &Target) -> Validation {
     validate_per_version(
         option,
         target,
         &[TRIMS_VALUES_SINCE, CHECKS_STORAGE_SINCE, BUCKETS_SINCE],
         |facts, version| {
-            let facts = facts.ok_or(Reason::NotInThisVersion { stage: Stage::Parse })?;
+            let facts = facts.ok_or(ValueError::NotInThisVersion { stage: FailureStage::Parse })?;
             read(option, facts, value, target, version)
         },
     )
@@ -40,9 +40,9 @@ fn read(
     value: Option<&str>,
     target: &Target,
     version: Version,
-) -> Result<ParsedValue, Reason> {
-    if let Some(feature) = facts.build.filter(|feature| !feature.is_in(target.build)) {
-        return Err(Reason::NeedsBuild(feature));
+) -> Result<ParseOutcome, ValueError> {
+    if let Some(feature) = facts.build.filter(|feature| !feature.is_enabled_in(target.build)) {
+        return Err(ValueError::NeedsBuild(feature));
     }
     let text = match (value, facts.takes_value()) {
         (None, false) if facts.value == OptionValue::Counter => "1",
@@ -56,21 +56,21 @@ fn read(
         (Some(text), false) if facts.value == OptionValue::Counter => text,
         (Some(_), false) => return Err(arity("no value", 1)),
     };
-    let flag = matches!(option.spelling, Spelling::Flag { .. });
+    let flag = matches!(option.spelling, OptionSyntax::Flag { .. });
     let text = if flag && version >= TRIMS_VALUES_SINCE { text.trim_start() } else { text };
     let (canonical, misread) = match facts.value {
         OptionValue::PathAndSize => read_storage(text, version)?,
         kind => read_kind(kind, text)?,
     };
-    Ok(ParsedValue::new(Value::Text(canonical.into_bytes()), misread))
+    Ok(ParseOutcome::new(Value::Text(canonical.into_bytes()), misread))
 }
 
-fn arity(wanted: &'static str, got: usize) -> Reason {
-    Reason::WrongArity { wanted, got, stage: Stage::Parse }
+fn arity(wanted: &'static str, got: usize) -> ValueError {
+    ValueError::WrongArity { wanted, got, stage: FailureStage::Parse }
 }
 
 /// The canonical text, and how it differs from the written one.
-fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>), Reason> {
+fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>), ValueError> {
     let bytes = text.as_bytes();
     let to_text = |(number, misread): (i64, Option<Misread>)| (number.to_string(), misread);
     match kind {
@@ -90,7 +90,7 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
             if number.digits && number.rest.is_empty() && (0..=100).contains(&number.value) {
                 Ok((number.value.to_string(), None))
             } else {
-                Err(Reason::OutOfRange { min: 0, max: 100, octal: false })
+                Err(ValueError::OutOfRange { min: 0, max: 100, octal: false })
             }
         }
         OptionValue::Atof { above, max } => {
@@ -98,45 +98,45 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
             check_bounds(number, above, max)?;
             let consumed = text[..text.len() - rest.len()].trim().to_owned();
             let consumed = if consumed.is_empty() { "0".to_owned() } else { consumed };
-            Ok((consumed, (!rest.is_empty()).then_some(Misread::GarbageRead)))
+            Ok((consumed, (!rest.is_empty()).then_some(Misread::NotNumeric)))
         }
         OptionValue::Strtod { above, max } => {
             let (number, rest) =
-                strtod(bytes).filter(|(_, rest)| is_number_end(rest)).ok_or(Reason::NotAFloat)?;
+                strtod(bytes).filter(|(_, rest)| is_number_end(rest)).ok_or(ValueError::NotAFloat)?;
             check_bounds(number, above, max)?;
             let garbage = rest.iter().any(|byte| !byte.is_ascii_whitespace());
             let consumed = text[..text.len() - rest.len()].trim().to_owned();
-            Ok((consumed, garbage.then_some(Misread::GarbageRead)))
+            Ok((consumed, garbage.then_some(Misread::NotNumeric)))
         }
         OptionValue::Octal => {
             let number = strtoll(bytes, 8);
             let garbage = !number.digits || !number.rest.is_empty();
-            Ok((format!("{:o}", number.as_int()), garbage.then_some(Misread::GarbageRead)))
+            Ok((format!("{:o}", number.as_int()), garbage.then_some(Misread::NotNumeric)))
         }
         OptionValue::Size(numeric) => read_size(numeric, text),
         OptionValue::Char => match text.chars().next() {
-            None => Err(Reason::Empty),
+            None => Err(ValueError::Empty),
             Some(first) => {
                 let has_more = text.chars().count() > 1;
-                Ok((first.to_string(), has_more.then_some(Misread::GarbageRead)))
+                Ok((first.to_string(), has_more.then_some(Misread::NotNumeric)))
             }
         },
         OptionValue::Word(words) if words.contains(&text) => Ok((text.to_owned(), None)),
-        OptionValue::Word(words) => Err(Reason::NotInEnum { words: words.to_vec() }),
+        OptionValue::Word(words) => Err(ValueError::NotInEnum { words: words.to_vec() }),
         OptionValue::List { .. } | OptionValue::PathAndSize | OptionValue::Path | OptionValue::Text => {
             Ok((text.to_owned(), None))
         }
     }
 }
 
-fn check_bounds(number: f64, above: Option<f64>, max: Option<f64>) -> Result<(), Reason> {
+fn check_bounds(number: f64, above: Option<f64>, max: Option<f64>) -> Result<(), ValueError> {
     // With NaN as the growth factor, the server crashes (SIGFPE, measured on 1.6.18).
     let low = above.is_some_and(|above| number <= above || (above >= 1.0 && number.is_nan()));
     let high = max.is_some_and(|max| number > max);
     if !low && !high {
         return Ok(());
     }
-    Err(Reason::FloatOutOfRange(match (above, max) {
+    Err(ValueError::FloatOutOfRange(match (above, max) {
         (Some(above), Some(max)) => format!("above {above} and at most {max}"),
         (Some(above), None) => format!("above {above}"),
         (None, max) => format!("at most {}", max.unwrap_or(f64::INFINITY)),
@@ -145,47 +145,50 @@ fn check_bounds(number: f64, above: Option<f64>, max: Option<f64>) -> Result<(),
 
 /// `atoi` with an optional final `k` or `m`, in 32 bits.
 fn read_size(
-    numeric: crate::servers::catalog::Numeric,
+    numeric: crate::servers::catalog::NumericRange,
     text: &str,
-) -> Result<(String, Option<Misread>), Reason> {
+) -> Result<(String, Option<Misread>), ValueError> {
     let (digits, factor) = match text.as_bytes() {
         [digits @ .., b'k' | b'K'] => (digits, 1024_i32),
         [digits @ .., b'm' | b'M'] => (digits, 1024 * 1024),
         whole => (whole, 1),
     };
-    let unbounded =
-        crate::servers::catalog::Numeric { min: i32::MIN.into(), max: i32::MAX.into(), unit: numeric.unit };
+    let unbounded = crate::servers::catalog::NumericRange {
+        min: i32::MIN.into(),
+        max: i32::MAX.into(),
+        unit: numeric.unit,
+    };
     let (number, misread) = read_atoi(unbounded, digits)?;
     let bytes = number.wrapping_mul(factor);
-    let misread = misread.or(number.checked_mul(factor).is_none().then_some(Misread::CutTo32Bits));
+    let misread = misread.or(number.checked_mul(factor).is_none().then_some(Misread::TruncatedTo32Bits));
     if i128::from(bytes) < numeric.min || i128::from(bytes) > numeric.max {
-        return Err(Reason::OutOfRange { min: numeric.min, max: numeric.max, octal: false });
+        return Err(ValueError::OutOfRange { min: numeric.min, max: numeric.max, octal: false });
     }
     Ok((bytes.to_string(), misread))
 }
 
 /// A file, a size and an optional bucket (`storage_conf_parse`).
-fn read_storage(text: &str, version: Version) -> Result<(String, Option<Misread>), Reason> {
+fn read_storage(text: &str, version: Version) -> Result<(String, Option<Misread>), ValueError> {
     let buckets: &[&str] = if version < BUCKETS_SINCE {
         &["default"]
     } else {
         &["compact", "lowttl", "chunked", "default", "coldcompact", "old"]
     };
     let mut parts = text.split(':').filter(|part| !part.is_empty());
-    let (Some(_), Some(size)) = (parts.next(), parts.next()) else { return Err(Reason::BadStorage) };
+    let (Some(_), Some(size)) = (parts.next(), parts.next()) else { return Err(ValueError::BadStorage) };
     if parts.next().is_some_and(|bucket| !buckets.contains(&bucket)) {
-        return Err(Reason::BadStorage);
+        return Err(ValueError::BadStorage);
     }
     let (digits, unit) = size.split_at(size.len() - size.chars().next_back().map_or(0, char::len_utf8));
     let number = strtoll(digits.as_bytes(), 10);
     let known = matches!(unit.to_ascii_lowercase().as_str(), "m" | "g" | "t" | "p");
     if !known || number.as_int() <= 0 {
         // Older versions accept a file with size 0.
-        let accepted = Ok((text.to_owned(), Some(Misread::GarbageRead)));
-        return if version < CHECKS_STORAGE_SINCE { accepted } else { Err(Reason::BadStorage) };
+        let accepted = Ok((text.to_owned(), Some(Misread::NotNumeric)));
+        return if version < CHECKS_STORAGE_SINCE { accepted } else { Err(ValueError::BadStorage) };
     }
     let garbage = !number.rest.is_empty() || parts.next().is_some();
-    Ok((text.to_owned(), garbage.then_some(Misread::GarbageRead)))
+    Ok((text.to_owned(), garbage.then_some(Misread::NotNumeric)))
 }
 
 /// The size of a storage file in bytes, as read by [`read_storage`].
@@ -208,10 +211,10 @@ mod tests {
     use crate::servers::catalog::{Build, Engine, Modules};
     use crate::servers::value::Verdict;
 
-    fn validated(name: &str, value: Option<&str>, versions: &str) -> Judgement {
+    fn validated(name: &str, value: Option<&str>, versions: &str) -> Validation {
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Memcached, versions.parse().unwrap(), build);
-        judge_option(option(name).unwrap(), value, &target)
+        validate_option(option(name).unwrap(), value, &target)
     }
 
     fn canonical(name: &str, value: &str) -> Option<String> {
@@ -237,17 +240,17 @@ mod tests {
     #[test]
     fn numbers_words_switches() {
         assert_eq!(validated("memory-limit", Some("1g"), "1.6").verdict, Verdict::Reinterpreted);
-        assert_eq!(validated("conn-limit", Some("0"), "1.6").verdict, Verdict::Refused);
-        assert_eq!(validated("protocol", Some("ASCII"), "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("conn-limit", Some("0"), "1.6").verdict, Verdict::Rejected);
+        assert_eq!(validated("protocol", Some("ASCII"), "1.6").verdict, Verdict::Rejected);
         assert_eq!(validated("disable-cas", None, "1.6").verdict, Verdict::Accepted);
-        assert_eq!(validated("disable-cas", Some("yes"), "1.6").verdict, Verdict::Refused);
-        assert_eq!(validated("hashpower", None, "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("disable-cas", Some("yes"), "1.6").verdict, Verdict::Rejected);
+        assert_eq!(validated("hashpower", None, "1.6").verdict, Verdict::Rejected);
         assert_eq!(validated("slab_automove", None, "1.6").value().unwrap().to_string(), "1");
-        assert_eq!(validated("slab-growth-factor", Some("1.0"), "1.6").verdict, Verdict::Refused);
+        assert_eq!(validated("slab-growth-factor", Some("1.0"), "1.6").verdict, Verdict::Rejected);
         assert_eq!(canonical("slab-growth-factor", "1.5x").as_deref(), Some("1.5"));
         assert_eq!(canonical("unix-mask", "0750").as_deref(), Some("750"));
         assert_eq!(
-            validated("proxy_config", Some("x"), "1.6.38").refusal().unwrap().1.to_string(),
+            validated("proxy_config", Some("x"), "1.6.38").rejection().unwrap().1.to_string(),
             "the build lacks the proxy"
         );
     }
@@ -255,11 +258,11 @@ mod tests {
     #[test]
     fn patches_of_a_range_may_differ() {
         assert_eq!(validated("meta_response_old", None, "1.6.17").verdict, Verdict::Accepted);
-        assert_eq!(validated("meta_response_old", None, "1.6.18").verdict, Verdict::Refused);
+        assert_eq!(validated("meta_response_old", None, "1.6.18").verdict, Verdict::Rejected);
         let minor = validated("napi-ids", Some("2"), "1.6");
-        assert_eq!(minor.refusal().unwrap().0.last, Version::new(1, 6, 8));
+        assert_eq!(minor.rejection().unwrap().0.last, Version::new(1, 6, 8));
         assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.18").verdict, Verdict::Accepted);
-        assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.38").verdict, Verdict::Refused);
+        assert_eq!(validated("slab_chunk_max", Some("16384"), "1.6.38").verdict, Verdict::Rejected);
     }
 
     #[test]

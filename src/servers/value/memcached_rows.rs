@@ -28,7 +28,7 @@ pub fn printed_option(facts: &OptionFacts, value: Option<&str>) -> Option<String
 }
 
 /// Turns the value of a row back into the value of the option, if possible.
-pub fn option_of_row(facts: &OptionFacts, row: &str) -> String {
+pub fn option_value_from_stat(facts: &OptionFacts, row: &str) -> String {
     let converted = facts.stat.and_then(|stat| match stat.format {
         StatFormat::Multiplied(factor) => {
             let number = row.parse::<u64>().ok().filter(|number| number % factor == 0)?;
@@ -84,7 +84,7 @@ mod tests {
             ("slab-growth-factor", Some("1.5"), "1.50", "1.50"),
         ] {
             assert_eq!(printed_option(facts(name), value).as_deref(), Some(row), "{name}");
-            assert_eq!(option_of_row(facts(name), row), round_trip, "{name}");
+            assert_eq!(option_value_from_stat(facts(name), row), round_trip, "{name}");
         }
         assert_eq!(printed_option(facts("napi-ids"), None), None);
     }

@@ -2,7 +2,7 @@
 //! storage.c): conflicts, requirements, and numbers that depend on each other.
 
 use crate::servers::catalog::memcached::{OptionFacts, option};
-use crate::servers::catalog::{Unit, Version, memcached};
+use crate::servers::catalog::{ValueUnit, Version, memcached};
 
 use super::cnum::strtoll;
 use super::memcached::{CHECKS_STORAGE_SINCE, storage_bytes};
@@ -11,7 +11,7 @@ use super::memcached::{CHECKS_STORAGE_SINCE, storage_bytes};
 const SLAB_PAGE_BYTES: i64 = 1024 * 1024;
 
 /// The prefix of an address in `listen` that turns TLS off there (`server_sockets`).
-pub const WITHOUT_TLS: &str = "notls:";
+pub const NO_TLS_PREFIX: &str = "notls:";
 
 /// The first version that no longer reads `worker_logbuf_size` as `slab_sizes` too.
 const LOGBUF_FIXED_SINCE: Version = Version::new(1, 6, 40);
@@ -19,7 +19,7 @@ const LOGBUF_FIXED_SINCE: Version = Version::new(1, 6, 40);
 /// A combination of options with which the server does not start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct OptionProblem {
+pub struct OptionConflict {
     /// The options involved, the most likely culprit first. Missing ones have their default.
     pub options: Vec<&'static str>,
     pub message: String,
@@ -53,7 +53,7 @@ impl OptionSet<'_> {
 
 /// Problems with a combination of options that are valid on their own. Values are canonical
 /// ([`judge_option`](super::judge_option)).
-pub fn option_rules(options: &[(&str, &str)], version: Version) -> Vec<OptionProblem> {
+pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<OptionConflict> {
     let set = OptionSet { options, version };
     let mut problems = Vec::new();
     check_pairs(&set, &mut problems);
@@ -90,22 +90,22 @@ pub fn option_rules(options: &[(&str, &str)], version: Version) -> Vec<OptionPro
     if set.has("enable-ssl") && set.value("port") == Some("0") {
         problems.push(problem(&["enable-ssl", "port"], "`enable-ssl` needs a TCP port".to_owned()));
     }
-    let is_plaintext = |address: &str| address.starts_with(WITHOUT_TLS);
+    let is_plaintext = |address: &str| address.starts_with(NO_TLS_PREFIX);
     if !set.has("enable-ssl")
         && set.value("listen").is_some_and(|list| list.split([',', ';']).any(is_plaintext))
     {
-        let message = format!("`{WITHOUT_TLS}` in `listen` needs `enable-ssl`");
+        let message = format!("`{NO_TLS_PREFIX}` in `listen` needs `enable-ssl`");
         problems.push(problem(&["listen"], message));
     }
     problems
 }
 
-fn problem(options: &[&'static str], message: String) -> OptionProblem {
-    OptionProblem { options: options.to_vec(), message }
+fn problem(options: &[&'static str], message: String) -> OptionConflict {
+    OptionConflict { options: options.to_vec(), message }
 }
 
 /// Conflicts, requirements and forced values from the catalog.
-fn check_pairs(set: &OptionSet<'_>, problems: &mut Vec<OptionProblem>) {
+fn check_pairs(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
     for known in memcached::options() {
         let Some(facts) = known.at(set.version).filter(|_| set.has(known.name)) else { continue };
         for other in facts.conflicts {
@@ -136,7 +136,7 @@ fn chunk_max(set: &OptionSet<'_>, item_bytes: i64) -> i64 {
     if set.has("slab_chunk_max") {
         let number = set.number("slab_chunk_max");
         let kilobytes = set.facts("slab_chunk_max").is_some_and(|facts| {
-            matches!(facts.value, memcached::OptionValue::Strtol(numeric) if numeric.unit == Unit::Kilobytes)
+            matches!(facts.value, memcached::OptionValue::Strtol(numeric) if numeric.unit == ValueUnit::Kilobytes)
         });
         return if kilobytes { number * 1024 } else { number };
     }
@@ -144,7 +144,7 @@ fn chunk_max(set: &OptionSet<'_>, item_bytes: i64) -> i64 {
     if whole_page && item_bytes <= SLAB_PAGE_BYTES { SLAB_PAGE_BYTES } else { SLAB_PAGE_BYTES / 2 }
 }
 
-fn check_item_size(set: &OptionSet<'_>, problems: &mut Vec<OptionProblem>) {
+fn check_item_size(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
     let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { SLAB_PAGE_BYTES };
     let memory = i128::from(set.number("memory-limit")) * 1024 * 1024;
     // A negative number of megabytes becomes a huge one.
@@ -174,7 +174,7 @@ fn check_item_size(set: &OptionSet<'_>, problems: &mut Vec<OptionProblem>) {
 }
 
 /// Up to 62 sizes between `slab-min-size` and `slab_chunk_max`, each more than 8 bytes larger than the one before.
-fn check_slab_sizes(set: &OptionSet<'_>, problems: &mut Vec<OptionProblem>) {
+fn check_slab_sizes(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
     const MIN_GAP: i64 = 8;
     const MAX_SIZES: usize = 62;
     // Before 1.6.40, the `worker_logbuf_size` case falls through to `slab_sizes` (memcached.c).
@@ -206,7 +206,7 @@ fn check_slab_sizes(set: &OptionSet<'_>, problems: &mut Vec<OptionProblem>) {
     }
 }
 
-fn check_storage(set: &OptionSet<'_>, problems: &mut Vec<OptionProblem>) {
+fn check_storage(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
     let Some(text) = set.value("ext_path") else { return };
     let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { SLAB_PAGE_BYTES };
     let buffer = set.number("ext_wbuf_size") * 1024 * 1024;
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     fn invalid_options(options: &[(&str, &str)], version: &str) -> Vec<&'static str> {
-        let problems = option_rules(options, version.parse().unwrap());
+        let problems = option_conflicts(options, version.parse().unwrap());
         problems.iter().map(|problem| problem.options[0]).collect()
     }
 

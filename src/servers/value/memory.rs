@@ -1,10 +1,10 @@
 //! Sizes with the servers' units: `memtoll` (util.c of Redis 6), `memtoull` (7.0 and later).
 
-use crate::servers::catalog::Numeric;
+use crate::servers::catalog::NumericRange;
 
 use super::cnum::{string2ll, strtoll, until_nul};
-use super::context::{ParseContext, ParsedValue};
-use super::reason::{Misread, Reason};
+use super::context::{ParseContext, ParseOutcome};
+use super::reason::{Misread, ValueError};
 use super::value::Value;
 
 /// The units and their factors. `1k` is 1000 and `1kb` is 1024.
@@ -107,18 +107,22 @@ fn detect_misread(number: &[u8], saturates: bool, wraps: bool) -> Option<Misread
 
 pub(super) fn read_memory(
     context: ParseContext<'_>,
-    numeric: Numeric,
+    numeric: NumericRange,
     arg: &[u8],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     if let Some(size) = context.size(arg) {
         if context.server.is_before_7() && size.signed() < 0 {
-            return Err(if size.misread.is_some() { Reason::MemoryTooLarge } else { Reason::NotAMemory });
+            return Err(if size.misread.is_some() {
+                ValueError::MemoryTooLarge
+            } else {
+                ValueError::NotASize
+            });
         }
         // A signed field that allows negative numbers reads the upper half of 64 bits as negative.
         if numeric.min < 0 && size.signed() < 0 {
             let number = i128::from(size.signed());
             check_range(number, numeric)?;
-            return Ok(ParsedValue::new(Value::Integer(number), Some(Misread::Wraps)));
+            return Ok(ParseOutcome::new(Value::Integer(number), Some(Misread::Wraps)));
         }
         return bounded(size, numeric);
     }
@@ -126,11 +130,11 @@ pub(super) fn read_memory(
     match string2ll(arg) {
         Some(number) if numeric.min < 0 && number < 0 => {
             let number = i128::from(number);
-            check_range(number, numeric).map(|()| ParsedValue::exact(Value::Integer(number)))
+            check_range(number, numeric).map(|()| ParseOutcome::exact(Value::Integer(number)))
         }
         // An overflow that only this version rejects; see `ParseContext::size`.
-        _ if size(arg, false).is_some() => Err(Reason::MemoryTooLarge),
-        _ => Err(Reason::NotAMemory),
+        _ if size(arg, false).is_some() => Err(ValueError::MemoryTooLarge),
+        _ => Err(ValueError::NotASize),
     }
 }
 
@@ -139,24 +143,24 @@ pub(super) fn read_memory(
 pub(super) fn read_unchecked_memory(
     context: ParseContext<'_>,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let [arg] = args else { return context.unmatched_arity("one size", args) };
     let Some(size) = size(arg, true) else {
-        return Ok(ParsedValue::new(Value::Bytes(0), Some(Misread::GarbageRead)));
+        return Ok(ParseOutcome::new(Value::Bytes(0), Some(Misread::NotNumeric)));
     };
     if size.signed() < 0 {
         let number = Value::Integer(size.signed().into());
-        return Ok(ParsedValue::new(number, size.misread.or(Some(Misread::Wraps))));
+        return Ok(ParseOutcome::new(number, size.misread.or(Some(Misread::Wraps))));
     }
-    Ok(ParsedValue::new(Value::Bytes(size.bits), size.misread))
+    Ok(ParseOutcome::new(Value::Bytes(size.bits), size.misread))
 }
 
 pub(super) fn read_memory_or_percent(
     context: ParseContext<'_>,
-    numeric: Numeric,
+    numeric: NumericRange,
     max_percent: u8,
     arg: &[u8],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     if let Some(size) = context.size(arg) {
         // The server stores percentages as negative numbers, so a size of 2^64-5 bytes means 5%.
         return if size.signed() < 0 {
@@ -165,33 +169,33 @@ pub(super) fn read_memory_or_percent(
             bounded(size, numeric)
         };
     }
-    let number = arg.strip_suffix(b"%").and_then(string2ll).ok_or(Reason::NotAMemoryOrPercent)?;
+    let number = arg.strip_suffix(b"%").and_then(string2ll).ok_or(ValueError::NotASizeOrPercent)?;
     match u64::try_from(number) {
-        Ok(0) => Ok(ParsedValue::exact(Value::Bytes(0))),
+        Ok(0) => Ok(ParseOutcome::exact(Value::Bytes(0))),
         Ok(number) => percent(number, max_percent, None),
-        Err(_) => Err(Reason::NotAMemoryOrPercent),
+        Err(_) => Err(ValueError::NotASizeOrPercent),
     }
 }
 
-fn percent(number: u64, max: u8, misread: Option<Misread>) -> Result<ParsedValue, Reason> {
+fn percent(number: u64, max: u8, misread: Option<Misread>) -> Result<ParseOutcome, ValueError> {
     match u8::try_from(number) {
-        Ok(number) if number <= max => Ok(ParsedValue::new(Value::Percent(number), misread)),
-        _ => Err(Reason::PercentTooHigh { max }),
+        Ok(number) if number <= max => Ok(ParseOutcome::new(Value::Percent(number), misread)),
+        _ => Err(ValueError::PercentTooHigh { max }),
     }
 }
 
 /// A size within its bounds. Signed and unsigned fields reject the same sizes, because no maximum is between their
 /// two limits.
-fn bounded(size: ParsedSize, numeric: Numeric) -> Result<ParsedValue, Reason> {
+fn bounded(size: ParsedSize, numeric: NumericRange) -> Result<ParseOutcome, ValueError> {
     check_range(i128::from(size.bits), numeric)?;
-    Ok(ParsedValue::new(Value::Bytes(size.bits), size.misread))
+    Ok(ParseOutcome::new(Value::Bytes(size.bits), size.misread))
 }
 
-pub(super) fn check_range(number: i128, numeric: Numeric) -> Result<(), Reason> {
+pub(super) fn check_range(number: i128, numeric: NumericRange) -> Result<(), ValueError> {
     if numeric.min <= number && number <= numeric.max {
         Ok(())
     } else {
-        Err(Reason::OutOfRange { min: numeric.min, max: numeric.max, octal: false })
+        Err(ValueError::OutOfRange { min: numeric.min, max: numeric.max, octal: false })
     }
 }
 

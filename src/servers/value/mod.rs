@@ -45,23 +45,26 @@ mod tests;
 
 pub use defaults::Defaults;
 pub use file_rules::{
-    FileProblem, FileSettings, FileValues, file_rules, runtime_value, tls_problem, used_by_file_rules,
+    FileSettings, FileValues, StartupError, file_rules, runtime_value, tls_problem, used_by_file_rules,
 };
-pub use integer::in_unit;
-pub use lines::{Folded, fold_lines};
-pub use memcached::judge_option;
-pub use memcached_rows::{option_of_row, printed_option};
-pub use memcached_rules::{OptionProblem, WITHOUT_TLS, option_rules};
-pub use notify::Events;
-pub use observed::observed;
-pub use output_limits::{Limit, OutputLimits};
+pub use integer::convert_to_unit;
+pub use lines::{FoldedLines, fold_lines};
+pub use memcached::validate_option;
+pub use memcached_rows::{option_value_from_stat, printed_option};
+pub use memcached_rules::{NO_TLS_PREFIX, OptionConflict, option_conflicts};
+pub use notify::KeyspaceEvents;
+pub use observed::parse_config_get;
+pub use output_limits::{BufferLimit, OutputLimits};
 pub use percentiles::Percentile;
-pub use reason::{IntegerFault, Misread, Reason, Stage};
-pub use renames::{RenameProblem, Renames};
+pub use reason::{FailureStage, IntegerError, Misread, ValueError};
+pub use renames::{CommandRenames, RenameError};
 pub use save::SavePoint;
-pub use sentinel::{HostNames, judge_sentinel, sentinel_rewrite, written_sentinel_lines};
-pub use units::{BadDuration, BadSize, parse_duration, parse_size, rounded, size_meant, size_text};
-pub use unknown::{Unknown, unknown_directive};
-pub use validate::{Judgement, Verdict, judge};
-pub use value::{Primary, Value};
-pub use written::{BadShape, Written, line_text, takes_list, written_lines};
+pub use sentinel::{HostNames, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel};
+pub use units::{
+    ParseDurationError, ParseSizeError, format_size, format_size_rounded, normalize_size, parse_duration,
+    parse_size,
+};
+pub use unknown::{UnknownDirectiveOutcome, unknown_directive};
+pub use validate::{Validation, Verdict, validate_directive};
+pub use value::{PrimaryAddress, Value};
+pub use written::{ShapeError, SpecValue, line_text, takes_list, to_conf_lines};

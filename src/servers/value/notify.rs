@@ -1,8 +1,8 @@
 //! `notify-keyspace-events`: classes of events as letters (notify.c).
 
-use super::context::{ParseContext, ParsedValue, arity};
+use super::context::{ParseContext, ParseOutcome, arity};
 use super::enumeration::c_string;
-use super::reason::Reason;
+use super::reason::ValueError;
 use super::value::Value;
 
 /// Every letter in the order in which servers print them.
@@ -12,16 +12,16 @@ const HIDDEN_BY_ALL: &str = "noc";
 
 /// A set of keyspace event classes, with `A` expanded.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Events(u32);
+pub struct KeyspaceEvents(u32);
 
-impl Events {
+impl KeyspaceEvents {
     /// The set for some letters. Unknown letters are ignored.
-    fn from_letters(letters: &[u8]) -> Events {
-        Events(letters.iter().fold(0, |set, letter| set | bit(*letter)))
+    fn from_letters(letters: &[u8]) -> KeyspaceEvents {
+        KeyspaceEvents(letters.iter().fold(0, |set, letter| set | bit(*letter)))
     }
 
     /// Whether every class of `other` is in the set.
-    const fn has(self, other: Events) -> bool {
+    const fn has(self, other: KeyspaceEvents) -> bool {
         self.0 & other.0 == other.0
     }
 
@@ -29,14 +29,14 @@ impl Events {
     pub fn letters(self) -> String {
         LETTERS
             .iter()
-            .filter(|letter| self.has(Events::from_letters(&[**letter])))
+            .filter(|letter| self.has(KeyspaceEvents::from_letters(&[**letter])))
             .map(|letter| char::from(*letter))
             .collect()
     }
 
     /// What `CONFIG GET` prints if `A` expands to `all`.
     pub fn printed(self, all: &str) -> String {
-        if !self.has(Events::from_letters(all.as_bytes())) {
+        if !self.has(KeyspaceEvents::from_letters(all.as_bytes())) {
             return self.letters();
         }
         let others: String = self
@@ -60,7 +60,7 @@ pub(super) fn read_events(
     all: &str,
     others: &str,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let [arg] = args else {
         return if context.server.is_before_7() {
             context.unmatched_arity("one text", args)
@@ -69,16 +69,16 @@ pub(super) fn read_events(
         };
     };
     let (letters, misread) = c_string(arg);
-    let mut events = Events::default();
+    let mut events = KeyspaceEvents::default();
     for &letter in letters {
         let known = all.as_bytes().contains(&letter) || others.as_bytes().contains(&letter);
         match letter {
-            b'A' => events.0 |= Events::from_letters(all.as_bytes()).0,
+            b'A' => events.0 |= KeyspaceEvents::from_letters(all.as_bytes()).0,
             _ if known => events.0 |= bit(letter),
-            _ => return Err(Reason::UnknownEvent { letter, known: format!("A{all}{others}") }),
+            _ => return Err(ValueError::UnknownEvent { letter, known: format!("A{all}{others}") }),
         }
     }
-    Ok(ParsedValue::new(Value::Events(events), misread))
+    Ok(ParseOutcome::new(Value::Events(events), misread))
 }
 
 #[cfg(test)]
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn events_are_printed_like_in_notify_c() {
-        let printed = |letters: &[u8], all| Events::from_letters(letters).printed(all);
+        let printed = |letters: &[u8], all| KeyspaceEvents::from_letters(letters).printed(all);
         assert_eq!(printed(b"Ex", "g$lshzxetd"), "xE");
         assert_eq!(printed(b"g$lshzxetKE", "g$lshzxet"), "AKE");
         assert_eq!(printed(b"g$lshzxetKE", "g$lshzxetd"), "g$lshzxetKE");

@@ -1,6 +1,6 @@
 //! Reads the output of a server back into a value: the inverse of [`Value::printed`].
 
-use crate::servers::catalog::{Build, Directive, Engine, Kind, Modules, Special, Version};
+use crate::servers::catalog::{Build, Directive, Engine, Modules, SpecialSyntax, ValueKind, Version};
 
 use super::bind::split_printed;
 use super::context::{ParseContext, ServerVersion};
@@ -17,25 +17,36 @@ const ANY_BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules
 ///
 /// [`judge`](super::judge()) would not work here: servers print lists in one line that a file could not have (`save`
 /// on 6.x), and strings without quotes.
-pub fn observed(directive: &Directive, engine: Engine, version: Version, printed: &[u8]) -> Option<Value> {
+pub fn parse_config_get(
+    directive: &Directive,
+    engine: Engine,
+    version: Version,
+    printed: &[u8],
+) -> Option<Value> {
     let facts = directive.at(version)?;
     let context =
         ParseContext { directive, facts, server: ServerVersion { engine, version }, build: ANY_BUILD };
     let single_arg = [printed];
     let words: Vec<&[u8]> = printed.split(|byte| *byte == b' ').collect();
     let args = match facts.kind {
-        Kind::Text { .. } | Kind::Special(Special::Dir) => return Some(Value::Text(printed.to_vec())),
-        Kind::Special(Special::Bind { .. }) => return Some(Value::Addresses(split_printed(printed))),
-        Kind::Special(Special::Save { .. }) => return parse_printed_points(&words),
-        Kind::Special(Special::ClientOutputBufferLimit { .. }) => return parse_printed_limits(&words),
-        Kind::Special(Special::Replicaof { .. }) => return parse_printed_primary(printed),
-        Kind::Special(Special::NotInFiles) => {
+        ValueKind::Text { .. } | ValueKind::Special(SpecialSyntax::Dir) => {
+            return Some(Value::Text(printed.to_vec()));
+        }
+        ValueKind::Special(SpecialSyntax::Bind { .. }) => {
+            return Some(Value::Addresses(split_printed(printed)));
+        }
+        ValueKind::Special(SpecialSyntax::Save { .. }) => return parse_printed_points(&words),
+        ValueKind::Special(SpecialSyntax::ClientOutputBufferLimit { .. }) => {
+            return parse_printed_limits(&words);
+        }
+        ValueKind::Special(SpecialSyntax::Replicaof { .. }) => return parse_printed_primary(printed),
+        ValueKind::Special(SpecialSyntax::NotInFiles) => {
             return super::cnum::string2ll(printed).map(|number| Value::Integer(number.into()));
         }
-        Kind::Flags(_)
-        | Kind::Special(Special::OomScoreAdjValues { .. } | Special::LatencyTrackingInfoPercentiles) => {
-            words.as_slice()
-        }
+        ValueKind::Flags(_)
+        | ValueKind::Special(
+            SpecialSyntax::OomScoreAdjValues { .. } | SpecialSyntax::LatencyTrackingInfoPercentiles,
+        ) => words.as_slice(),
         _ => single_arg.as_slice(),
     };
     read_kind(context, args).ok().map(|parsed| parsed.value)

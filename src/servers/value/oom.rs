@@ -1,8 +1,8 @@
 //! `oom-score-adj-values`: three scores for the kernel's OOM killer.
 
 use super::cnum::strtoll;
-use super::context::{ParseContext, ParsedValue, arity};
-use super::reason::{Misread, Reason};
+use super::context::{ParseContext, ParseOutcome, arity};
+use super::reason::{Misread, ValueError};
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -12,7 +12,7 @@ pub(super) fn read_oom_scores(
     min: i16,
     max: i16,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let wanted = "three scores";
     let words = arguments(context.server, args);
     if words.len() != 3 {
@@ -27,8 +27,8 @@ pub(super) fn read_oom_scores(
     for (slot, word) in scores.iter_mut().zip(&words) {
         let number = strtoll(word, 10);
         let score = i16::try_from(number.value).ok().filter(|score| (min..=max).contains(score));
-        *slot = score.filter(|_| number.rest.is_empty()).ok_or(Reason::BadOomScore { min, max })?;
+        *slot = score.filter(|_| number.rest.is_empty()).ok_or(ValueError::BadOomScore { min, max })?;
         misread = misread.or((!number.digits).then_some(Misread::EmptyIsZero));
     }
-    Ok(ParsedValue::new(Value::OomScores(scores), misread))
+    Ok(ParseOutcome::new(Value::OomScores(scores), misread))
 }

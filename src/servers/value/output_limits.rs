@@ -4,19 +4,19 @@
 use std::fmt;
 
 use super::cnum::{strtoll, until_nul};
-use super::context::{ParseContext, ParsedValue, arity};
+use super::context::{ParseContext, ParseOutcome, arity};
 use super::memory::{ParsedSize, size};
-use super::reason::{Misread, Reason};
+use super::reason::{Misread, ValueError};
 use super::resplit::{arguments, split};
-use super::units::size_text;
+use super::units::format_size;
 use super::value::Value;
 
 /// How large the output buffer of a client can get before the client is disconnected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Limit {
+pub struct BufferLimit {
     /// The hard limit in bytes; 0 means no limit.
     pub hard: u64,
-    /// The soft limit in bytes, which applies after [`Limit::seconds`]; 0 means no limit.
+    /// The soft limit in bytes, which applies after [`BufferLimit::seconds`]; 0 means no limit.
     pub soft: u64,
     pub seconds: i32,
 }
@@ -24,10 +24,10 @@ pub struct Limit {
 /// The limits per class. A class without one keeps its default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OutputLimits {
-    pub normal: Option<Limit>,
+    pub normal: Option<BufferLimit>,
     /// `CONFIG GET` prints this class as `slave`.
-    pub replica: Option<Limit>,
-    pub pubsub: Option<Limit>,
+    pub replica: Option<BufferLimit>,
+    pub pubsub: Option<BufferLimit>,
 }
 
 /// The classes in the servers' order: as written by people, and as printed by `CONFIG GET`.
@@ -57,8 +57,8 @@ impl OutputLimits {
             .map(|((class, _), limit)| {
                 let words = [
                     class.to_owned(),
-                    size_text(limit.hard),
-                    size_text(limit.soft),
+                    format_size(limit.hard),
+                    format_size(limit.soft),
                     limit.seconds.to_string(),
                 ];
                 words.map(String::into_bytes).to_vec()
@@ -67,7 +67,7 @@ impl OutputLimits {
     }
 
     /// The classes that have limits.
-    fn classes(&self) -> impl Iterator<Item = ((&'static str, &'static str), Limit)> {
+    fn classes(&self) -> impl Iterator<Item = ((&'static str, &'static str), BufferLimit)> {
         CLASSES
             .into_iter()
             .zip([self.normal, self.replica, self.pubsub])
@@ -75,7 +75,7 @@ impl OutputLimits {
     }
 
     /// The limit for a class name; `None` for clients without limits (`master`) and unknown classes.
-    fn class_mut(&mut self, name: &[u8]) -> Option<&mut Option<Limit>> {
+    fn class_mut(&mut self, name: &[u8]) -> Option<&mut Option<BufferLimit>> {
         let name = until_nul(name).to_ascii_lowercase();
         match name.as_slice() {
             b"normal" => Some(&mut self.normal),
@@ -101,10 +101,10 @@ pub(super) fn read_output_limits(
     context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let (limits, misread) = limits_line(context, strict, args)?;
     let default = context.facts.default.unwrap_or_default().as_bytes();
-    Ok(ParsedValue::new(Value::OutputLimits(Box::new(limits.with_defaults(default))), misread))
+    Ok(ParseOutcome::new(Value::OutputLimits(Box::new(limits.with_defaults(default))), misread))
 }
 
 /// The limits that one line sets.
@@ -112,7 +112,7 @@ pub(super) fn limits_line(
     context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
-) -> Result<(OutputLimits, Option<Misread>), Reason> {
+) -> Result<(OutputLimits, Option<Misread>), ValueError> {
     if !strict {
         return lenient_limits(context, args);
     }
@@ -136,18 +136,18 @@ pub(super) fn parse_printed_limits(words: &[&[u8]]) -> Option<Value> {
 fn strict_limits(
     args: &[&[u8]],
     size: impl Fn(&[u8]) -> Option<ParsedSize>,
-) -> Result<(OutputLimits, Option<Misread>), Reason> {
+) -> Result<(OutputLimits, Option<Misread>), ValueError> {
     let mut limits = OutputLimits::default();
     let mut misread = args.is_empty().then_some(Misread::LineIgnored);
     for words in args.chunks_exact(4) {
         let &[class, hard, soft, seconds] = words else { continue };
-        let slot = limits.class_mut(class).ok_or(Reason::UnknownClass)?;
-        let (Some(hard), Some(soft)) = (size(hard), size(soft)) else { return Err(Reason::BadLimit) };
+        let slot = limits.class_mut(class).ok_or(ValueError::UnknownClass)?;
+        let (Some(hard), Some(soft)) = (size(hard), size(soft)) else { return Err(ValueError::BadLimit) };
         let number = strtoll(seconds, 10);
         if !number.rest.is_empty() || number.as_int() < 0 {
-            return Err(Reason::BadLimit);
+            return Err(ValueError::BadLimit);
         }
-        *slot = Some(Limit { hard: hard.bits, soft: soft.bits, seconds: number.as_int() });
+        *slot = Some(BufferLimit { hard: hard.bits, soft: soft.bits, seconds: number.as_int() });
         let wraps = (i64::from(number.as_int()) != number.value).then_some(Misread::Wraps);
         let empty = seconds.is_empty().then_some(Misread::EmptyIsZero);
         misread = misread.or(hard.misread).or(soft.misread).or(wraps).or(empty);
@@ -159,17 +159,17 @@ fn strict_limits(
 fn lenient_limits(
     context: ParseContext<'_>,
     args: &[&[u8]],
-) -> Result<(OutputLimits, Option<Misread>), Reason> {
+) -> Result<(OutputLimits, Option<Misread>), ValueError> {
     let &[class, hard, soft, seconds] = args else {
         return context.unmatched_arity("a class, two sizes and seconds", args);
     };
     let mut limits = OutputLimits::default();
-    let slot = limits.class_mut(class).ok_or(Reason::UnknownClass)?;
+    let slot = limits.class_mut(class).ok_or(ValueError::UnknownClass)?;
     let (hard, soft, number) = (size(hard, true), size(soft, true), strtoll(seconds, 10));
     if number.as_int() < 0 {
-        return Err(Reason::BadLimit);
+        return Err(ValueError::BadLimit);
     }
-    *slot = Some(Limit {
+    *slot = Some(BufferLimit {
         hard: hard.map_or(0, |size| size.bits),
         soft: soft.map_or(0, |size| size.bits),
         seconds: number.as_int(),
@@ -177,7 +177,7 @@ fn lenient_limits(
     let is_well_formed = hard.is_some() && soft.is_some() && number.digits && number.rest.is_empty();
     let negative = [hard, soft].into_iter().flatten().any(|size| size.signed() < 0);
     let misread = if !is_well_formed {
-        Some(Misread::GarbageRead)
+        Some(Misread::NotNumeric)
     } else if negative || i64::from(number.as_int()) != number.value {
         Some(Misread::Wraps)
     } else {

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use super::context::{ParseContext, ParsedValue};
+use super::context::{ParseContext, ParseOutcome};
 use super::float::{FloatSyntax, string2d};
-use super::reason::Reason;
+use super::reason::ValueError;
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -39,21 +39,24 @@ impl fmt::Display for Percentile {
 }
 
 /// A list of percentiles; a single empty argument is the empty list.
-pub(super) fn read_percentiles(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParsedValue, Reason> {
+pub(super) fn read_percentiles(
+    context: ParseContext<'_>,
+    args: &[&[u8]],
+) -> Result<ParseOutcome, ValueError> {
     let mut args = arguments(context.server, args);
     if matches!(args.as_slice(), [only] if only.is_empty()) {
         args.clear();
     }
     // Valkey 9 reads numbers without the C library.
     let syntax = if context.server.is_valkey_from(9, 0) { FloatSyntax::Decimal } else { FloatSyntax::C };
-    let percentiles: Result<Vec<Percentile>, Reason> = args
+    let percentiles: Result<Vec<Percentile>, ValueError> = args
         .iter()
         .map(|arg| {
-            let number = string2d(arg, syntax).ok_or(Reason::BadPercentile)?;
-            Percentile::new(number).ok_or(Reason::PercentileOutOfRange)
+            let number = string2d(arg, syntax).ok_or(ValueError::BadPercentile)?;
+            Percentile::new(number).ok_or(ValueError::PercentileOutOfRange)
         })
         .collect();
-    Ok(ParsedValue::exact(Value::Percentiles(percentiles?)))
+    Ok(ParseOutcome::exact(Value::Percentiles(percentiles?)))
 }
 
 #[cfg(test)]

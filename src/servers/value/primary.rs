@@ -1,16 +1,16 @@
 //! `replicaof`: the primary of a replica, or `no one`.
 
 use super::cnum::{strtoll, until_nul};
-use super::context::{ParseContext, ParsedValue, arity};
-use super::reason::{Misread, Reason};
+use super::context::{ParseContext, ParseOutcome, arity};
+use super::reason::{Misread, ValueError};
 use super::resplit::arguments;
-use super::value::{Primary, Value};
+use super::value::{PrimaryAddress, Value};
 
 pub(super) fn read_primary(
     context: ParseContext<'_>,
     port_checked: bool,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let wanted = "a host and a port, or `no one`";
     let words = arguments(context.server, args);
     let [host, port] = words.as_slice() else {
@@ -21,20 +21,20 @@ pub(super) fn read_primary(
         };
     };
     if until_nul(host).eq_ignore_ascii_case(b"no") && until_nul(port).eq_ignore_ascii_case(b"one") {
-        return Ok(ParsedValue::exact(Value::Primary(None)));
+        return Ok(ParseOutcome::exact(Value::Primary(None)));
     }
     let number = strtoll(port, 10);
     if port_checked && !number.rest.is_empty() {
-        return Err(Reason::BadPort);
+        return Err(ValueError::BadPort);
     }
-    let Ok(effective_port) = u16::try_from(number.as_int()) else { return Err(Reason::BadPort) };
+    let Ok(effective_port) = u16::try_from(number.as_int()) else { return Err(ValueError::BadPort) };
     let misread = if !number.digits || !number.rest.is_empty() {
-        Some(Misread::GarbageRead)
+        Some(Misread::NotNumeric)
     } else {
         (i64::from(effective_port) != number.value).then_some(Misread::Wraps)
     };
-    let primary = Primary { host: until_nul(host).to_vec(), port: effective_port };
-    Ok(ParsedValue::new(Value::Primary(Some(primary)), misread))
+    let primary = PrimaryAddress { host: until_nul(host).to_vec(), port: effective_port };
+    Ok(ParseOutcome::new(Value::Primary(Some(primary)), misread))
 }
 
 /// The primary that a server printed: nothing, or a host and a port.
@@ -44,5 +44,5 @@ pub(super) fn parse_printed_primary(printed: &[u8]) -> Option<Value> {
     }
     let space = printed.iter().rposition(|byte| *byte == b' ')?;
     let port = std::str::from_utf8(&printed[space + 1..]).ok()?.parse().ok()?;
-    Some(Value::Primary(Some(Primary { host: printed[..space].to_vec(), port })))
+    Some(Value::Primary(Some(PrimaryAddress { host: printed[..space].to_vec(), port })))
 }

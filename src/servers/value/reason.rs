@@ -5,7 +5,7 @@ use crate::servers::catalog::memcached::MemcachedFeature;
 
 /// When the server fails on a rejected value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Stage {
+pub enum FailureStage {
     /// The server's parser stops at the line.
     Parse,
     /// The file can be parsed, but the server fails (or crashes) while it starts.
@@ -14,24 +14,24 @@ pub enum Stage {
 
 /// Why a value is rejected. Displays as a clause that follows "the server rejects it:".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Reason {
+pub enum ValueError {
     #[error("this version does not know the directive")]
-    NotInThisVersion { stage: Stage },
+    NotInThisVersion { stage: FailureStage },
     /// Only `CONFIG SET` supports the directive, not the file (`watchdog-period` before 7.0).
     #[error("this version only accepts it in CONFIG SET, not in a file")]
     NotInAFile,
     #[error("it belongs in sentinel.conf")]
     SentinelOnly,
     #[error("the build lacks {feature}")]
-    NeedsFeature { feature: Feature, stage: Stage },
+    NeedsFeature { feature: Feature, stage: FailureStage },
     #[error("only test builds of the server have it")]
-    TestBuildsOnly { stage: Stage },
+    TestBuildsOnly { stage: FailureStage },
     #[error("it takes {wanted}, not {got}")]
     WrongArity {
         /// How many it expects, in words: `one`, `exactly three`, `one or more`.
         wanted: &'static str,
         got: usize,
-        stage: Stage,
+        stage: FailureStage,
     },
     /// Too many arguments, and the first extra one begins with `#`: redis.conf only allows comments on separate
     /// lines.
@@ -47,15 +47,15 @@ pub enum Reason {
     #[error("`{0}` and `{1}` cannot be used together")]
     ExclusiveWords(&'static str, &'static str),
     #[error(transparent)]
-    NotAnInteger(IntegerFault),
+    NotAnInteger(IntegerError),
     #[error("it must be an octal number such as 770")]
     NotAnOctal,
     #[error("it must be a whole number of bytes, optionally with the unit k, kb, m, mb, g or gb")]
-    NotAMemory,
+    NotASize,
     #[error("the number of bytes does not fit into 64 bits")]
     MemoryTooLarge,
     #[error("it must be a whole number of bytes with an optional unit, or a percentage such as 5%")]
-    NotAMemoryOrPercent,
+    NotASizeOrPercent,
     #[error("it must be between {} and {}", format_bound(*.min, *.octal), format_bound(*.max, *.octal))]
     OutOfRange {
         min: i128,
@@ -107,7 +107,7 @@ pub enum Reason {
     UnusableAddress,
     /// `-ADDRESS` or `::*` before 6.2.
     #[error("`{}` needs version 6.2 or later", String::from_utf8_lossy(.0))]
-    NewAddress(Vec<u8>),
+    UnsupportedAddressSyntax(Vec<u8>),
     #[error("a percentile must be a number")]
     BadPercentile,
     #[error("a percentile must be between 0 and 100")]
@@ -132,7 +132,7 @@ pub enum Reason {
 
 /// What is wrong with a string that should be an integer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum IntegerFault {
+pub enum IntegerError {
     #[error("an integer must not begin with a zero")]
     LeadingZero,
     #[error("an integer must not begin with `+`")]
@@ -154,17 +154,19 @@ fn format_bound(bound: i128, octal: bool) -> String {
     if octal { format!("{bound:o}") } else { bound.to_string() }
 }
 
-impl Reason {
+impl ValueError {
     /// When the rejection happens. An unknown name, or one with a wrong number of arguments, stops the parser, except
     /// if the line is kept for modules (Redis 8.0).
-    pub fn stage(&self) -> Stage {
+    pub fn stage(&self) -> FailureStage {
         match self {
-            Reason::NotInThisVersion { stage }
-            | Reason::NeedsFeature { stage, .. }
-            | Reason::TestBuildsOnly { stage }
-            | Reason::WrongArity { stage, .. } => *stage,
-            Reason::UnusableAddress | Reason::NewAddress(_) | Reason::CrashesTheServer => Stage::Start,
-            _ => Stage::Parse,
+            ValueError::NotInThisVersion { stage }
+            | ValueError::NeedsFeature { stage, .. }
+            | ValueError::TestBuildsOnly { stage }
+            | ValueError::WrongArity { stage, .. } => *stage,
+            ValueError::UnusableAddress
+            | ValueError::UnsupportedAddressSyntax(_)
+            | ValueError::CrashesTheServer => FailureStage::Start,
+            _ => FailureStage::Parse,
         }
     }
 }
@@ -177,14 +179,14 @@ pub enum Misread {
     #[error("the number is too large and becomes the highest possible one")]
     Saturates,
     #[error("the number does not fit into 32 bits, and only the low 32 bits are used")]
-    CutTo32Bits,
+    TruncatedTo32Bits,
     /// The host name is only resolved once, when the sentinel starts (Sentinel 6.0).
     #[error("the name is only resolved once, at startup")]
     ResolvedOnce,
     #[error("values outside {min} to {max} become the nearest one inside")]
     Clamped { min: i128, max: i128 },
     #[error("text that is not a number is cut off or read as 0")]
-    GarbageRead,
+    NotNumeric,
     #[error("an empty string is read as 0")]
     EmptyIsZero,
     /// The line is accepted and ignored (it may still clear the defaults).
@@ -193,7 +195,7 @@ pub enum Misread {
     #[error("the negative number becomes a huge one")]
     Unsigned,
     #[error("the text ends at its first NUL byte")]
-    CutAtNul,
+    TruncatedAtNul,
     #[error("it has no effect without {0}")]
     NoEffect(Feature),
     #[error("the directive has no effect in this version")]

@@ -6,7 +6,7 @@ use crate::servers::catalog::{Target, acl};
 
 /// Why a server rejects a `rename-command` line (`loadServerConfigFromString` in config.c).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
-pub enum RenameProblem {
+pub enum RenameError {
     #[error("there is no such command to rename")]
     NoSuchCommand,
     #[error("another command already has the new name")]
@@ -15,24 +15,24 @@ pub enum RenameProblem {
 
 /// Tracks the command names that `rename-command` lines have added and removed.
 #[derive(Debug, Clone, Default)]
-pub struct Renames {
+pub struct CommandRenames {
     /// Whether each affected lowercase name now exists.
     changed: BTreeMap<String, bool>,
 }
 
-impl Renames {
+impl CommandRenames {
     /// Applies the next line: a command and its new name (case-insensitive). An empty name removes the command.
-    pub fn rename(&mut self, from: &str, to: &str, target: &Target) -> Result<(), RenameProblem> {
+    pub fn rename(&mut self, from: &str, to: &str, target: &Target) -> Result<(), RenameError> {
         let (from, to) = (from.to_ascii_lowercase(), to.to_ascii_lowercase());
         if !self.has(&from, target) {
-            return Err(RenameProblem::NoSuchCommand);
+            return Err(RenameError::NoSuchCommand);
         }
         self.changed.insert(from, false);
         if to.is_empty() {
             return Ok(());
         }
         if self.has(&to, target) {
-            return Err(RenameProblem::NameTaken);
+            return Err(RenameError::NameTaken);
         }
         self.changed.insert(to, true);
         Ok(())
@@ -58,11 +58,11 @@ mod tests {
     fn each_line_depends_on_the_previous_ones() {
         let build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Redis, VersionRange::minor(7, 0), build);
-        let mut renames = Renames::default();
+        let mut renames = CommandRenames::default();
         assert_eq!(renames.rename("FLUSHALL", "", &target), Ok(()));
-        assert_eq!(renames.rename("flushall", "x", &target), Err(RenameProblem::NoSuchCommand));
-        assert_eq!(renames.rename("config", "get", &target), Err(RenameProblem::NameTaken));
+        assert_eq!(renames.rename("flushall", "x", &target), Err(RenameError::NoSuchCommand));
+        assert_eq!(renames.rename("config", "get", &target), Err(RenameError::NameTaken));
         assert_eq!(renames.rename("keys", "flushall", &target), Ok(()));
-        assert_eq!(renames.rename("nosuch", "x", &target), Err(RenameProblem::NoSuchCommand));
+        assert_eq!(renames.rename("nosuch", "x", &target), Err(RenameError::NoSuchCommand));
     }
 }

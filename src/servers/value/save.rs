@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::cnum::{CNumber, string2ll, strtoll, until_nul};
-use super::context::{ParseContext, ParsedValue};
-use super::reason::{Misread, Reason};
+use super::context::{ParseContext, ParseOutcome};
+use super::reason::{Misread, ValueError};
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -43,13 +43,13 @@ pub(super) fn read_save(
     context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let (line, misread) = save_line(context, strict, args)?;
     let points = match line {
         SaveLine::Clear => Vec::new(),
         SaveLine::Add(points) => points,
     };
-    Ok(ParsedValue::new(Value::Save(points), misread))
+    Ok(ParseOutcome::new(Value::Save(points), misread))
 }
 
 /// Reads a `save` line, `strict` for 7.0 and later.
@@ -57,11 +57,11 @@ pub(super) fn save_line(
     context: ParseContext<'_>,
     strict: bool,
     args: &[&[u8]],
-) -> Result<(SaveLine, Option<Misread>), Reason> {
+) -> Result<(SaveLine, Option<Misread>), ValueError> {
     if strict { strict_line(context, args) } else { lenient_line(args) }
 }
 
-fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), Reason> {
+fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), ValueError> {
     let args = arguments(context.server, args);
     if let [arg] = args.as_slice()
         && until_nul(arg).is_empty()
@@ -70,14 +70,14 @@ fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, O
     }
     let numbers: Vec<CNumber<'_>> = args.iter().map(|arg| strtoll(arg, 10)).collect();
     if !numbers.len().is_multiple_of(2) || numbers.iter().any(|number| !number.rest.is_empty()) {
-        return Err(Reason::BadSavePoints);
+        return Err(ValueError::BadSavePoints);
     }
     let mut points = Vec::new();
     let mut misread = numbers.is_empty().then_some(Misread::LineIgnored);
     for pair in numbers.chunks_exact(2) {
         let [seconds, changes] = pair else { continue };
         if seconds.value < 1 || changes.value < 0 {
-            return Err(Reason::BadSavePoints);
+            return Err(ValueError::BadSavePoints);
         }
         points.push(SavePoint { seconds: seconds.value, changes: changes.as_int() });
         misread = misread.or(detect_misread(*seconds, false)).or(detect_misread(*changes, true));
@@ -86,16 +86,16 @@ fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, O
 }
 
 /// Redis 6: one pair per line; any other number of arguments is silently ignored.
-fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), Reason> {
+fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), ValueError> {
     match args {
         [seconds, changes] => {
             let (seconds, changes) = (strtoll(seconds, 10), strtoll(changes, 10));
             let point = SavePoint { seconds: seconds.as_int().into(), changes: changes.as_int() };
             if point.seconds < 1 || point.changes < 0 {
-                return Err(Reason::BadSavePoints);
+                return Err(ValueError::BadSavePoints);
             }
             let garbage =
-                (!seconds.rest.is_empty() || !changes.rest.is_empty()).then_some(Misread::GarbageRead);
+                (!seconds.rest.is_empty() || !changes.rest.is_empty()).then_some(Misread::NotNumeric);
             let misread = garbage.or(detect_misread(seconds, true)).or(detect_misread(changes, true));
             Ok((SaveLine::Add(vec![point]), misread))
         }

@@ -8,16 +8,16 @@ use crate::servers::catalog::sentinel::{
 };
 use crate::servers::catalog::{Engine, Target, Version};
 use crate::servers::text::sentinel::survives_rewrite;
-use crate::servers::text::{Format, Unrepresentable};
+use crate::servers::text::{TextFormat, Unrepresentable};
 
 use super::atoi::read_atoi;
 use super::cnum::{strtoll, until_nul};
-use super::context::ParsedValue;
-use super::reason::{Misread, Reason, Stage};
+use super::context::ParseOutcome;
+use super::reason::{FailureStage, Misread, ValueError};
 use super::resplit::split;
-use super::validate::{Judgement, validate_per_version};
+use super::validate::{Validation, validate_per_version};
 use super::value::Value;
-use super::written::{BadShape, Written, scalar};
+use super::written::{ShapeError, SpecValue, scalar};
 
 /// Whether a Sentinel's file has `resolve-hostnames yes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,16 +32,16 @@ pub enum HostNames {
 /// the target.
 ///
 /// Nothing here depends on the machine, such as whether a script exists or a host name resolves.
-pub fn judge_sentinel<A: AsRef<[u8]>>(
+pub fn validate_sentinel<A: AsRef<[u8]>>(
     directive: &SentinelDirective,
     args: &[A],
     names: HostNames,
     target: &Target,
-) -> Judgement {
+) -> Validation {
     let args: Vec<&[u8]> = args.iter().map(AsRef::as_ref).collect();
     validate_per_version(directive, target, &[], |facts, version| {
         // No module can add directives to sentinel.conf.
-        let facts = facts.ok_or(Reason::NotInThisVersion { stage: Stage::Parse })?;
+        let facts = facts.ok_or(ValueError::NotInThisVersion { stage: FailureStage::Parse })?;
         let resolution = match behaviour(target.engine, version) {
             Some(behaviour) if behaviour.host_names => match names {
                 HostNames::Resolved => NameResolution::Always,
@@ -66,7 +66,7 @@ fn read_line(
     facts: &SentinelFacts,
     args: &[&[u8]],
     resolution: NameResolution,
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let (min_args, max_args) = facts.arity();
     if args.len() < min_args || args.len() > max_args {
         let wanted = match max_args {
@@ -75,11 +75,11 @@ fn read_line(
             _ if min_args < max_args => "two or three values",
             _ => "three values",
         };
-        return Err(Reason::WrongArity { wanted, got: args.len(), stage: Stage::Parse });
+        return Err(ValueError::WrongArity { wanted, got: args.len(), stage: FailureStage::Parse });
     }
     if args.len() < max_args {
         // `known-sentinel` in old files, without an ID.
-        return Ok(ParsedValue::new(as_args(args), Some(Misread::LineIgnored)));
+        return Ok(ParseOutcome::new(as_args(args), Some(Misread::LineIgnored)));
     }
     let mut values = Vec::with_capacity(args.len());
     let mut misread = None;
@@ -90,7 +90,7 @@ fn read_line(
     }
     let position = |name| facts.args.iter().position(|arg| arg.name == name);
     values.sort_by_key(|(name, _)| position(*name));
-    Ok(ParsedValue::new(Value::Args(values.into_iter().map(|(_, value)| value).collect()), misread))
+    Ok(ParseOutcome::new(Value::Args(values.into_iter().map(|(_, value)| value).collect()), misread))
 }
 
 /// Numbers are checked before addresses (`monitor` rejects its quorum first, then its port).
@@ -108,9 +108,9 @@ fn read_arg(
     arg: &SentinelArg,
     text: &[u8],
     resolution: NameResolution,
-) -> Result<(Vec<u8>, Option<Misread>), Reason> {
+) -> Result<(Vec<u8>, Option<Misread>), ValueError> {
     let value = until_nul(text);
-    let truncated = (value.len() < text.len()).then_some(Misread::CutAtNul);
+    let truncated = (value.len() < text.len()).then_some(Misread::TruncatedAtNul);
     match arg.kind {
         SentinelArgKind::Atoi(numeric) => {
             let (number, misread) = read_atoi(numeric, text)?;
@@ -118,17 +118,17 @@ fn read_arg(
         }
         SentinelArgKind::Bool => {
             let word = [&b"yes"[..], b"no"].into_iter().find(|word| value.eq_ignore_ascii_case(word));
-            word.map(|word| (word.to_vec(), truncated)).ok_or(Reason::NotABool)
+            word.map(|word| (word.to_vec(), truncated)).ok_or(ValueError::NotABool)
         }
         SentinelArgKind::Host => {
             read_host(value, resolution).map(|misread| (value.to_vec(), misread.or(truncated)))
         }
-        SentinelArgKind::Executable if value.is_empty() => Err(Reason::Empty),
-        SentinelArgKind::Id if value.len() != 40 => Err(Reason::NotAnId),
+        SentinelArgKind::Executable if value.is_empty() => Err(ValueError::Empty),
+        SentinelArgKind::Id if value.len() != 40 => Err(ValueError::NotAnId),
         SentinelArgKind::Epoch => {
             let number = strtoll(text, 10);
             let misread = (number.overflow || number.value < 0).then_some(Misread::Saturates);
-            let garbage = (!number.digits || !number.rest.is_empty()).then_some(Misread::GarbageRead);
+            let garbage = (!number.digits || !number.rest.is_empty()).then_some(Misread::NotNumeric);
             Ok((number.value.to_string().into_bytes(), garbage.or(misread)))
         }
         // An empty string is ignored if it is also the default, so it does not reset the value.
@@ -141,14 +141,14 @@ fn read_arg(
     }
 }
 
-fn read_host(text: &[u8], resolution: NameResolution) -> Result<Option<Misread>, Reason> {
+fn read_host(text: &[u8], resolution: NameResolution) -> Result<Option<Misread>, ValueError> {
     let address = is_ip_v4(text) || is_ip_v6(text);
     match resolution {
         _ if address => Ok(None),
-        NameResolution::Never => Err(Reason::NotAnAddress),
+        NameResolution::Never => Err(ValueError::NotAnAddress),
         NameResolution::Always => Ok(None),
         // An empty name cannot be resolved.
-        NameResolution::Once if text.is_empty() => Err(Reason::NotAnAddress),
+        NameResolution::Once if text.is_empty() => Err(ValueError::NotAnAddress),
         NameResolution::Once => Ok(Some(Misread::ResolvedOnce)),
     }
 }
@@ -190,7 +190,7 @@ fn as_args(args: &[&[u8]]) -> Value {
 /// # Errors
 /// The index of the first argument that changes, and why. Sentinel writes most strings without quotes, so the next
 /// start would fail or read another value.
-pub fn sentinel_rewrite<A: AsRef<[u8]>>(
+pub fn check_sentinel_rewrite<A: AsRef<[u8]>>(
     facts: &SentinelFacts,
     args: &[A],
     target: &Target,
@@ -226,7 +226,7 @@ fn survives_quotes(arg: &[u8], target: &Target) -> Result<(), Unrepresentable> {
     match arg.iter().position(|&byte| matches!(byte, b'"' | b'\\')) {
         Some(index) if skips_escaping => {
             let reason = "contains a quote or a backslash, which Valkey 8.1 does not escape";
-            Err(Unrepresentable::new(Format::SentinelRewrite, "a value", reason).at(index))
+            Err(Unrepresentable::new(TextFormat::SentinelRewrite, "a value", reason).at(index))
         }
         _ => Ok(()),
     }
@@ -239,19 +239,19 @@ fn survives_quotes(arg: &[u8], target: &Target) -> Result<(), Unrepresentable> {
 ///
 /// # Errors
 /// A list where a single value is expected, a nested list, or a string with an open quote.
-pub fn written_sentinel_lines(
+pub fn to_sentinel_lines(
     facts: &SentinelFacts,
-    value: &Written<'_>,
-) -> Result<Vec<Vec<Vec<u8>>>, BadShape> {
+    value: &SpecValue<'_>,
+) -> Result<Vec<Vec<Vec<u8>>>, ShapeError> {
     use crate::servers::catalog::sentinel::SentinelRepeat::Accumulate;
 
-    let line = |value: &Written<'_>| {
-        let text = scalar(value).map_err(|_| BadShape::NestedList)?;
-        split(&text).ok_or(BadShape::UnbalancedQuotes)
+    let line = |value: &SpecValue<'_>| {
+        let text = scalar(value).map_err(|_| ShapeError::NestedList)?;
+        split(&text).ok_or(ShapeError::UnbalancedQuotes)
     };
     match value {
-        Written::List(items) if facts.repeat == Accumulate => items.iter().map(line).collect(),
-        Written::List(items) if facts.args.len() > 1 => {
+        SpecValue::List(items) if facts.repeat == Accumulate => items.iter().map(line).collect(),
+        SpecValue::List(items) if facts.args.len() > 1 => {
             Ok(vec![items.iter().map(scalar).collect::<Result<_, _>>()?])
         }
         value if facts.args.len() > 1 => Ok(vec![line(value)?]),
@@ -271,9 +271,9 @@ mod tests {
         Target::new(engine, versions.parse().unwrap(), build)
     }
 
-    fn validated(name: &str, args: &[&str]) -> Judgement {
+    fn validated(name: &str, args: &[&str]) -> Validation {
         let target = target(Engine::Redis, "7.0");
-        judge_sentinel(directive(Engine::Redis, name).unwrap(), args, HostNames::AddressesOnly, &target)
+        validate_sentinel(directive(Engine::Redis, name).unwrap(), args, HostNames::AddressesOnly, &target)
     }
 
     fn verdict(name: &str, args: &[&str]) -> Verdict {
@@ -282,20 +282,20 @@ mod tests {
 
     #[test]
     fn numbers_are_read_by_atoi() {
-        use Verdict::{Accepted, Refused, Reinterpreted};
+        use Verdict::{Accepted, Reinterpreted, Rejected};
         for (text, verdict, value) in [
             ("30000", Accepted, "30000"),
             (" 007", Accepted, "7"),
             ("30s", Reinterpreted, "30"),
             ("4294967297", Reinterpreted, "1"),
-            ("foo", Refused, ""),
-            ("2147483648", Refused, ""),
-            ("-1", Refused, ""),
+            ("foo", Rejected, ""),
+            ("2147483648", Rejected, ""),
+            ("-1", Rejected, ""),
         ] {
             let validation = validated("down-after-milliseconds", &[text]);
             assert_eq!(validation.verdict, verdict, "{text}");
             let args = [value.as_bytes().to_vec()];
-            assert_eq!(validation.value(), (verdict != Refused).then_some(&Value::Args(args.into())));
+            assert_eq!(validation.value(), (verdict != Rejected).then_some(&Value::Args(args.into())));
         }
         assert_eq!(verdict("parallel-syncs", &["foo"]), Reinterpreted);
         assert_eq!(verdict("parallel-syncs", &["-3"]), Accepted);
@@ -305,10 +305,11 @@ mod tests {
     fn hosts_are_addresses_unless_names_are_resolved() {
         let monitor = directive(Engine::Redis, "monitor").unwrap();
         let args = ["cache-a1", "6379", "2"];
-        let verdict_for =
-            |versions, names| judge_sentinel(monitor, &args, names, &target(Engine::Redis, versions)).verdict;
+        let verdict_for = |versions, names| {
+            validate_sentinel(monitor, &args, names, &target(Engine::Redis, versions)).verdict
+        };
         assert_eq!(verdict_for("6.0", HostNames::AddressesOnly), Verdict::Reinterpreted);
-        assert_eq!(verdict_for("6.2", HostNames::AddressesOnly), Verdict::Refused);
+        assert_eq!(verdict_for("6.2", HostNames::AddressesOnly), Verdict::Rejected);
         assert_eq!(verdict_for("6.2", HostNames::Resolved), Verdict::Accepted);
         for good in ["10.0.0.1", "127.1", "0x7f.1", "017.0.0.1", "4294967295", "::1", "fe80::1"] {
             assert_eq!(verdict("monitor", &[good, "1", "1"]), Verdict::Accepted, "{good}");
@@ -316,7 +317,7 @@ mod tests {
         for bad in
             ["", "10.0.0.256", "1.2.3.4.5", "08.1", "0x", "+1.2.3.4", "10.0.0.1 ", "4294967296", "1..2"]
         {
-            assert_eq!(verdict("monitor", &[bad, "1", "1"]), Verdict::Refused, "{bad}");
+            assert_eq!(verdict("monitor", &[bad, "1", "1"]), Verdict::Rejected, "{bad}");
         }
     }
 
@@ -325,22 +326,25 @@ mod tests {
         let validation = validated("monitor", &["10.0.0.1", "6379", "2x"]);
         let args = ["10.0.0.1", "6379", "2"].map(|arg| arg.as_bytes().to_vec());
         assert_eq!(validation.value(), Some(&Value::Args(args.into())));
-        assert_eq!(validation.misread(), Some(Misread::GarbageRead));
-        assert_eq!(verdict("monitor", &["10.0.0.1", "65536", "2"]), Verdict::Refused);
+        assert_eq!(validation.misread(), Some(Misread::NotNumeric));
+        assert_eq!(verdict("monitor", &["10.0.0.1", "65536", "2"]), Verdict::Rejected);
     }
 
     #[test]
     fn booleans_ids_and_versions_are_checked() {
         assert_eq!(verdict("resolve-hostnames", &["YES"]), Verdict::Accepted);
-        assert_eq!(verdict("resolve-hostnames", &["on"]), Verdict::Refused);
+        assert_eq!(verdict("resolve-hostnames", &["on"]), Verdict::Rejected);
         assert_eq!(verdict("sentinel-user", &[""]), Verdict::Reinterpreted);
-        assert_eq!(verdict("myid", &["abc"]), Verdict::Refused);
+        assert_eq!(verdict("myid", &["abc"]), Verdict::Rejected);
         assert_eq!(verdict("known-sentinel", &["127.0.0.1", "26379"]), Verdict::Reinterpreted);
-        assert_eq!(verdict("auth-pass", &[]), Verdict::Refused);
+        assert_eq!(verdict("auth-pass", &[]), Verdict::Rejected);
         let names = directive(Engine::Redis, "resolve-hostnames").unwrap();
         let old = target(Engine::Redis, "6.0");
-        let validation = judge_sentinel(names, &["yes"], HostNames::Resolved, &old);
-        assert_eq!(validation.refusal().unwrap().1, &Reason::NotInThisVersion { stage: Stage::Parse });
+        let validation = validate_sentinel(names, &["yes"], HostNames::Resolved, &old);
+        assert_eq!(
+            validation.rejection().unwrap().1,
+            &ValueError::NotInThisVersion { stage: FailureStage::Parse }
+        );
     }
 
     #[test]
@@ -348,7 +352,7 @@ mod tests {
         let rewrite = |engine, version: &str, name, args: &[&str]| {
             let target = target(engine, version);
             let facts = directive(engine, name).unwrap().at(target.versions.first).unwrap();
-            sentinel_rewrite(facts, args, &target).map_err(|(index, _)| index)
+            check_sentinel_rewrite(facts, args, &target).map_err(|(index, _)| index)
         };
         let redis = |name, args: &[&str]| rewrite(Engine::Redis, "7.0.15", name, args);
         assert_eq!(redis("auth-user", &["app"]), Ok(()));
@@ -366,13 +370,13 @@ mod tests {
     fn lists_are_arguments_or_lines() {
         let version = Version::new(7, 0, 15);
         let rename = directive(Engine::Redis, "rename-command").unwrap().at(version).unwrap();
-        let lines = |facts, value| written_sentinel_lines(facts, &value);
-        let two = Written::List(vec![Written::Text("CONFIG c1"), Written::Text("SLAVEOF \"s 2\"")]);
+        let lines = |facts, value| to_sentinel_lines(facts, &value);
+        let two = SpecValue::List(vec![SpecValue::Text("CONFIG c1"), SpecValue::Text("SLAVEOF \"s 2\"")]);
         assert_eq!(lines(rename, two).unwrap()[1], [b"SLAVEOF".to_vec(), b"s 2".to_vec()]);
-        assert_eq!(lines(rename, Written::Text("CONFIG c1")).unwrap()[0].len(), 2);
-        assert_eq!(lines(rename, Written::Text("CONFIG \"")), Err(BadShape::UnbalancedQuotes));
+        assert_eq!(lines(rename, SpecValue::Text("CONFIG c1")).unwrap()[0].len(), 2);
+        assert_eq!(lines(rename, SpecValue::Text("CONFIG \"")), Err(ShapeError::UnbalancedQuotes));
         let down = directive(Engine::Redis, "down-after-milliseconds").unwrap().at(version).unwrap();
-        assert_eq!(lines(down, Written::Integer(5000)).unwrap(), [[b"5000".to_vec()]]);
-        assert_eq!(lines(down, Written::List(Vec::new())), Err(BadShape::NotAList));
+        assert_eq!(lines(down, SpecValue::Integer(5000)).unwrap(), [[b"5000".to_vec()]]);
+        assert_eq!(lines(down, SpecValue::List(Vec::new())), Err(ShapeError::UnexpectedList));
     }
 }

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::servers::catalog::{
-    Build, Directive, Engine, Modules, Target, Version, VersionRange, directive, directives, supported,
+    Build, Directive, Engine, Modules, Target, Version, VersionRange, directive, directives, supported_minors,
 };
 
 const FULL_BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
@@ -21,8 +21,8 @@ fn redis(name: &str) -> &'static Directive {
     directive(Engine::Redis, name).unwrap()
 }
 
-fn validated(name: &str, version: &str, args: &[&str]) -> Judgement {
-    judge(redis(name), args, &exactly(Engine::Redis, version))
+fn validated(name: &str, version: &str, args: &[&str]) -> Validation {
+    validate_directive(redis(name), args, &exactly(Engine::Redis, version))
 }
 
 /// Valid strings for some directives, and similar invalid ones.
@@ -43,7 +43,7 @@ fn word() -> impl Strategy<Value = Vec<u8>> {
 fn target_and_directive() -> impl Strategy<Value = (Target, &'static Directive)> {
     let mut pairs = Vec::new();
     for engine in [Engine::Redis, Engine::Valkey] {
-        for minor in supported(engine) {
+        for minor in supported_minors(engine) {
             let target = Target::new(engine, VersionRange::exactly(minor.last_known), FULL_BUILD);
             let known = directives(engine).iter().filter(|d| d.at(minor.last_known).is_some());
             pairs.extend(known.map(|directive| (target, directive)));
@@ -65,7 +65,7 @@ proptest! {
         (target, directive) in target_and_directive(),
         args in prop::collection::vec(word(), 0..5),
     ) {
-        let validation = judge(directive, &args, &target);
+        let validation = validate_directive(directive, &args, &target);
         if let (Verdict::Accepted, Some(value)) = (validation.verdict, validation.value()) {
             prop_assert_eq!(folded(directive, &value.to_lines(), &target), Some(value.clone()));
         }
@@ -77,12 +77,12 @@ proptest! {
         args in prop::collection::vec(word(), 0..5),
     ) {
         let version = target.versions.first;
-        let validation = judge(directive, &args, &target);
+        let validation = validate_directive(directive, &args, &target);
         let Some(value) = validation.value().filter(|value| !matches!(value, Value::Args(_))) else {
             return Ok(());
         };
         let printed = value.printed(directive, version);
-        let reparsed = observed(directive, target.engine, version, &printed);
+        let reparsed = parse_config_get(directive, target.engine, version, &printed);
         // Events for new keys are not printed next to `A`, and an address with whitespace is printed as two.
         if !matches!(value, Value::Events(_) | Value::Addresses(_) | Value::Primary(_)) {
             prop_assert_eq!(reparsed.as_ref(), Some(value));
@@ -97,11 +97,11 @@ proptest! {
     ) {
         let target = Target { versions: VersionRange::minor(target.versions.first.major, target.versions.first.minor), ..target };
         let folded = fold_lines(directive, &lines, &target);
-        for validation in &folded.judgements {
-            prop_assert!(!validation.spans.is_empty());
-            prop_assert_eq!(validation.spans[0].versions.first, target.versions.first);
-            prop_assert_eq!(validation.spans.last().unwrap().versions.last, target.versions.last);
-            if let Some((_, reason)) = validation.refusal() {
+        for validation in &folded.validations {
+            prop_assert!(!validation.outcomes.is_empty());
+            prop_assert_eq!(validation.outcomes[0].versions.first, target.versions.first);
+            prop_assert_eq!(validation.outcomes.last().unwrap().versions.last, target.versions.last);
+            if let Some((_, reason)) = validation.rejection() {
                 prop_assert!(!reason.to_string().is_empty());
             }
         }
@@ -119,23 +119,24 @@ proptest! {
 #[test]
 fn every_default_is_accepted_and_prints_itself() {
     for engine in [Engine::Redis, Engine::Valkey] {
-        for minor in supported(engine) {
+        for minor in supported_minors(engine) {
             let version = minor.last_known;
             let build = Build { modules: Modules::ANY, ..FULL_BUILD };
             let target = Target::new(engine, VersionRange::exactly(version), build);
             for directive in directives(engine) {
                 let Some(default) = directive.at(version).and_then(|facts| facts.default) else { continue };
-                let written = Written::Text(default);
-                let lines = written_lines(directive, &written, version).unwrap();
+                let written = SpecValue::Text(default);
+                let lines = to_conf_lines(directive, &written, version).unwrap();
                 let folded = fold_lines(directive, &lines, &target);
                 // 6.x prints save points and limits in a form that it does not accept in a file, and these two can
                 // only be empty by default.
                 let unreadable = target.versions.first < Version::new(7, 0, 0)
                     && ["save", "client-output-buffer-limit", "bind"].contains(&directive.name);
-                let test_build = folded.judgements[0]
-                    .refusal()
-                    .is_some_and(|(_, r)| matches!(r, Reason::TestBuildsOnly { .. }));
-                let file = folded.judgements[0].refusal().is_some_and(|(_, r)| *r == Reason::NotInAFile);
+                let test_build = folded.validations[0]
+                    .rejection()
+                    .is_some_and(|(_, r)| matches!(r, ValueError::TestBuildsOnly { .. }));
+                let file =
+                    folded.validations[0].rejection().is_some_and(|(_, r)| *r == ValueError::NotInAFile);
                 if unreadable || test_build || file || ["preload-file", "replicaof"].contains(&directive.name)
                 {
                     continue;
@@ -146,7 +147,7 @@ fn every_default_is_accepted_and_prints_itself() {
                     Some(default.as_bytes()),
                     "{} {version}: {:?}",
                     directive.name,
-                    folded.judgements
+                    folded.validations
                 );
             }
         }
@@ -155,25 +156,28 @@ fn every_default_is_accepted_and_prints_itself() {
 
 #[test]
 fn ranges_are_validated_for_every_patch() {
-    let validation = judge(redis("save"), &["900 1"], &minor(Engine::Redis, 7, 0));
-    assert_eq!(validation.verdict, Verdict::Refused, "7.0.0 does not split a single argument");
-    assert_eq!(validation.refusal().unwrap().0, VersionRange::exactly(Version::new(7, 0, 0)));
+    let validation = validate_directive(redis("save"), &["900 1"], &minor(Engine::Redis, 7, 0));
+    assert_eq!(validation.verdict, Verdict::Rejected, "7.0.0 does not split a single argument");
+    assert_eq!(validation.rejection().unwrap().0, VersionRange::exactly(Version::new(7, 0, 0)));
     // A switch became an enum in 6.0.7, but `yes` is still valid.
     assert_eq!(
-        judge(redis("tls-auth-clients"), &["yes"], &minor(Engine::Redis, 6, 0)).verdict,
+        validate_directive(redis("tls-auth-clients"), &["yes"], &minor(Engine::Redis, 6, 0)).verdict,
         Verdict::Accepted
     );
-    let all = judge(redis("port"), &["x"], &minor(Engine::Redis, 6, 2));
-    assert_eq!(all.refusal().unwrap().0, minor(Engine::Redis, 6, 2).versions);
-    assert_eq!(validation.spans.len(), 2);
+    let all = validate_directive(redis("port"), &["x"], &minor(Engine::Redis, 6, 2));
+    assert_eq!(all.rejection().unwrap().0, minor(Engine::Redis, 6, 2).versions);
+    assert_eq!(validation.outcomes.len(), 2);
 
-    let validation = judge(redis("oom-score-adj"), &["no"], &minor(Engine::Redis, 6, 0));
-    assert_eq!(validation.refusal().unwrap().1, &Reason::NotInThisVersion { stage: Stage::Parse });
-    let validation = judge(redis("maxmemory"), &["1gb"], &minor(Engine::Redis, 6, 0));
+    let validation = validate_directive(redis("oom-score-adj"), &["no"], &minor(Engine::Redis, 6, 0));
+    assert_eq!(
+        validation.rejection().unwrap().1,
+        &ValueError::NotInThisVersion { stage: FailureStage::Parse }
+    );
+    let validation = validate_directive(redis("maxmemory"), &["1gb"], &minor(Engine::Redis, 6, 0));
     assert_eq!((validation.verdict, validation.value()), (Verdict::Accepted, Some(&Value::Bytes(1 << 30))));
 
     // It is only clamped from 6.2.2 on, but no patch rejects it.
-    let validation = judge(redis("hz"), &["1000"], &minor(Engine::Redis, 6, 2));
+    let validation = validate_directive(redis("hz"), &["1000"], &minor(Engine::Redis, 6, 2));
     assert_eq!(validation.verdict, Verdict::Reinterpreted);
 }
 
@@ -181,7 +185,8 @@ fn ranges_are_validated_for_every_patch() {
 fn features_of_the_build_matter() {
     let bare = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let target = |version: &str| Target { build: bare, ..exactly(Engine::Redis, version) };
-    let verdict = |name, version, arg: &str| judge(redis(name), &[arg], &target(version)).verdict;
+    let verdict =
+        |name, version, arg: &str| validate_directive(redis(name), &[arg], &target(version)).verdict;
     assert_eq!(verdict("activedefrag", "7.2.6", "yes"), Verdict::DependsOnBuild);
     assert_eq!(verdict("activedefrag", "7.2.6", "no"), Verdict::Accepted);
     assert_eq!(verdict("tls-port", "6.2.16", "0"), Verdict::DependsOnBuild);
@@ -197,19 +202,19 @@ fn quirks_are_reported() {
     assert_eq!(misread("maxmemory", "7.0.15", &[""]), Some(Misread::EmptyIsZero));
     assert_eq!(misread("maxmemory", "7.0.15", &["1k"]), None);
     assert_eq!(misread("save", "6.2.16", &["900", "1", "300", "10"]), Some(Misread::LineIgnored));
-    assert_eq!(misread("unixsocketperm", "6.2.16", &["888"]), Some(Misread::GarbageRead));
+    assert_eq!(misread("unixsocketperm", "6.2.16", &["888"]), Some(Misread::NotNumeric));
     assert_eq!(
         misread("client-output-buffer-limit", "6.2.16", &["normal", "foo", "0", "0"]),
-        Some(Misread::GarbageRead)
+        Some(Misread::NotNumeric)
     );
     assert_eq!(misread("hz", "7.2.6", &["1000"]), Some(Misread::Clamped { min: 1, max: 500 }));
-    assert_eq!(validated("hz", "6.0.20", &["0"]).refusal().unwrap().1, &Reason::CrashesTheServer);
+    assert_eq!(validated("hz", "6.0.20", &["0"]).rejection().unwrap().1, &ValueError::CrashesTheServer);
     assert_eq!(
-        validated("timeout", "7.2.6", &["5", "#", "x"]).refusal().unwrap().1,
-        &Reason::TrailingComment
+        validated("timeout", "7.2.6", &["5", "#", "x"]).rejection().unwrap().1,
+        &ValueError::TrailingComment
     );
     let seconds = validated("timeout", "7.2.6", &["1h"]);
-    assert_eq!(seconds.refusal().unwrap().1, &Reason::NotAnInteger(IntegerFault::Unit { means: 3600 }));
+    assert_eq!(seconds.rejection().unwrap().1, &ValueError::NotAnInteger(IntegerError::Unit { means: 3600 }));
 }
 
 #[test]
@@ -238,37 +243,38 @@ fn lines_accumulate_or_replace_each_other() {
 #[test]
 fn specs_can_use_natural_values() {
     let version = Version::new(7, 2, 6);
-    let lines = |name: &str, value: &Written<'_>| {
-        written_lines(redis(name), value, version).map(|lines| {
+    let lines = |name: &str, value: &SpecValue<'_>| {
+        to_conf_lines(redis(name), value, version).map(|lines| {
             lines
                 .iter()
                 .map(|args| args.iter().map(|a| String::from_utf8_lossy(a).into_owned()).collect::<Vec<_>>())
                 .collect::<Vec<_>>()
         })
     };
-    let list = |items: &[&'static str]| Written::List(items.iter().map(|item| Written::Text(item)).collect());
-    assert_eq!(lines("appendonly", &Written::Bool(true)), Ok(vec![vec!["yes".to_owned()]]));
-    assert_eq!(lines("timeout", &Written::Integer(-5)), Ok(vec![vec!["-5".to_owned()]]));
+    let list =
+        |items: &[&'static str]| SpecValue::List(items.iter().map(|item| SpecValue::Text(item)).collect());
+    assert_eq!(lines("appendonly", &SpecValue::Bool(true)), Ok(vec![vec!["yes".to_owned()]]));
+    assert_eq!(lines("timeout", &SpecValue::Integer(-5)), Ok(vec![vec!["-5".to_owned()]]));
     assert_eq!(lines("save", &list(&["900 1", "300 10"])).unwrap(), [["900", "1"], ["300", "10"]]);
     assert_eq!(lines("save", &list(&[])).unwrap(), [[""]]);
-    assert_eq!(lines("save", &Written::Text("")).unwrap(), [[""]]);
+    assert_eq!(lines("save", &SpecValue::Text("")).unwrap(), [[""]]);
     assert_eq!(lines("bind", &list(&["127.0.0.1", "-::1"])).unwrap(), [["127.0.0.1", "-::1"]]);
-    assert_eq!(lines("bind", &Written::Text("127.0.0.1 -::1")).unwrap(), [["127.0.0.1", "-::1"]]);
+    assert_eq!(lines("bind", &SpecValue::Text("127.0.0.1 -::1")).unwrap(), [["127.0.0.1", "-::1"]]);
     assert_eq!(lines("shutdown-on-sigterm", &list(&["now", "force"])).unwrap(), [["now", "force"]]);
     assert_eq!(
         lines(
             "latency-tracking-info-percentiles",
-            &Written::List(vec![Written::Integer(50), Written::Float(99.9)])
+            &SpecValue::List(vec![SpecValue::Integer(50), SpecValue::Float(99.9)])
         )
         .unwrap(),
         [["50", "99.9"]]
     );
     assert_eq!(lines("client-output-buffer-limit", &list(&["replica 256mb 64mb 60"])).unwrap()[0].len(), 4);
-    assert_eq!(lines("requirepass", &Written::Text("a b")).unwrap(), [["a b"]]);
-    assert_eq!(lines("requirepass", &list(&["a"])), Err(BadShape::NotAList));
-    assert_eq!(lines("bind", &Written::List(vec![list(&["x"])])), Err(BadShape::NestedList));
-    assert_eq!(lines("unixsocketperm", &Written::Integer(0o770)), Err(BadShape::OctalAsText));
-    assert_eq!(lines("save", &Written::Text("\"900 1")), Err(BadShape::UnbalancedQuotes));
+    assert_eq!(lines("requirepass", &SpecValue::Text("a b")).unwrap(), [["a b"]]);
+    assert_eq!(lines("requirepass", &list(&["a"])), Err(ShapeError::UnexpectedList));
+    assert_eq!(lines("bind", &SpecValue::List(vec![list(&["x"])])), Err(ShapeError::NestedList));
+    assert_eq!(lines("unixsocketperm", &SpecValue::Integer(0o770)), Err(ShapeError::OctalAsText));
+    assert_eq!(lines("save", &SpecValue::Text("\"900 1")), Err(ShapeError::UnbalancedQuotes));
 }
 
 #[test]
@@ -280,21 +286,21 @@ fn files_that_do_not_start() {
     let on = Value::Bool(true);
     let port = |number| Value::Integer(number);
     let text = |text: &str| Value::Text(text.as_bytes().to_vec());
-    let primary = Value::Primary(Some(Primary { host: b"h".to_vec(), port: 1 }));
+    let primary = Value::Primary(Some(PrimaryAddress { host: b"h".to_vec(), port: 1 }));
     assert_eq!(problems(&[], "7.2.6"), []);
-    assert_eq!(problems(&[("aclfile", text("/users.acl"))], "7.2.6"), [FileProblem::UsersAndAclFile]);
+    assert_eq!(problems(&[("aclfile", text("/users.acl"))], "7.2.6"), [StartupError::UsersAndAclFile]);
     assert_eq!(
         problems(&[("cluster-enabled", on.clone()), ("replicaof", primary)], "7.2.6"),
-        [FileProblem::ReplicaofInCluster]
+        [StartupError::ReplicaofInCluster]
     );
-    assert_eq!(problems(&[("tls-port", port(1))], "7.2.6"), [FileProblem::TlsWithoutCertificate]);
-    let bus = FileProblem::ClusterBusPort { port: 60_000, max: 55_535 };
+    assert_eq!(problems(&[("tls-port", port(1))], "7.2.6"), [StartupError::TlsWithoutCertificate]);
+    let bus = StartupError::ClusterBusPort { port: 60_000, max: 55_535 };
     let cluster = [("cluster-enabled", on), ("port", port(60_000))];
     assert_eq!(problems(&cluster, "7.2.6"), [bus]);
     let named = [cluster.as_slice(), &[("cluster-port", port(7000))]].concat();
     assert_eq!(problems(&named, "7.2.6"), []);
     assert_eq!(problems(&named, "6.2.16"), [bus]);
-    assert_eq!(problems(&[("port", port(0))], "7.2.6"), [FileProblem::ListensNowhere]);
+    assert_eq!(problems(&[("port", port(0))], "7.2.6"), [StartupError::ListensNowhere]);
     assert_eq!(problems(&[("port", port(0)), ("unixsocket", text("/s"))], "7.2.6"), []);
     assert_eq!(problems(&[("port", port(5)), ("tls-port", port(5))], "7.2.6").len(), 2);
 }
@@ -304,10 +310,10 @@ fn unknown_names() {
     let plain = |version| exactly(Engine::Redis, version);
     let with_modules =
         Target { build: Build { modules: Modules::ANY, ..FULL_BUILD }, ..exactly(Engine::Redis, "8.0.2") };
-    assert_eq!(unknown_directive("no.such", 1, &plain("6.2.16")), Unknown::Fatal);
-    assert_eq!(unknown_directive("no.such", 1, &plain("7.2.6")), Unknown::FatalLater);
-    assert_eq!(unknown_directive("no.such", 0, &plain("7.2.6")), Unknown::Fatal);
-    assert_eq!(unknown_directive("nosuch", 1, &plain("7.2.6")), Unknown::Fatal);
-    assert_eq!(unknown_directive("nosuch", 1, &plain("8.0.2")), Unknown::FatalLater);
-    assert_eq!(unknown_directive("nosuch", 1, &with_modules), Unknown::PerhapsAModules);
+    assert_eq!(unknown_directive("no.such", 1, &plain("6.2.16")), UnknownDirectiveOutcome::Fatal);
+    assert_eq!(unknown_directive("no.such", 1, &plain("7.2.6")), UnknownDirectiveOutcome::FatalLater);
+    assert_eq!(unknown_directive("no.such", 0, &plain("7.2.6")), UnknownDirectiveOutcome::Fatal);
+    assert_eq!(unknown_directive("nosuch", 1, &plain("7.2.6")), UnknownDirectiveOutcome::Fatal);
+    assert_eq!(unknown_directive("nosuch", 1, &plain("8.0.2")), UnknownDirectiveOutcome::FatalLater);
+    assert_eq!(unknown_directive("nosuch", 1, &with_modules), UnknownDirectiveOutcome::MaybeModuleSetting);
 }

@@ -4,9 +4,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::servers::catalog::TextRule;
 
-use super::context::{ParseContext, ParsedValue};
+use super::context::{ParseContext, ParseOutcome};
 use super::enumeration::c_string;
-use super::reason::Reason;
+use super::reason::ValueError;
 use super::value::Value;
 
 /// The longest announced host name (`NET_HOST_STR_LEN` minus the NUL).
@@ -29,7 +29,7 @@ pub(super) fn read_text(
     context: ParseContext<'_>,
     kind: TextConstraints,
     arg: &[u8],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     let (text, misread) = if kind.binary { (arg, None) } else { c_string(arg) };
     if let Some(max) = kind.max_bytes {
         check_length(text, max)?;
@@ -37,12 +37,12 @@ pub(super) fn read_text(
     if let Some(rule) = kind.rule {
         check_rule(context, rule, text, arg)?;
     }
-    Ok(ParsedValue::new(Value::Text(text.to_vec()), misread))
+    Ok(ParseOutcome::new(Value::Text(text.to_vec()), misread))
 }
 
 /// Checks that a string follows a rule. Most rules stop at the first NUL byte, except those of Valkey 9.1 and for node
 /// names.
-fn check_rule(context: ParseContext<'_>, rule: TextRule, text: &[u8], raw: &[u8]) -> Result<(), Reason> {
+fn check_rule(context: ParseContext<'_>, rule: TextRule, text: &[u8], raw: &[u8]) -> Result<(), ValueError> {
     match rule {
         TextRule::FileName => check_base_name(text),
         TextRule::NonEmptyFileName | TextRule::DirName => {
@@ -66,7 +66,7 @@ fn check_rule(context: ParseContext<'_>, rule: TextRule, text: &[u8], raw: &[u8]
         TextRule::AnnouncedIp => {
             check_length(text, ANNOUNCED_IP_LIMIT).and_then(|()| check_bytes(raw, is_announce_char))
         }
-        TextRule::Ip => empty_or(text, |text| text.parse::<IpAddr>().is_ok(), Reason::NotIp),
+        TextRule::Ip => empty_or(text, |text| text.parse::<IpAddr>().is_ok(), ValueError::NotIp),
         TextRule::IpOrHostname
             if std::str::from_utf8(text).is_ok_and(|text| text.parse::<IpAddr>().is_ok()) =>
         {
@@ -77,37 +77,37 @@ fn check_rule(context: ParseContext<'_>, rule: TextRule, text: &[u8], raw: &[u8]
             check_rule(context, TextRule::AnnouncedHostname, text, raw)
         }
         TextRule::EmptyOrNotBlank if text.is_empty() || !text.trim_ascii().is_empty() => Ok(()),
-        TextRule::EmptyOrNotBlank => Err(Reason::Empty),
-        TextRule::IpV4 => empty_or(text, |text| text.parse::<Ipv4Addr>().is_ok(), Reason::NotIpV4),
-        TextRule::IpV6 => empty_or(text, |text| text.parse::<Ipv6Addr>().is_ok(), Reason::NotIpV6),
+        TextRule::EmptyOrNotBlank => Err(ValueError::Empty),
+        TextRule::IpV4 => empty_or(text, |text| text.parse::<Ipv4Addr>().is_ok(), ValueError::NotIpV4),
+        TextRule::IpV6 => empty_or(text, |text| text.parse::<Ipv6Addr>().is_ok(), ValueError::NotIpV6),
         TextRule::PreloadFile if text.starts_with(b"aof:/") || text.starts_with(b"rdb:/") => Ok(()),
-        TextRule::PreloadFile => Err(Reason::NotAPreloadFile),
+        TextRule::PreloadFile => Err(ValueError::NotAPreloadFile),
         TextRule::DbHashSeed => check_length(text, HASH_SEED_LIMIT),
     }
 }
 
-fn check_length(text: &[u8], max: u32) -> Result<(), Reason> {
+fn check_length(text: &[u8], max: u32) -> Result<(), ValueError> {
     let fits = u32::try_from(text.len()).is_ok_and(|length| length <= max);
-    if fits { Ok(()) } else { Err(Reason::TooLong { max }) }
+    if fits { Ok(()) } else { Err(ValueError::TooLong { max }) }
 }
 
-fn not_empty(text: &[u8]) -> Result<(), Reason> {
-    if text.is_empty() { Err(Reason::Empty) } else { Ok(()) }
+fn not_empty(text: &[u8]) -> Result<(), ValueError> {
+    if text.is_empty() { Err(ValueError::Empty) } else { Ok(()) }
 }
 
 /// A name without `/` and `\` (util.c: pathIsBaseName).
-fn check_base_name(text: &[u8]) -> Result<(), Reason> {
-    if text.iter().any(|byte| matches!(byte, b'/' | b'\\')) { Err(Reason::NotABaseName) } else { Ok(()) }
+fn check_base_name(text: &[u8]) -> Result<(), ValueError> {
+    if text.iter().any(|byte| matches!(byte, b'/' | b'\\')) { Err(ValueError::NotABaseName) } else { Ok(()) }
 }
 
-fn check_bytes(text: &[u8], allowed: impl Fn(u8) -> bool) -> Result<(), Reason> {
+fn check_bytes(text: &[u8], allowed: impl Fn(u8) -> bool) -> Result<(), ValueError> {
     match text.iter().find(|byte| !allowed(**byte)) {
-        Some(byte) => Err(Reason::BadCharacter(*byte)),
+        Some(byte) => Err(ValueError::BadCharacter(*byte)),
         None => Ok(()),
     }
 }
 
-fn empty_or(text: &[u8], is_valid: impl Fn(&str) -> bool, reason: Reason) -> Result<(), Reason> {
+fn empty_or(text: &[u8], is_valid: impl Fn(&str) -> bool, reason: ValueError) -> Result<(), ValueError> {
     let valid = text.is_empty() || std::str::from_utf8(text).is_ok_and(is_valid);
     if valid { Ok(()) } else { Err(reason) }
 }
@@ -126,7 +126,7 @@ fn is_announce_char(byte: u8) -> bool {
 
 /// A process title template: `{{` is a brace, `{name}` is one of seven variables, and the result must not be empty
 /// (sds.c: sdstemplate; server.c: validateProcTitleTemplate).
-fn check_title_template(text: &[u8]) -> Result<(), Reason> {
+fn check_title_template(text: &[u8]) -> Result<(), ValueError> {
     let mut rest = text;
     let mut has_text = false;
     while let Some((&byte, tail)) = rest.split_first() {
@@ -136,12 +136,12 @@ fn check_title_template(text: &[u8]) -> Result<(), Reason> {
         } else if let Some(tail) = rest.strip_prefix(b"{") {
             (rest, has_text) = (tail, true);
         } else {
-            let end = rest.iter().position(|b| *b == b'}').ok_or(Reason::BadTemplate)?;
-            has_text |= expands_to_text(&rest[..end]).ok_or(Reason::BadTemplate)?;
+            let end = rest.iter().position(|b| *b == b'}').ok_or(ValueError::BadTemplate)?;
+            has_text |= expands_to_text(&rest[..end]).ok_or(ValueError::BadTemplate)?;
             rest = &rest[end + 1..];
         }
     }
-    if has_text { Ok(()) } else { Err(Reason::BadTemplate) }
+    if has_text { Ok(()) } else { Err(ValueError::BadTemplate) }
 }
 
 /// Whether a variable has a value when the file is checked; `None` for an unknown variable. The title is still empty

@@ -17,15 +17,15 @@ const DURATION_UNITS: [(&str, u64); 7] = [
 
 /// A number of bytes in the largest unit that gives a whole number, readable for every server version: `4gb`,
 /// `1536mb`, `100`.
-pub fn size_text(bytes: u64) -> String {
+pub fn format_size(bytes: u64) -> String {
     let units = [(1 << 30, "gb"), (1 << 20, "mb"), (1 << 10, "kb")];
     let unit = units.iter().find(|(factor, _)| bytes >= *factor && bytes.is_multiple_of(*factor));
     unit.map_or_else(|| bytes.to_string(), |(factor, unit)| format!("{}{unit}", bytes / factor))
 }
 
 /// A readable size: exact if it is a whole number of a unit, otherwise with one decimal.
-pub fn rounded(bytes: u64) -> String {
-    let exact = size_text(bytes);
+pub fn format_size_rounded(bytes: u64) -> String {
+    let exact = format_size(bytes);
     if exact.len() <= "1023mb".len() {
         return exact;
     }
@@ -36,7 +36,7 @@ pub fn rounded(bytes: u64) -> String {
 
 /// Converts common size notations to the servers' syntax: `4 GB`, `4GiB` and `4G` all become `4gb`, because users
 /// rarely mean powers of 1000.
-pub fn size_meant(text: &str) -> Option<String> {
+pub fn normalize_size(text: &str) -> Option<String> {
     let text = text.trim();
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
@@ -54,7 +54,7 @@ pub fn size_meant(text: &str) -> Option<String> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum BadSize {
+pub enum ParseSizeError {
     #[error("a size is a whole number with a unit, such as `64mb` or `32gb`")]
     NoNumber,
     #[error("a size is a whole number: write `1536mb` in place of `1.5gb`")]
@@ -66,7 +66,7 @@ pub enum BadSize {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum BadDuration {
+pub enum ParseDurationError {
     #[error("a duration is a whole number with a unit, such as `500ms` or `1h`")]
     NoNumber,
     #[error("a duration is a whole number: write `90m` in place of `1.5h`")]
@@ -80,34 +80,36 @@ pub enum BadDuration {
 }
 
 /// Reads a size in bytes, with Redis's units (case-insensitive): `64mb`, `1k` (1000), `1kb` (1024), `512`.
-pub fn parse_size(text: &str) -> Result<u64, BadSize> {
+pub fn parse_size(text: &str) -> Result<u64, ParseSizeError> {
     let (number, unit) = number_and_unit(text);
     if number.is_empty() {
-        return Err(BadSize::NoNumber);
+        return Err(ParseSizeError::NoNumber);
     }
     if unit.starts_with('.') {
-        return Err(BadSize::Fraction);
+        return Err(ParseSizeError::Fraction);
     }
-    let (_, factor) = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).ok_or(BadSize::Unit)?;
-    let number: u64 = number.parse().map_err(|_| BadSize::TooLarge)?;
-    number.checked_mul(*factor).ok_or(BadSize::TooLarge)
+    let (_, factor) =
+        UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).ok_or(ParseSizeError::Unit)?;
+    let number: u64 = number.parse().map_err(|_| ParseSizeError::TooLarge)?;
+    number.checked_mul(*factor).ok_or(ParseSizeError::TooLarge)
 }
 
 /// Reads a duration: `250us`, `500ms`, `5s`, `10m`, `1h`, `2d`, `1w`.
-pub fn parse_duration(text: &str) -> Result<Duration, BadDuration> {
+pub fn parse_duration(text: &str) -> Result<Duration, ParseDurationError> {
     let (number, unit) = number_and_unit(text);
     if number.is_empty() {
-        return Err(BadDuration::NoNumber);
+        return Err(ParseDurationError::NoNumber);
     }
     if unit.is_empty() {
-        return Err(BadDuration::NoUnit);
+        return Err(ParseDurationError::NoUnit);
     }
     if unit.starts_with('.') {
-        return Err(BadDuration::Fraction);
+        return Err(ParseDurationError::Fraction);
     }
-    let (_, micros) = DURATION_UNITS.iter().find(|(name, _)| *name == unit).ok_or(BadDuration::Unit)?;
-    let number: u64 = number.parse().map_err(|_| BadDuration::TooLarge)?;
-    number.checked_mul(*micros).map(Duration::from_micros).ok_or(BadDuration::TooLarge)
+    let (_, micros) =
+        DURATION_UNITS.iter().find(|(name, _)| *name == unit).ok_or(ParseDurationError::Unit)?;
+    let number: u64 = number.parse().map_err(|_| ParseDurationError::TooLarge)?;
+    number.checked_mul(*micros).map(Duration::from_micros).ok_or(ParseDurationError::TooLarge)
 }
 
 /// The digits at the beginning, and the rest.
@@ -125,11 +127,11 @@ mod tests {
         assert_eq!(parse_size("1k"), Ok(1000));
         assert_eq!(parse_size("1KB"), Ok(1024));
         assert_eq!(parse_size("0"), Ok(0));
-        assert_eq!(parse_size("1.5gb"), Err(BadSize::Fraction));
-        assert_eq!(parse_size("1tb"), Err(BadSize::Unit));
-        assert_eq!(parse_size("gb"), Err(BadSize::NoNumber));
-        assert_eq!(parse_size(""), Err(BadSize::NoNumber));
-        assert_eq!(parse_size("99999999999gb"), Err(BadSize::TooLarge));
+        assert_eq!(parse_size("1.5gb"), Err(ParseSizeError::Fraction));
+        assert_eq!(parse_size("1tb"), Err(ParseSizeError::Unit));
+        assert_eq!(parse_size("gb"), Err(ParseSizeError::NoNumber));
+        assert_eq!(parse_size(""), Err(ParseSizeError::NoNumber));
+        assert_eq!(parse_size("99999999999gb"), Err(ParseSizeError::TooLarge));
     }
 
     #[test]
@@ -137,10 +139,10 @@ mod tests {
         assert_eq!(parse_duration("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(parse_duration("10m"), Ok(Duration::from_mins(10)));
         assert_eq!(parse_duration("2d"), Ok(Duration::from_hours(48)));
-        assert_eq!(parse_duration("5"), Err(BadDuration::NoUnit));
-        assert_eq!(parse_duration("5 s"), Err(BadDuration::Unit));
-        assert_eq!(parse_duration("1.5h"), Err(BadDuration::Fraction));
-        assert_eq!(parse_duration("s"), Err(BadDuration::NoNumber));
-        assert_eq!(parse_duration("99999999999999999999s"), Err(BadDuration::TooLarge));
+        assert_eq!(parse_duration("5"), Err(ParseDurationError::NoUnit));
+        assert_eq!(parse_duration("5 s"), Err(ParseDurationError::Unit));
+        assert_eq!(parse_duration("1.5h"), Err(ParseDurationError::Fraction));
+        assert_eq!(parse_duration("s"), Err(ParseDurationError::NoNumber));
+        assert_eq!(parse_duration("99999999999999999999s"), Err(ParseDurationError::TooLarge));
     }
 }

@@ -4,17 +4,17 @@ use crate::servers::catalog::{Target, UnknownDirectives, minor};
 
 /// What happens with a line whose directive no version of the target knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Unknown {
+pub enum UnknownDirectiveOutcome {
     /// The parser stops at the line.
     Fatal,
     /// The line is kept for modules. If none of them knows it, the server exits after parsing.
     FatalLater,
     /// The build loads modules, and the directive may belong to one of them.
-    PerhapsAModules,
+    MaybeModuleSetting,
 }
 
 /// What happens with a line with an unknown name and this number of arguments.
-pub fn unknown_directive(name: &str, arguments: usize, target: &Target) -> Unknown {
+pub fn unknown_directive(name: &str, arguments: usize, target: &Target) -> UnknownDirectiveOutcome {
     let minor = minor(target, target.versions.last);
     let queued = arguments > 0
         && match minor.map(|minor| minor.unknown) {
@@ -22,9 +22,9 @@ pub fn unknown_directive(name: &str, arguments: usize, target: &Target) -> Unkno
             Some(UnknownDirectives::DottedAreQueued) => name.contains('.'),
             Some(UnknownDirectives::Fatal) | None => false,
         };
-    match (queued, target.build.modules.has_others()) {
-        (false, _) => Unknown::Fatal,
-        (true, false) => Unknown::FatalLater,
-        (true, true) => Unknown::PerhapsAModules,
+    match (queued, target.build.modules.has_unknown()) {
+        (false, _) => UnknownDirectiveOutcome::Fatal,
+        (true, false) => UnknownDirectiveOutcome::FatalLater,
+        (true, true) => UnknownDirectiveOutcome::MaybeModuleSetting,
     }
 }

@@ -1,12 +1,13 @@
 //! Validates the arguments of one directive against every version of a target.
 
 use crate::servers::catalog::{
-    Directive, Kind, Revision, Shown, Special, Target, Version, VersionRange, Versioned, WithoutFeature,
+    Directive, Revision, SpecialSyntax, Target, ValueKind, Version, VersionRange, Versioned, Visibility,
+    WithoutFeature,
 };
 
 use super::bind::{BindRules, read_addresses};
 use super::cnum::until_nul;
-use super::context::{ParseContext, ParsedValue, RESPLIT_SINCE, ServerVersion, arity, single_arg};
+use super::context::{ParseContext, ParseOutcome, RESPLIT_SINCE, ServerVersion, arity, single_arg};
 use super::enumeration::{read_bool, read_flags, read_word};
 use super::integer::read_integer;
 use super::memory::{read_memory, read_memory_or_percent, read_unchecked_memory};
@@ -16,7 +17,7 @@ use super::oom::read_oom_scores;
 use super::output_limits::read_output_limits;
 use super::percentiles::read_percentiles;
 use super::primary::read_primary;
-use super::reason::{Misread, Reason, Stage};
+use super::reason::{FailureStage, Misread, ValueError};
 use super::save::read_save;
 use super::text_rules::{TextConstraints, read_text};
 use super::value::Value;
@@ -31,7 +32,7 @@ pub enum Verdict {
     /// Some version rejects it because of the build.
     DependsOnBuild,
     /// Some version rejects it in any build.
-    Refused,
+    Rejected,
 }
 
 /// Consecutive patches that treat a value the same way.
@@ -39,51 +40,55 @@ pub enum Verdict {
 pub struct VersionOutcome {
     pub versions: VersionRange,
     /// The canonical value, or why it is rejected.
-    pub outcome: Result<Value, Reason>,
+    pub outcome: Result<Value, ValueError>,
     /// How these versions misread it, if they do.
     pub misread: Option<Misread>,
 }
 
 /// How a target treats the arguments of one line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Judgement {
+pub struct Validation {
     /// The worst outcome over all versions.
     pub verdict: Verdict,
     /// The outcome for each part of the range, oldest first; never empty.
-    pub spans: Vec<VersionOutcome>,
+    pub outcomes: Vec<VersionOutcome>,
 }
 
-impl Judgement {
+impl Validation {
     /// The canonical value as read by the newest version, if every version of the target accepts it.
     pub fn value(&self) -> Option<&Value> {
-        if self.is_refused() { None } else { self.spans.last().and_then(|part| part.outcome.as_ref().ok()) }
+        if self.is_rejected() {
+            None
+        } else {
+            self.outcomes.last().and_then(|part| part.outcome.as_ref().ok())
+        }
     }
 
     /// Whether some version of the target rejects it.
-    pub fn is_refused(&self) -> bool {
-        matches!(self.verdict, Verdict::Refused | Verdict::DependsOnBuild)
+    pub fn is_rejected(&self) -> bool {
+        matches!(self.verdict, Verdict::Rejected | Verdict::DependsOnBuild)
     }
 
     /// The first rejection: the versions that it applies to, and the reason.
-    pub fn refusal(&self) -> Option<(VersionRange, &Reason)> {
-        let first = self.spans.iter().position(|part| part.outcome.is_err())?;
-        let reason = self.spans[first].outcome.as_ref().err()?;
+    pub fn rejection(&self) -> Option<(VersionRange, &ValueError)> {
+        let first = self.outcomes.iter().position(|part| part.outcome.is_err())?;
+        let reason = self.outcomes[first].outcome.as_ref().err()?;
         let same_reason =
-            self.spans[first..].iter().take_while(|part| part.outcome.as_ref().err() == Some(reason));
-        let last = same_reason.last().map_or(self.spans[first].versions.last, |part| part.versions.last);
-        Some((VersionRange { last, ..self.spans[first].versions }, reason))
+            self.outcomes[first..].iter().take_while(|part| part.outcome.as_ref().err() == Some(reason));
+        let last = same_reason.last().map_or(self.outcomes[first].versions.last, |part| part.versions.last);
+        Some((VersionRange { last, ..self.outcomes[first].versions }, reason))
     }
 
     /// Whether the parser of some version stops at the line. Versions that fail later do not count.
-    pub fn stops_the_parser(&self) -> bool {
-        let mut reasons = self.spans.iter().filter_map(|part| part.outcome.as_ref().err());
-        reasons.any(|reason| reason.stage() == Stage::Parse)
+    pub fn fails_to_parse(&self) -> bool {
+        let mut reasons = self.outcomes.iter().filter_map(|part| part.outcome.as_ref().err());
+        reasons.any(|reason| reason.stage() == FailureStage::Parse)
     }
 
     /// How a version misreads the value: the first case, if there is any.
     pub fn misread(&self) -> Option<Misread> {
-        let misread = self.spans.iter().find_map(|part| part.misread);
-        let mut values = self.spans.iter().filter_map(|part| part.outcome.as_ref().ok());
+        let misread = self.outcomes.iter().find_map(|part| part.misread);
+        let mut values = self.outcomes.iter().filter_map(|part| part.outcome.as_ref().ok());
         let first = values.next();
         let differs = values.any(|value| first.is_some_and(|first| !is_equivalent(first, value)));
         misread.or_else(|| differs.then_some(Misread::DiffersByPatch))
@@ -104,12 +109,12 @@ fn is_equivalent(left: &Value, right: &Value) -> bool {
 ///
 /// The directive must belong to the target's engine. [`file_rules`](super::file_rules()) check what depends on other
 /// lines. Nothing here depends on the machine (files, addresses, limits).
-pub fn judge<A: AsRef<[u8]>>(directive: &Directive, args: &[A], target: &Target) -> Judgement {
+pub fn validate_directive<A: AsRef<[u8]>>(directive: &Directive, args: &[A], target: &Target) -> Validation {
     let args: Vec<&[u8]> = args.iter().map(AsRef::as_ref).collect();
     validate_per_version(directive, target, &[RESPLIT_SINCE], |facts, version| {
         let server = ServerVersion { engine: target.engine, version };
         match facts {
-            None => Err(Reason::NotInThisVersion { stage: server.unmatched_stage(args.len()) }),
+            None => Err(ValueError::NotInThisVersion { stage: server.unmatched_stage(args.len()) }),
             Some(facts) => read(ParseContext { directive, facts, server, build: target.build }, &args),
         }
     })
@@ -121,14 +126,14 @@ pub(super) fn validate_per_version<D, F>(
     entry: &Versioned<D, F>,
     target: &Target,
     parser_changes: &[Version],
-    read: impl Fn(Option<&'static Revision<F>>, Version) -> Result<ParsedValue, Reason>,
-) -> Judgement {
+    read: impl Fn(Option<&'static Revision<F>>, Version) -> Result<ParseOutcome, ValueError>,
+) -> Validation {
     let part = |(versions, facts): (VersionRange, _)| match read(facts, versions.first) {
         Ok(parsed) => VersionOutcome { versions, outcome: Ok(parsed.value), misread: parsed.misread },
         Err(reason) => VersionOutcome { versions, outcome: Err(reason), misread: None },
     };
     let spans = split_versions(entry, target.versions, parser_changes).into_iter().map(part).collect();
-    let mut validation = Judgement { verdict: Verdict::Accepted, spans };
+    let mut validation = Validation { verdict: Verdict::Accepted, outcomes: spans };
     validation.verdict = verdict(&validation);
     validation
 }
@@ -141,12 +146,13 @@ pub(super) fn newest_context<'a>(directive: &'a Directive, target: &Target) -> O
 }
 
 /// The worst outcome of any version.
-fn verdict(validation: &Judgement) -> Verdict {
-    let mut reasons = validation.spans.iter().filter_map(|part| part.outcome.as_ref().err()).peekable();
+fn verdict(validation: &Validation) -> Verdict {
+    let mut reasons = validation.outcomes.iter().filter_map(|part| part.outcome.as_ref().err()).peekable();
     if reasons.peek().is_some() {
-        let build_only = reasons
-            .all(|reason| matches!(reason, Reason::NeedsFeature { .. } | Reason::TestBuildsOnly { .. }));
-        if build_only { Verdict::DependsOnBuild } else { Verdict::Refused }
+        let build_only = reasons.all(|reason| {
+            matches!(reason, ValueError::NeedsFeature { .. } | ValueError::TestBuildsOnly { .. })
+        });
+        if build_only { Verdict::DependsOnBuild } else { Verdict::Rejected }
     } else if validation.misread().is_some() {
         Verdict::Reinterpreted
     } else {
@@ -187,15 +193,15 @@ fn previous_patch(version: Version) -> Version {
 }
 
 /// Parses the arguments like one server version, including checks of build features.
-pub(super) fn read(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParsedValue, Reason> {
+pub(super) fn read(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParseOutcome, ValueError> {
     let missing_feature = context.missing_feature();
     if let Some(feature) =
         missing_feature.filter(|_| context.facts.without_feature == WithoutFeature::Unknown)
     {
-        return Err(Reason::NeedsFeature { feature, stage: context.server.unmatched_stage(args.len()) });
+        return Err(ValueError::NeedsFeature { feature, stage: context.server.unmatched_stage(args.len()) });
     }
-    if context.facts.shown == Shown::SpecialBuilds {
-        return Err(Reason::TestBuildsOnly { stage: context.server.unmatched_stage(args.len()) });
+    if context.facts.shown == Visibility::SpecialBuilds {
+        return Err(ValueError::TestBuildsOnly { stage: context.server.unmatched_stage(args.len()) });
     }
     let mut parsed = read_kind(context, args)?;
     let no_effect = missing_feature.filter(|_| context.facts.without_feature == WithoutFeature::NoEffect);
@@ -204,55 +210,59 @@ pub(super) fn read(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParsedVa
 }
 
 /// Parses the arguments without checking that the build has the directive.
-pub(super) fn read_kind(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParsedValue, Reason> {
+pub(super) fn read_kind(context: ParseContext<'_>, args: &[&[u8]]) -> Result<ParseOutcome, ValueError> {
     match context.facts.kind {
-        Kind::Bool => read_bool(context, single_arg(args)?),
-        Kind::Enum(words) => read_word(context, words, single_arg(args)?),
-        Kind::Flags(words) => read_flags(context, words, args),
-        Kind::Integer(numeric) => read_integer(context, numeric, single_arg(args)?),
-        Kind::Memory(numeric) => read_memory(context, numeric, single_arg(args)?),
-        Kind::MemoryOrPercent { numeric, max_percent } => {
+        ValueKind::Bool => read_bool(context, single_arg(args)?),
+        ValueKind::Enum(words) => read_word(context, words, single_arg(args)?),
+        ValueKind::Flags(words) => read_flags(context, words, args),
+        ValueKind::Integer(numeric) => read_integer(context, numeric, single_arg(args)?),
+        ValueKind::Memory(numeric) => read_memory(context, numeric, single_arg(args)?),
+        ValueKind::MemoryOrPercent { numeric, max_percent } => {
             read_memory_or_percent(context, numeric, max_percent, single_arg(args)?)
         }
-        Kind::Octal(numeric) => read_octal(numeric, single_arg(args)?),
-        Kind::Text { rule, max_bytes, binary, .. } => {
+        ValueKind::Octal(numeric) => read_octal(numeric, single_arg(args)?),
+        ValueKind::Text { rule, max_bytes, binary, .. } => {
             read_text(context, TextConstraints { rule, max_bytes, binary }, single_arg(args)?)
         }
-        Kind::Ignored => match args {
-            [_] => Ok(ParsedValue::new(as_args(args), Some(Misread::Ignored))),
+        ValueKind::Ignored => match args {
+            [_] => Ok(ParseOutcome::new(as_args(args), Some(Misread::Ignored))),
             _ => context.unmatched_arity("one value", args),
         },
-        Kind::Special(special) => read_special(context, special, args),
+        ValueKind::Special(special) => read_special(context, special, args),
     }
 }
 
-fn read_special(context: ParseContext<'_>, special: Special, args: &[&[u8]]) -> Result<ParsedValue, Reason> {
+fn read_special(
+    context: ParseContext<'_>,
+    special: SpecialSyntax,
+    args: &[&[u8]],
+) -> Result<ParseOutcome, ValueError> {
     match special {
-        Special::Bind { min_addresses: min, max_addresses: max, optional_prefix } => {
+        SpecialSyntax::Bind { min_addresses: min, max_addresses: max, optional_prefix } => {
             read_addresses(context, BindRules { min, max, optional_prefix }, args)
         }
-        Special::ClientOutputBufferLimit { strict } => read_output_limits(context, strict, args),
-        Special::Dir => match args {
-            [path] => Ok(ParsedValue::exact(Value::Text(until_nul(path).to_vec()))),
+        SpecialSyntax::ClientOutputBufferLimit { strict } => read_output_limits(context, strict, args),
+        SpecialSyntax::Dir => match args {
+            [path] => Ok(ParseOutcome::exact(Value::Text(until_nul(path).to_vec()))),
             _ if context.server.is_before_7() => context.unmatched_arity("one folder", args),
             _ => arity("one folder", args),
         },
-        Special::Include { .. } => read_statement(context, "one path", 1..=1, args),
-        Special::LatencyTrackingInfoPercentiles => read_percentiles(context, args),
-        Special::Loadmodule => read_statement(context, "a path and arguments", 1..=usize::MAX, args),
-        Special::NotifyKeyspaceEvents { all, others } => read_events(context, all, others, args),
-        Special::OomScoreAdjValues { min, max } => read_oom_scores(context, min, max, args),
-        Special::Replicaof { port_checked } => read_primary(context, port_checked, args),
-        Special::RenameCommand => read_statement(context, "a command and its new name", 2..=2, args),
-        Special::Save { strict } => read_save(context, strict, args),
-        Special::Sentinel if args.is_empty() => {
-            Ok(ParsedValue::new(as_args(args), Some(Misread::LineIgnored)))
+        SpecialSyntax::Include { .. } => read_statement(context, "one path", 1..=1, args),
+        SpecialSyntax::LatencyTrackingInfoPercentiles => read_percentiles(context, args),
+        SpecialSyntax::Loadmodule => read_statement(context, "a path and arguments", 1..=usize::MAX, args),
+        SpecialSyntax::NotifyKeyspaceEvents { all, others } => read_events(context, all, others, args),
+        SpecialSyntax::OomScoreAdjValues { min, max } => read_oom_scores(context, min, max, args),
+        SpecialSyntax::Replicaof { port_checked } => read_primary(context, port_checked, args),
+        SpecialSyntax::RenameCommand => read_statement(context, "a command and its new name", 2..=2, args),
+        SpecialSyntax::Save { strict } => read_save(context, strict, args),
+        SpecialSyntax::Sentinel if args.is_empty() => {
+            Ok(ParseOutcome::new(as_args(args), Some(Misread::LineIgnored)))
         }
-        Special::Sentinel => Err(Reason::SentinelOnly),
-        Special::User => read_statement(context, "a name and rules", 1..=usize::MAX, args),
-        Special::UncheckedMemory => read_unchecked_memory(context, args),
-        Special::UncheckedOctal => read_unchecked_octal(context, args),
-        Special::NotInFiles => Err(Reason::NotInAFile),
+        SpecialSyntax::Sentinel => Err(ValueError::SentinelOnly),
+        SpecialSyntax::User => read_statement(context, "a name and rules", 1..=usize::MAX, args),
+        SpecialSyntax::UncheckedMemory => read_unchecked_memory(context, args),
+        SpecialSyntax::UncheckedOctal => read_unchecked_octal(context, args),
+        SpecialSyntax::NotInFiles => Err(ValueError::NotInAFile),
     }
 }
 
@@ -262,9 +272,9 @@ fn read_statement(
     wanted: &'static str,
     arg_count: std::ops::RangeInclusive<usize>,
     args: &[&[u8]],
-) -> Result<ParsedValue, Reason> {
+) -> Result<ParseOutcome, ValueError> {
     if arg_count.contains(&args.len()) {
-        Ok(ParsedValue::exact(as_args(args)))
+        Ok(ParseOutcome::exact(as_args(args)))
     } else {
         context.unmatched_arity(wanted, args)
     }

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use crate::servers::catalog::{Directive, Kind, Special, Version};
+use crate::servers::catalog::{Directive, SpecialSyntax, ValueKind, Version};
 
 use super::cnum::until_nul;
-use super::notify::Events;
+use super::notify::KeyspaceEvents;
 use super::output_limits::OutputLimits;
 use super::percentiles::Percentile;
 use super::save::SavePoint;
-use super::units::size_text;
+use super::units::format_size;
 
 /// A directive's value in canonical form: strings that mean the same to a server give the same value. What a value
 /// means depends on its directive.
@@ -40,20 +40,20 @@ pub enum Value {
     /// Limits per class of clients. Boxed, because they are twice as large as any other value.
     OutputLimits(Box<OutputLimits>),
     /// Classes of keyspace events.
-    Events(Events),
+    Events(KeyspaceEvents),
     /// Percentiles, in order.
     Percentiles(Vec<Percentile>),
     /// Scores of a primary, a replica and a background child process.
     OomScores([i16; 3]),
     /// The primary of a replica; `None` for `no one`.
-    Primary(Option<Primary>),
+    Primary(Option<PrimaryAddress>),
     /// The arguments of a directive that is a command (`user`, `loadmodule`, `rename-command`, `include`).
     Args(Vec<Vec<u8>>),
 }
 
 /// The address of a primary.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Primary {
+pub struct PrimaryAddress {
     /// Host name or address, as written.
     pub host: Vec<u8>,
     pub port: u16,
@@ -83,7 +83,7 @@ impl Value {
         }
     }
 
-    pub fn as_switch(&self) -> Option<bool> {
+    pub fn as_bool(&self) -> Option<bool> {
         match self {
             Value::Bool(on) => Some(*on),
             _ => None,
@@ -125,7 +125,7 @@ impl Value {
             Value::Word(word) => one_argument(word.as_bytes().to_vec()),
             Value::Flags(words) => vec![words.iter().map(|word| word.as_bytes().to_vec()).collect()],
             Value::Integer(number) => one_argument(number.to_string().into_bytes()),
-            Value::Bytes(bytes) => one_argument(size_text(*bytes).into_bytes()),
+            Value::Bytes(bytes) => one_argument(format_size(*bytes).into_bytes()),
             Value::Percent(percent) => one_argument(format!("{percent}%").into_bytes()),
             Value::Octal(bits) => one_argument(format!("{bits:o}").into_bytes()),
             Value::Text(text) => one_argument(text.clone()),
@@ -150,7 +150,7 @@ impl Value {
     }
 }
 
-impl Primary {
+impl PrimaryAddress {
     /// Host and port as `CONFIG GET` prints them: config.c has 256 bytes for them, including the final NUL.
     fn printed(&self) -> Vec<u8> {
         let mut text = until_nul(&self.host).to_vec();
@@ -188,7 +188,7 @@ fn default_of(directive: &Directive, version: Version) -> &'static [u8] {
 /// The classes of events that `A` expands to.
 fn all_events(directive: &Directive, version: Version) -> &'static str {
     match directive.at(version).map(|facts| facts.kind) {
-        Some(Kind::Special(Special::NotifyKeyspaceEvents { all, .. })) => all,
+        Some(ValueKind::Special(SpecialSyntax::NotifyKeyspaceEvents { all, .. })) => all,
         _ => "A",
     }
 }

@@ -1,13 +1,13 @@
 //! A value as written in a spec, and the lines for it in a server's file.
 
-use crate::servers::catalog::{Directive, Facts, Kind, Repeat, Special, Version};
+use crate::servers::catalog::{Directive, DirectiveFacts, Repeat, SpecialSyntax, ValueKind, Version};
 use crate::servers::text::conf::quote_conf;
 
 use super::resplit::split;
 
 /// A value with its TOML or JSON type.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Written<'a> {
+pub enum SpecValue<'a> {
     /// `true` and `false` mean `yes` and `no`.
     Bool(bool),
     Integer(i64),
@@ -15,14 +15,14 @@ pub enum Written<'a> {
     /// A string in the server's syntax.
     Text(&'a str),
     /// A list: of words, addresses or lines.
-    List(Vec<Written<'a>>),
+    List(Vec<SpecValue<'a>>),
 }
 
 /// A value whose shape does not fit the directive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum BadShape {
+pub enum ShapeError {
     #[error("it must be one value, not a list")]
-    NotAList,
+    UnexpectedList,
     #[error("a list must not hold lists")]
     NestedList,
     /// Octal numbers must be strings: TOML would read them as decimal numbers.
@@ -51,38 +51,38 @@ enum ArgLayout {
 ///
 /// `true` is `yes`; a list is several arguments (`bind`) or several lines (`save`, `user`); an empty list is
 /// one empty argument, which is how servers write "none" (`save ""`).
-pub fn written_lines(
+pub fn to_conf_lines(
     directive: &Directive,
-    value: &Written<'_>,
+    value: &SpecValue<'_>,
     version: Version,
-) -> Result<Vec<Vec<Vec<u8>>>, BadShape> {
-    let facts = directive.at(version).ok_or(BadShape::NotInThisVersion)?;
-    let octal = matches!(facts.kind, Kind::Octal(_) | Kind::Special(Special::UncheckedOctal));
-    if octal && matches!(value, Written::Integer(_)) {
-        return Err(BadShape::OctalAsText);
+) -> Result<Vec<Vec<Vec<u8>>>, ShapeError> {
+    let facts = directive.at(version).ok_or(ShapeError::NotInThisVersion)?;
+    let octal = matches!(facts.kind, ValueKind::Octal(_) | ValueKind::Special(SpecialSyntax::UncheckedOctal));
+    if octal && matches!(value, SpecValue::Integer(_)) {
+        return Err(ShapeError::OctalAsText);
     }
     match (layout(facts), value) {
-        (ArgLayout::SingleArgLines, Written::List(items)) => {
+        (ArgLayout::SingleArgLines, SpecValue::List(items)) => {
             items.iter().map(|item| Ok(vec![scalar(item)?])).collect()
         }
         (ArgLayout::Single | ArgLayout::SingleArgLines, value) => Ok(vec![vec![scalar(value)?]]),
-        (_, Written::List(items)) if items.is_empty() => Ok(empty_list_lines(facts)),
-        (ArgLayout::Arguments, Written::List(items)) => {
-            Ok(vec![items.iter().map(list_item).collect::<Result<_, BadShape>>()?])
+        (_, SpecValue::List(items)) if items.is_empty() => Ok(empty_list_lines(facts)),
+        (ArgLayout::Arguments, SpecValue::List(items)) => {
+            Ok(vec![items.iter().map(list_item).collect::<Result<_, ShapeError>>()?])
         }
-        (ArgLayout::Lines, Written::List(items)) => items.iter().map(line).collect(),
+        (ArgLayout::Lines, SpecValue::List(items)) => items.iter().map(line).collect(),
         (_, value) => Ok(vec![line(value)?]),
     }
 }
 
 /// Whether a value may be a list.
-pub fn takes_list(facts: &Facts) -> bool {
+pub fn takes_list(facts: &DirectiveFacts) -> bool {
     layout(facts) != ArgLayout::Single
 }
 
-/// The arguments of a line as one string, which [`written_lines`] splits into them again. Bytes that are not UTF-8 are
+/// The arguments of a line as one string, which [`to_conf_lines`] splits into them again. Bytes that are not UTF-8 are
 /// escaped if the directive splits its value, else replaced.
-pub fn line_text(facts: &Facts, args: &[&[u8]]) -> String {
+pub fn line_text(facts: &DirectiveFacts, args: &[&[u8]]) -> String {
     match (layout(facts), args) {
         (ArgLayout::Single | ArgLayout::SingleArgLines, [only]) => String::from_utf8_lossy(only).into_owned(),
         (_, [[]]) => String::new(),
@@ -93,62 +93,62 @@ pub fn line_text(facts: &Facts, args: &[&[u8]]) -> String {
     }
 }
 
-fn layout(facts: &Facts) -> ArgLayout {
+fn layout(facts: &DirectiveFacts) -> ArgLayout {
     match facts.kind {
-        Kind::Flags(_)
-        | Kind::Special(
-            Special::Bind { .. }
-            | Special::LatencyTrackingInfoPercentiles
-            | Special::OomScoreAdjValues { .. }
-            | Special::Replicaof { .. },
+        ValueKind::Flags(_)
+        | ValueKind::Special(
+            SpecialSyntax::Bind { .. }
+            | SpecialSyntax::LatencyTrackingInfoPercentiles
+            | SpecialSyntax::OomScoreAdjValues { .. }
+            | SpecialSyntax::Replicaof { .. },
         ) => ArgLayout::Arguments,
-        Kind::Special(
-            Special::Save { .. }
-            | Special::ClientOutputBufferLimit { .. }
-            | Special::User
-            | Special::Loadmodule
-            | Special::RenameCommand
-            | Special::Sentinel,
+        ValueKind::Special(
+            SpecialSyntax::Save { .. }
+            | SpecialSyntax::ClientOutputBufferLimit { .. }
+            | SpecialSyntax::User
+            | SpecialSyntax::Loadmodule
+            | SpecialSyntax::RenameCommand
+            | SpecialSyntax::Sentinel,
         ) => ArgLayout::Lines,
-        Kind::Special(Special::Include { .. }) => ArgLayout::SingleArgLines,
+        ValueKind::Special(SpecialSyntax::Include { .. }) => ArgLayout::SingleArgLines,
         _ if facts.repeat == Repeat::Accumulate => ArgLayout::SingleArgLines,
         _ => ArgLayout::Single,
     }
 }
 
 /// The meaning of an empty list: "none" if the directive supports that, otherwise no line.
-fn empty_list_lines(facts: &Facts) -> Vec<Vec<Vec<u8>>> {
+fn empty_list_lines(facts: &DirectiveFacts) -> Vec<Vec<Vec<u8>>> {
     match facts.kind {
-        Kind::Special(
-            Special::User
-            | Special::Loadmodule
-            | Special::RenameCommand
-            | Special::Sentinel
-            | Special::ClientOutputBufferLimit { .. },
+        ValueKind::Special(
+            SpecialSyntax::User
+            | SpecialSyntax::Loadmodule
+            | SpecialSyntax::RenameCommand
+            | SpecialSyntax::Sentinel
+            | SpecialSyntax::ClientOutputBufferLimit { .. },
         ) => Vec::new(),
-        Kind::Special(Special::Replicaof { .. }) => vec![vec![b"no".to_vec(), b"one".to_vec()]],
+        ValueKind::Special(SpecialSyntax::Replicaof { .. }) => vec![vec![b"no".to_vec(), b"one".to_vec()]],
         _ => vec![vec![Vec::new()]],
     }
 }
 
 /// The arguments of a line, split as the servers split it; an empty string is one empty argument.
-fn line(value: &Written<'_>) -> Result<Vec<Vec<u8>>, BadShape> {
+fn line(value: &SpecValue<'_>) -> Result<Vec<Vec<u8>>, ShapeError> {
     let text = list_item(value)?;
-    let args = split(&text).ok_or(BadShape::UnbalancedQuotes)?;
+    let args = split(&text).ok_or(ShapeError::UnbalancedQuotes)?;
     Ok(if args.is_empty() { vec![text] } else { args })
 }
 
-fn list_item(value: &Written<'_>) -> Result<Vec<u8>, BadShape> {
-    scalar(value).map_err(|_| BadShape::NestedList)
+fn list_item(value: &SpecValue<'_>) -> Result<Vec<u8>, ShapeError> {
+    scalar(value).map_err(|_| ShapeError::NestedList)
 }
 
-pub(super) fn scalar(value: &Written<'_>) -> Result<Vec<u8>, BadShape> {
+pub(super) fn scalar(value: &SpecValue<'_>) -> Result<Vec<u8>, ShapeError> {
     Ok(match value {
-        Written::Bool(true) => b"yes".to_vec(),
-        Written::Bool(false) => b"no".to_vec(),
-        Written::Integer(number) => number.to_string().into_bytes(),
-        Written::Float(number) => format!("{number:?}").into_bytes(),
-        Written::Text(text) => text.as_bytes().to_vec(),
-        Written::List(_) => return Err(BadShape::NotAList),
+        SpecValue::Bool(true) => b"yes".to_vec(),
+        SpecValue::Bool(false) => b"no".to_vec(),
+        SpecValue::Integer(number) => number.to_string().into_bytes(),
+        SpecValue::Float(number) => format!("{number:?}").into_bytes(),
+        SpecValue::Text(text) => text.as_bytes().to_vec(),
+        SpecValue::List(_) => return Err(ShapeError::UnexpectedList),
     })
 }

@@ -6,7 +6,7 @@ use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 
 use super::{ParseResult, syntax_error};
 use crate::diagnostic::{SourceId, Sources, Span};
-use crate::spec::raw::{Node, Raw, Table};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 
 /// Strict JSON as terraform and inventories write it.
 const STRICT: ParseOptions = ParseOptions {
@@ -22,7 +22,7 @@ const STRICT: ParseOptions = ParseOptions {
     allow_extended_string_escapes: false,
 };
 
-pub(super) fn parse(id: SourceId, text: &str) -> ParseResult<Table> {
+pub(super) fn parse(id: SourceId, text: &str) -> ParseResult<RawTable> {
     let parsed = parse_to_ast(text, &CollectOptions::default(), &STRICT).map_err(|error| {
         syntax_error(id, error.range().start..error.range().end, format!("not valid JSON: {}", error.kind()))
     })?;
@@ -38,33 +38,33 @@ fn span(id: SourceId, ranged: &impl Ranged) -> Span {
     Sources::span(id, ranged.start()..ranged.end())
 }
 
-fn convert_object(id: SourceId, object: &Object<'_>) -> ParseResult<Table> {
-    let mut table = Table::default();
+fn convert_object(id: SourceId, object: &Object<'_>) -> ParseResult<RawTable> {
+    let mut table = RawTable::default();
     for property in &object.properties {
         let (key, key_span) = (property.name.as_str(), span(id, &property.name));
         if table.get(key).is_some() {
             return Err(syntax_error(id, key_span.range(), "this key appears twice in one object").into());
         }
         let node = convert_value(id, &property.value)?;
-        table.set_at(key, key_span, node.value, node.span);
+        table.set_with_key_span(key, key_span, node.value, node.span);
     }
     Ok(table)
 }
 
-fn convert_value(id: SourceId, parsed: &Value<'_>) -> ParseResult<Node> {
+fn convert_value(id: SourceId, parsed: &Value<'_>) -> ParseResult<RawNode> {
     let value = match parsed {
-        Value::StringLit(text) => Raw::Text(text.value.to_string()),
-        Value::BooleanLit(flag) => Raw::Bool(flag.value),
-        Value::NullKeyword(_) => Raw::Null,
-        Value::Array(items) => {
-            Raw::List(items.elements.iter().map(|item| convert_value(id, item)).collect::<ParseResult<_>>()?)
-        }
-        Value::Object(object) => Raw::Table(convert_object(id, object)?),
+        Value::StringLit(text) => RawValue::Text(text.value.to_string()),
+        Value::BooleanLit(flag) => RawValue::Bool(flag.value),
+        Value::NullKeyword(_) => RawValue::Null,
+        Value::Array(items) => RawValue::List(
+            items.elements.iter().map(|item| convert_value(id, item)).collect::<ParseResult<_>>()?,
+        ),
+        Value::Object(object) => RawValue::Table(convert_object(id, object)?),
         Value::NumberLit(number) => match (number.value.parse(), number.value.parse()) {
-            (Ok(integer), _) => Raw::Integer(integer),
-            (_, Ok(float)) if number.value.contains(['.', 'e', 'E']) => Raw::Float(float),
-            _ => Raw::Text(number.value.to_owned()),
+            (Ok(integer), _) => RawValue::Integer(integer),
+            (_, Ok(float)) if number.value.contains(['.', 'e', 'E']) => RawValue::Float(float),
+            _ => RawValue::Text(number.value.to_owned()),
         },
     };
-    Ok(Node { value, span: span(id, parsed) })
+    Ok(RawNode { value, span: span(id, parsed) })
 }

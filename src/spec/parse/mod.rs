@@ -8,13 +8,13 @@ use std::ops::Range;
 use std::path::Path;
 
 pub(crate) use self::toml::parse as parse_toml;
-use super::raw::Table;
+use super::raw::RawTable;
 use crate::diagnostic::{Diagnostic, Source, SourceId, Sources, Span, builtin};
 
 type ParseResult<T> = Result<T, Box<Diagnostic>>;
 
 /// Parses a file as JSON if its name ends in `.json`, and as TOML otherwise.
-pub(super) fn parse(id: SourceId, source: &Source) -> ParseResult<Table> {
+pub(super) fn parse(id: SourceId, source: &Source) -> ParseResult<RawTable> {
     if is_json(source) { json::parse(id, &source.text) } else { parse_toml(id, &source.text) }
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn is_json(source: &Source) -> bool {
 pub(crate) fn root_key_occurrences(id: SourceId, source: &Source, name: &str) -> Vec<(Span, Option<String>)> {
     if is_json(source) {
         let root = json::parse(id, &source.text).unwrap_or_default();
-        return root.entries.get(name).map(|entry| (entry.key, None)).into_iter().collect();
+        return root.entries.get(name).map(|entry| (entry.key_span, None)).into_iter().collect();
     }
     toml::root_key_occurrences(id, &source.text, name)
 }

@@ -8,9 +8,9 @@ use toml_parser::parser::{EventKind, parse_document};
 
 use super::{ParseResult, syntax_error};
 use crate::diagnostic::{SourceId, Sources, Span};
-use crate::spec::raw::{Node, Raw, Table};
+use crate::spec::raw::{RawNode, RawTable, RawValue};
 
-pub(crate) fn parse(id: SourceId, text: &str) -> ParseResult<Table> {
+pub(crate) fn parse(id: SourceId, text: &str) -> ParseResult<RawTable> {
     // The parser has several passes, so the error that it finds first may not be the first in the file.
     let (table, errors) = DeTable::parse_recoverable(text);
     let errors = errors.iter().map(|error| (error.span().unwrap_or(text.len()..text.len()), error.message()));
@@ -39,30 +39,30 @@ fn help_for(message: &str) -> Option<&'static str> {
     }
 }
 
-fn convert_table(id: SourceId, parsed: &DeTable<'_>) -> Table {
-    let mut table = Table::default();
+fn convert_table(id: SourceId, parsed: &DeTable<'_>) -> RawTable {
+    let mut table = RawTable::default();
     for (key, value) in parsed {
         let node = convert_value(id, value);
-        table.set_at(key.get_ref(), Sources::span(id, key.span()), node.value, node.span);
+        table.set_with_key_span(key.get_ref(), Sources::span(id, key.span()), node.value, node.span);
     }
     table
 }
 
-fn convert_value(id: SourceId, parsed: &Spanned<DeValue<'_>>) -> Node {
+fn convert_value(id: SourceId, parsed: &Spanned<DeValue<'_>>) -> RawNode {
     let value = match parsed.get_ref() {
-        DeValue::String(text) => Raw::Text(text.to_string()),
-        DeValue::Boolean(flag) => Raw::Bool(*flag),
-        DeValue::Datetime(date) => Raw::Datetime(date.to_string()),
-        DeValue::Array(items) => Raw::List(items.iter().map(|item| convert_value(id, item)).collect()),
-        DeValue::Table(table) => Raw::Table(convert_table(id, table)),
+        DeValue::String(text) => RawValue::Text(text.to_string()),
+        DeValue::Boolean(flag) => RawValue::Bool(*flag),
+        DeValue::Datetime(date) => RawValue::Datetime(date.to_string()),
+        DeValue::Array(items) => RawValue::List(items.iter().map(|item| convert_value(id, item)).collect()),
+        DeValue::Table(table) => RawValue::Table(convert_table(id, table)),
         // Memory settings go up to 2^64 - 1, so an integer that overflows is kept as a string.
         DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
-            .map_or_else(|_| Raw::Text(number.to_string()), Raw::Integer),
+            .map_or_else(|_| RawValue::Text(number.to_string()), RawValue::Integer),
         DeValue::Float(number) => {
-            number.as_str().parse().map_or_else(|_| Raw::Text(number.to_string()), Raw::Float)
+            number.as_str().parse().map_or_else(|_| RawValue::Text(number.to_string()), RawValue::Float)
         }
     };
-    Node { value, span: Sources::span(id, parsed.span()) }
+    RawNode { value, span: Sources::span(id, parsed.span()) }
 }
 
 pub(super) fn root_key_occurrences(id: SourceId, text: &str, root_key: &str) -> Vec<(Span, Option<String>)> {

@@ -1,6 +1,6 @@
 //! Files that teams render from custom templates.
 
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::spec::decode::{choice, record};
 use crate::spec::scalars::{ArtifactPath, FileMode};
 
@@ -11,22 +11,22 @@ record! {
         /// The template: a file in the `templates` directory.
         template: required String,
         /// Whether there is one file for each node, deployment or user, or one in total.
-        per: required Per,
+        per: required ArtifactScope,
         /// The file's name, or its path below the directory of the node, the deployment, the user, or the whole output.
         path: required ArtifactPath,
         /// Its permissions (`"0644"` if absent).
         mode: optional FileMode,
         /// Only render it for these kinds of servers (all if absent).
-        engines: optional Vec<At<ArtifactEngine>>,
+        engines: optional Vec<Spanned<ArtifactEngine>>,
         /// Only render it for these deployments (all if absent). This leaves out sets of sentinels.
-        deployments: optional Vec<At<String>>,
+        deployments: optional Vec<Spanned<String>>,
     }
 }
 
 choice! {
     /// What a file is rendered for.
     "a scope of artifacts"
-    pub enum Per {
+    pub enum ArtifactScope {
         /// One file for each node, in the node's directory.
         Node = "node",
         /// One file for each deployment and set of sentinels, in its directory.

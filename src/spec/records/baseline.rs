@@ -1,9 +1,9 @@
 //! A baseline: differences between servers and a spec that are known and accepted.
 
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::spec::decode::{Decode, Decoder, invalid, record, wrong_type};
-use crate::spec::raw::{Node, Raw};
-use crate::spec::scalars::{Date, Format};
+use crate::spec::raw::{RawNode, RawValue};
+use crate::spec::scalars::{Date, FormatVersion};
 use crate::spec::shape::{Describe, Shape};
 
 record! {
@@ -11,9 +11,9 @@ record! {
     "a baseline"
     pub struct BaselineSpec {
         /// The version of the format: 1.
-        format: required Format,
+        format: required FormatVersion,
         /// The accepted differences.
-        accept: optional Vec<At<AcceptSpec>>,
+        accept: optional Vec<Spanned<AcceptSpec>>,
     }
 }
 
@@ -22,13 +22,13 @@ record! {
     "an accepted difference"
     pub struct AcceptSpec {
         /// The nodes where it differs, `"sessions/cache-a1"`.
-        nodes: required Vec<At<String>>,
+        nodes: required Vec<Spanned<String>>,
         /// What differs, as in the report: `"maxmemory"`, `"user app"`.
         subject: required String,
         /// The value on the servers, as in the report; `"(secret)"` for any secret.
         live: required String,
         /// Why it is accepted.
-        reason: required Reason,
+        reason: required AcceptReason,
         /// The last day on which it is accepted.
         until: required Date,
     }
@@ -36,26 +36,26 @@ record! {
 
 /// Why a difference is accepted. New baselines leave it empty for people to fill in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reason(pub String);
+pub struct AcceptReason(pub String);
 
-impl Decode for Reason {
+impl Decode for AcceptReason {
     const EXPECTED: &'static str = "a reason, in quotes";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::Text(text) if text.trim().is_empty() => invalid(
+            RawValue::Text(text) if text.trim().is_empty() => invalid(
                 node.span,
                 "the reason is missing",
                 "write why this difference is acceptable until then",
                 decoder,
             ),
-            Raw::Text(text) => Some(Reason(text.clone())),
+            RawValue::Text(text) => Some(AcceptReason(text.clone())),
             _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
 }
 
-impl Describe for Reason {
+impl Describe for AcceptReason {
     fn shape() -> Shape {
         String::shape()
     }

@@ -1,11 +1,11 @@
 //! Records that several kinds of deployments share: hosts, profiles, `config` tables, TLS, builds, lints.
 
-use crate::diagnostic::{At, Span};
+use crate::diagnostic::{Span, Spanned};
 use crate::servers::catalog::Feature;
 use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
 use crate::spec::host_paths::DataDir;
-use crate::spec::raw::{Node, Raw, Unset};
-use crate::spec::scalars::{Date, SecretRef, Size};
+use crate::spec::raw::{RawNode, RawValue, Unset};
+use crate::spec::scalars::{ByteSize, Date, SecretRef};
 use crate::spec::shape::{Describe, Shape};
 
 record! {
@@ -17,7 +17,7 @@ record! {
         /// Its failure domain, such as an availability zone.
         zone: optional String,
         /// Its memory: a number of bytes, or a string such as `"32gb"`.
-        memory: optional Size,
+        memory: optional ByteSize,
         /// Its number of processors.
         #[validate(range(min = 1, max = 4096, message = "1 to 4096 processors"))]
         cpus: optional i64,
@@ -45,13 +45,13 @@ choice! {
 
 /// Kernel settings by name.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Sysctl(pub Vec<(At<String>, At<String>)>);
+pub struct Sysctl(pub Vec<(Spanned<String>, Spanned<String>)>);
 
 impl Decode for Sysctl {
     const EXPECTED: &'static str = "a table of kernel settings, `{ \"vm.overcommit_memory\" = 1 }`";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let mut settings = Vec::new();
         flatten("", table, &mut settings, decoder);
         Some(Sysctl(settings))
@@ -67,16 +67,16 @@ impl Describe for Sysctl {
 /// Without quotes, TOML reads `vm.overcommit_memory = 1` as nested tables. Both forms mean the same.
 fn flatten(
     prefix: &str,
-    table: &crate::spec::raw::Table,
-    settings: &mut Vec<(At<String>, At<String>)>,
+    table: &crate::spec::raw::RawTable,
+    settings: &mut Vec<(Spanned<String>, Spanned<String>)>,
     decoder: &mut Decoder<'_>,
 ) {
     for (key, entry) in &table.entries {
         let name = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
         let value = match &entry.value.value {
-            Raw::Integer(number) => number.to_string(),
-            Raw::Text(text) => text.clone(),
-            Raw::Table(inner) => {
+            RawValue::Integer(number) => number.to_string(),
+            RawValue::Text(text) => text.clone(),
+            RawValue::Table(inner) => {
                 flatten(&name, inner, settings, decoder);
                 continue;
             }
@@ -85,7 +85,7 @@ fn flatten(
                 continue;
             }
         };
-        settings.push((At::new(name, entry.key), At::new(value, entry.value.span)));
+        settings.push((Spanned::new(name, entry.key_span), Spanned::new(value, entry.value.span)));
     }
 }
 
@@ -94,13 +94,13 @@ record! {
     "a profile"
     pub struct ProfileSpec {
         /// The settings, as in the server's configuration file.
-        config: optional Config,
+        config: optional ConfigTable,
     }
 }
 
 /// Server settings. They are typed later, when engine and version are known.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Config {
+pub struct ConfigTable {
     /// The settings, sorted by name.
     pub entries: Vec<ConfigEntry>,
     /// The names that `unset` removes.
@@ -111,31 +111,31 @@ pub struct Config {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConfigEntry {
     /// The directive's or option's name.
-    pub name: At<String>,
-    pub value: Node,
+    pub name: Spanned<String>,
+    pub value: RawNode,
     /// Where lower layers set the same name, oldest first.
     pub overrode: Vec<Span>,
 }
 
-impl Decode for Config {
+impl Decode for ConfigTable {
     const EXPECTED: &'static str = "a table of the server's own settings";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let entries = table
             .entries
             .iter()
             .map(|(name, entry)| ConfigEntry {
-                name: At::new(name.clone(), entry.key),
+                name: Spanned::new(name.clone(), entry.key_span),
                 value: entry.value.clone(),
                 overrode: entry.overrode.clone(),
             })
             .collect();
-        Some(Config { entries, unset: table.unset.clone() })
+        Some(ConfigTable { entries, unset: table.unset.clone() })
     }
 }
 
-impl Describe for Config {
+impl Describe for ConfigTable {
     fn shape() -> Shape {
         Shape::Config
     }
@@ -190,16 +190,16 @@ pub enum LoadedModules {
     /// `true` for any modules, `false` for none.
     Any(bool),
     /// The listed modules.
-    Named(Vec<At<Module>>),
+    Named(Vec<Spanned<Module>>),
 }
 
 impl Decode for LoadedModules {
     const EXPECTED: &'static str = "a list of modules, or `true` for any";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::Bool(any) => Some(LoadedModules::Any(*any)),
-            Raw::List(_) => Vec::decode(node, decoder).map(LoadedModules::Named),
+            RawValue::Bool(any) => Some(LoadedModules::Any(*any)),
+            RawValue::List(_) => Vec::decode(node, decoder).map(LoadedModules::Named),
             _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }
@@ -207,14 +207,14 @@ impl Decode for LoadedModules {
 
 impl Describe for LoadedModules {
     fn shape() -> Shape {
-        Shape::Either(vec![bool::shape(), Vec::<At<Module>>::shape()])
+        Shape::Either(vec![bool::shape(), Vec::<Spanned<Module>>::shape()])
     }
 }
 
 record! {
     /// A user that servers log in as on other servers.
     "credentials"
-    pub struct Credentials {
+    pub struct CredentialsSpec {
         /// The ACL user (the default user if absent).
         user: optional String,
         /// The password.
@@ -287,7 +287,7 @@ record! {
         /// Its data directory (derived from the deployment's if absent).
         data_dir: optional DataDir,
         /// Server settings that override the deployment's.
-        config: optional Config,
+        config: optional ConfigTable,
     }
 }
 
@@ -360,7 +360,7 @@ pub struct Lint(pub LintSpec);
 
 impl Lint {
     /// Whether its last day is before `today`.
-    pub fn is_over(&self, today: Date) -> bool {
+    pub fn is_expired(&self, today: Date) -> bool {
         self.until.is_some_and(|until| until.value < today)
     }
 }
@@ -377,13 +377,13 @@ impl Decode for Lint {
     const EXPECTED: &'static str =
         "a lint level, `\"allow\"` or `{ level = \"allow\", reason = \"…\", until = 2027-03-01 }`";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::Text(_) => {
-                let level = LintLevel::decode(node, decoder).map(|level| At::new(level, node.span));
+            RawValue::Text(_) => {
+                let level = LintLevel::decode(node, decoder).map(|level| Spanned::new(level, node.span));
                 Some(Lint(LintSpec { level, reason: None, until: None }))
             }
-            Raw::Table(_) => LintSpec::decode(node, decoder).map(Lint),
+            RawValue::Table(_) => LintSpec::decode(node, decoder).map(Lint),
             _ => wrong_type(node, Self::EXPECTED, decoder),
         }
     }

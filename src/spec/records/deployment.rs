@@ -1,15 +1,15 @@
 //! A deployment of Redis or Valkey.
 
 use super::common::{
-    BuildSpec, Config, Credentials, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
+    BuildSpec, ConfigTable, CredentialsSpec, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
 };
 use super::service::ServiceSpec;
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::{Decode, Decoder, choice, record, wrong_type};
 use crate::spec::host_paths::{DataDir, HostPath};
-use crate::spec::raw::{Node, Raw};
-use crate::spec::scalars::{OneOrMany, Port, Size, UserPassword};
+use crate::spec::raw::{RawNode, RawValue};
+use crate::spec::scalars::{ByteSize, OneOrMany, Port, UserPassword};
 use crate::spec::shape::{Describe, Form, Scalar, Shape};
 
 record! {
@@ -23,7 +23,7 @@ record! {
         /// The port of its nodes (6379 if absent); further nodes on the same host count up from it.
         port: optional Port,
         /// The hosts of a standalone or cluster deployment: names under `hosts`. A host can be listed several times.
-        hosts: optional Vec<At<String>>,
+        hosts: optional Vec<Spanned<String>>,
         /// The host of the first primary in a replicated or sentinel deployment. Later, failovers decide.
         initial_primary: optional String,
         /// The replicas' hosts; in a cluster, the number of replicas of each shard (0 if absent).
@@ -32,9 +32,9 @@ record! {
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 shards"))]
         shards: optional i64,
         /// The sentinels that watch it, in a sentinel deployment.
-        sentinel: optional SentinelUse,
+        sentinel: optional SentinelTable,
         /// The user that replicas log in as on their primary. Its permissions are derived.
-        replication: optional Credentials,
+        replication: optional CredentialsSpec,
         /// The user that `drift` logs in as. Its permissions are derived.
         observer: optional ObserverSpec,
         /// Certificates, and which connections use TLS.
@@ -54,13 +54,13 @@ record! {
         /// What its data is for.
         purpose: optional Purpose,
         /// How many bytes clients write per second: a number, or a string such as `"5mb"`.
-        write_rate: optional Size,
+        write_rate: optional ByteSize,
         /// The kind of disk that the data directory is on.
         disk: optional Disk,
         /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.
-        profiles: optional Vec<At<String>>,
+        profiles: optional Vec<Spanned<String>>,
         /// Server settings, with the names of the configuration file.
-        config: optional Config,
+        config: optional ConfigTable,
     }
     maps {
         /// Settings of single nodes, by node name.
@@ -93,7 +93,7 @@ choice! {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Replicas {
     /// The replicas' hosts.
-    Hosts(Vec<At<String>>),
+    Hosts(Vec<Spanned<String>>),
     /// The number of replicas of each shard.
     PerShard(u16),
 }
@@ -108,17 +108,17 @@ impl Describe for Replicas {
             doc: "The number of replicas of each shard.",
             forms: &[Form::Integer(0, MAX_REPLICAS as i64)],
         };
-        Shape::Either(vec![Vec::<At<String>>::shape(), Shape::Scalar(PER_SHARD)])
+        Shape::Either(vec![Vec::<Spanned<String>>::shape(), Shape::Scalar(PER_SHARD)])
     }
 }
 
 impl Decode for Replicas {
     const EXPECTED: &'static str = "a list of hosts, or in a cluster a number per shard";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         match &node.value {
-            Raw::List(_) => Vec::decode(node, decoder).map(Replicas::Hosts),
-            Raw::Integer(number) => match u16::try_from(*number) {
+            RawValue::List(_) => Vec::decode(node, decoder).map(Replicas::Hosts),
+            RawValue::Integer(number) => match u16::try_from(*number) {
                 Ok(number) if number <= MAX_REPLICAS => Some(Replicas::PerShard(number)),
                 _ => {
                     let title = format!("{number} replicas of each shard");
@@ -147,44 +147,49 @@ record! {
 
 /// Which sentinels watch a deployment, and with which settings.
 #[derive(Debug, Clone, PartialEq)]
-pub struct SentinelUse {
+pub struct SentinelTable {
     /// The set of sentinels.
-    pub set: Option<At<String>>,
+    pub set: Option<Spanned<String>>,
     /// How many sentinels must agree that the primary is down.
-    pub quorum: Option<At<i64>>,
+    pub quorum: Option<Spanned<i64>>,
     /// The name of the deployment in Sentinel and its clients.
-    pub master_name: Option<At<String>>,
+    pub master_name: Option<Spanned<String>>,
     /// Sentinel's settings for it (`down-after-milliseconds` and so on).
-    pub settings: Config,
+    pub settings: ConfigTable,
 }
 
-impl Describe for SentinelUse {
+impl Describe for SentinelTable {
     fn shape() -> Shape {
         Shape::WithSentinelSettings(WatchSpec::RECORD)
     }
 }
 
-impl Decode for SentinelUse {
+impl Decode for SentinelTable {
     const EXPECTED: &'static str = "a table, `{ set = \"main\", quorum = 2 }`";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Table(table) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         let record_keys = || WatchSpec::RECORD.fields.iter().map(|field| field.key);
         let is_key = |name: &str| record_keys().any(|key| key == name);
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
         // missing one.
         let is_record_field = |name: &str| {
-            let near = crate::diagnostic::nearest(name, record_keys());
+            let near = crate::diagnostic::closest_match(name, record_keys());
             is_key(name) || near.is_some_and(|near| table.get(near).is_none())
         };
         let split = |record_fields: bool| {
             let mut part = table.clone();
             part.entries.retain(|key, _| is_record_field(key) == record_fields);
             part.unset.retain(|unset| is_key(&unset.name.value) == record_fields);
-            Node { value: Raw::Table(part), span: node.span }
+            RawNode { value: RawValue::Table(part), span: node.span }
         };
         let WatchSpec { set, quorum, master_name } = WatchSpec::decode(&split(true), decoder)?;
-        Some(SentinelUse { set, quorum, master_name, settings: Config::decode(&split(false), decoder)? })
+        Some(SentinelTable {
+            set,
+            quorum,
+            master_name,
+            settings: ConfigTable::decode(&split(false), decoder)?,
+        })
     }
 }
 
@@ -199,9 +204,9 @@ record! {
         /// Whether it can log in (true if absent).
         enabled: optional bool,
         /// The keyspaces that it reads and writes. It gets a client for them.
-        keyspaces: optional Vec<At<String>>,
+        keyspaces: optional Vec<Spanned<String>>,
         /// The keyspaces that it only reads.
-        reads: optional Vec<At<String>>,
+        reads: optional Vec<Spanned<String>>,
         /// How many connections one process opens to a server at most (20 if absent).
         #[validate(range(min = 1, max = 100_000, message = "1 to 100,000 connections"))]
         pool_size: optional i64,

@@ -1,24 +1,24 @@
 //! Facts about one server release, as written by `cachewright learn`.
 
-use super::common::Config;
+use super::common::ConfigTable;
 use super::sentinels::SentinelEngine;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::record;
-use crate::spec::scalars::Format;
+use crate::spec::scalars::FormatVersion;
 
 record! {
     /// How one server release differs from the releases that cachewright knows.
     "a file of facts"
     pub struct FactsSpec {
         /// The version of the format: 1.
-        format: required Format,
+        format: required FormatVersion,
         /// The product.
         engine: required SentinelEngine,
         /// The full version of the release: `"8.14.2"`.
         version: required VersionRange,
         /// Settings by name, with the fields of `schemas/directives.toml`; `false` if the release does not have it.
-        settings: optional Config,
+        settings: optional ConfigTable,
         /// Commands by name, with their ACL categories; `false` if the release does not have it.
-        commands: optional Config,
+        commands: optional ConfigTable,
     }
 }

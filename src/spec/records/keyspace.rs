@@ -1,11 +1,11 @@
 //! What is stored in a deployment.
 
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::servers::value::parse_duration;
 use crate::spec::KeyTemplate;
 use crate::spec::decode::{Decode, Decoder, choice, invalid, record, wrong_type};
-use crate::spec::raw::{Node, Raw};
-use crate::spec::scalars::Size;
+use crate::spec::raw::{RawNode, RawValue};
+use crate::spec::scalars::ByteSize;
 use crate::spec::shape::{Describe, Form, Scalar, Shape};
 
 record! {
@@ -23,16 +23,16 @@ record! {
         /// The longest time that an entry lives (forever if absent). The client subtracts up to 10% at random.
         ttl: optional Ttl,
         /// Groups of entries that are invalidated together, with parameters of the key: `["user:{user_id}"]`.
-        tags: optional Vec<At<KeyTemplate>>,
+        tags: optional Vec<Spanned<KeyTemplate>>,
         /// The expected number of keys.
         #[validate(range(min = 1, max = 1_000_000_000_000_i64, message = "1 to a trillion keys"))]
         entries: optional i64,
         /// The typical size of one key's value, with all its elements.
-        value_size: optional Size,
+        value_size: optional ByteSize,
         /// Whether the application changes single fields of a value (false if absent).
         partial_updates: optional bool,
         /// Keyspaces whose keys it shares a command, a transaction or a script with.
-        atomic_with: optional Vec<At<String>>,
+        atomic_with: optional Vec<Spanned<String>>,
         /// Whether invalidations and queued writes wait until a replica has them, with `WAIT 1` (false if absent).
         wait_for_replica: optional bool,
     }
@@ -87,8 +87,8 @@ pub struct Ttl(pub u64);
 impl Decode for Ttl {
     const EXPECTED: &'static str = "a time such as \"30s\" or \"1h\"";
 
-    fn decode(node: &Node, decoder: &mut Decoder<'_>) -> Option<Self> {
-        let Raw::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
+    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
+        let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
         match parse_duration(text) {
             Ok(time) if !time.is_zero() && time.subsec_nanos() == 0 => Some(Ttl(time.as_secs())),
             _ => {

@@ -1,8 +1,8 @@
 //! A deployment of memcached.
 
-use super::common::{BuildSpec, Config, Lint, NodeSpec, Purpose};
+use super::common::{BuildSpec, ConfigTable, Lint, NodeSpec, Purpose};
 use super::service::ServiceSpec;
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::servers::catalog::VersionRange;
 use crate::spec::decode::record;
 use crate::spec::host_paths::HostPath;
@@ -15,7 +15,7 @@ record! {
         /// The version, `"1.6"` or a patch such as `"1.6.18"`.
         version: required VersionRange,
         /// Its hosts: names under `hosts`. A host can be listed several times.
-        hosts: required Vec<At<String>>,
+        hosts: required Vec<Spanned<String>>,
         /// The port of its nodes (11211 if absent); further nodes on the same host count up from it.
         port: optional Port,
         /// What the servers were compiled with, if it differs from the usual build.
@@ -28,9 +28,9 @@ record! {
         /// What its data is for.
         purpose: optional Purpose,
         /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.
-        profiles: optional Vec<At<String>>,
+        profiles: optional Vec<Spanned<String>>,
         /// Options, by memcached's long names.
-        config: optional Config,
+        config: optional ConfigTable,
     }
     maps {
         /// Options of single nodes, by node name.

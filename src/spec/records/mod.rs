@@ -13,13 +13,16 @@ mod root;
 mod sentinels;
 mod service;
 
-pub use artifact::{ArtifactEngine, ArtifactSpec, Per};
-pub use baseline::{AcceptSpec, BaselineSpec, Reason};
+pub use artifact::{ArtifactEngine, ArtifactScope, ArtifactSpec};
+pub use baseline::{AcceptReason, AcceptSpec, BaselineSpec};
 pub use common::{
-    AuthClients, BuildSpec, Config, ConfigEntry, Credentials, Disk, HostSpec, HugePages, Lint, LintLevel,
-    LintSpec, LoadedModules, Module, NodeSpec, ObserverSpec, ProfileSpec, Purpose, Survives, Sysctl, TlsSpec,
+    AuthClients, BuildSpec, ConfigEntry, ConfigTable, CredentialsSpec, Disk, HostSpec, HugePages, Lint,
+    LintLevel, LintSpec, LoadedModules, Module, NodeSpec, ObserverSpec, ProfileSpec, Purpose, Survives,
+    Sysctl, TlsSpec,
 };
-pub use deployment::{PinRole, PinSpec, RedisSpec, Replicas, SentinelUse, TopologyKind, UserSpec, WatchSpec};
+pub use deployment::{
+    PinRole, PinSpec, RedisSpec, Replicas, SentinelTable, TopologyKind, UserSpec, WatchSpec,
+};
 pub use facts::FactsSpec;
 pub use integrations::{IntegrationsSpec, McpSpec};
 pub use keyspace::{DataType, KeyspaceSpec, Strategy, Ttl};

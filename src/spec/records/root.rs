@@ -7,24 +7,24 @@ use super::integrations::IntegrationsSpec;
 use super::keyspace::KeyspaceSpec;
 use super::memcached::MemcachedSpec;
 use super::sentinels::SentinelsSpec;
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::spec::decode::record;
 use crate::spec::names::Name;
-use crate::spec::scalars::Format;
+use crate::spec::scalars::FormatVersion;
 
 record! {
     /// A whole spec.
     "a spec"
     pub struct Spec {
         /// The version of the language: 1.
-        format: required Format,
+        format: required FormatVersion,
         /// What the spec describes, in one word. Rendered files mention it.
         name: required Name,
         /// A directory with templates, relative to this file. Declare the files that they render under `artifacts`.
         templates: optional String,
         /// Files with facts about servers that this cachewright does not know, such as a newer release or your own
         /// build. Paths are relative to this file. Deployments with the same version use them.
-        facts: optional Vec<At<String>>,
+        facts: optional Vec<Spanned<String>>,
         /// Files for Prometheus, Grafana and coding assistants.
         integrations: optional IntegrationsSpec,
     }

@@ -1,8 +1,8 @@
 //! A set of sentinels, shared by the deployments that it watches.
 
-use super::common::{BuildSpec, Config, Credentials, Lint, NodeSpec, ObserverSpec, TlsSpec};
+use super::common::{BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, TlsSpec};
 use super::service::ServiceSpec;
-use crate::diagnostic::At;
+use crate::diagnostic::Spanned;
 use crate::servers::catalog::{Engine, VersionRange};
 use crate::spec::decode::{choice, record};
 use crate::spec::host_paths::{DataDir, HostPath};
@@ -17,11 +17,11 @@ record! {
         /// The version: a minor (`"7.2"`) or a patch (`"7.2.6"`).
         version: required VersionRange,
         /// Their hosts: names under `hosts`. A host can be listed several times.
-        hosts: required Vec<At<String>>,
+        hosts: required Vec<Spanned<String>>,
         /// The port (26379 if absent); further sentinels on the same host count up from it.
         port: optional Port,
         /// The user that they log in as on the servers that they watch. Its permissions are derived.
-        auth: optional Credentials,
+        auth: optional CredentialsSpec,
         /// The user that `drift` logs in as on the sentinels (6.2 and later). Its permissions are derived.
         observer: optional ObserverSpec,
         /// Certificates, and which connections use TLS.
@@ -37,7 +37,7 @@ record! {
         /// The system user and the binary that run the sentinels.
         service: optional ServiceSpec,
         /// Settings of sentinel.conf that apply to the whole sentinel.
-        config: optional Config,
+        config: optional ConfigTable,
     }
     maps {
         /// Settings of single nodes, by node name.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use cachewright::diagnostic::Sources;
 use cachewright::render::tree::{compare, write};
-use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, emit};
+use cachewright::render::{Bytes, RenderOptions, Secret, SecretSource, render_all};
 use cachewright::spec::SecretRef;
 
 use super::specs::CanarySpec;
@@ -40,7 +40,7 @@ fn rendering_with_secrets() {
         let checked = compiled(canary_spec.text.clone()).take_checked().unwrap();
         let options = RenderOptions { secrets: Some(&canary_spec), ..RenderOptions::default() };
         assert_debug_is_redacted("options", &options);
-        let artifacts = emit(&checked, &options).unwrap();
+        let artifacts = render_all(&checked, &options).unwrap();
         assert!(
             artifacts.iter().any(|artifact| find_leak(&artifact.bytes, &[]).is_some()),
             "they contain secrets"
@@ -48,7 +48,7 @@ fn rendering_with_secrets() {
         assert_debug_is_redacted("artifacts", &artifacts);
         let out = canary_spec.dir.path().join("out");
         assert_debug_is_redacted("the written files", &write(&out, &checked, &artifacts).unwrap());
-        let bare = emit(&checked, &RenderOptions::default()).unwrap();
+        let bare = render_all(&checked, &RenderOptions::default()).unwrap();
         let comparison = compare(&out, &checked, &bare).unwrap();
         assert!(comparison.changed.iter().any(|file| file.old.as_ref().unwrap().has_secrets));
         assert_debug_is_redacted("the comparison", &comparison);
@@ -81,7 +81,7 @@ fn specs_with_literal_secrets() {
         ("~* +@read\"", format!("~* >{value} +@read\"")),
     ] {
         let compiled = compiled(canary_spec.text.replacen(from, &to, 1));
-        assert!(!compiled.findings.is_empty(), "{to}");
+        assert!(!compiled.diagnostics.is_empty(), "{to}");
         assert_debug_is_redacted(&format!("what was made of {to}"), &compiled);
         assert_debug_is_redacted(&format!("the model of {to}"), &compiled.model);
     }

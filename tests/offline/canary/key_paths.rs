@@ -76,18 +76,18 @@ fn walk(shape: &Shape, path: &mut KeyPath, found: &mut dyn FnMut(&[String], Secr
 
 /// The secret directives that a table can have.
 fn names(engine: Engine, versions: VersionRange, scope: Scope, path: &[String]) -> Vec<String> {
-    let sentinel_directives = |wanted: sentinel::Scope| {
+    let sentinel_directives = |wanted: sentinel::SentinelScope| {
         let all = sentinel::directives(engine).iter().filter(move |directive| directive.secret);
         all.filter(move |directive| directive.scope == wanted)
             .flat_map(move |directive| directive.within(versions).map(|facts| facts.name.to_owned()))
     };
     let server_directives = || secret_directives(engine, versions).into_iter();
     match (scope, path.first().map(String::as_str)) {
-        (Scope::WatchedPrimary, _) => sentinel_directives(sentinel::Scope::Primary).collect(),
+        (Scope::WatchedPrimary, _) => sentinel_directives(sentinel::SentinelScope::Primary).collect(),
         // memcached has no secret options: see the test below.
         (Scope::Config, Some("memcached")) => Vec::new(),
         (Scope::Config, Some("sentinels")) => {
-            server_directives().chain(sentinel_directives(sentinel::Scope::Global)).collect()
+            server_directives().chain(sentinel_directives(sentinel::SentinelScope::Global)).collect()
         }
         (Scope::Config, _) => server_directives().collect(),
     }
@@ -101,7 +101,7 @@ pub(crate) fn secret_directives(engine: Engine, versions: VersionRange) -> BTree
 
 #[test]
 fn known_places_are_included() {
-    let minor = catalog::supported(Engine::Redis).last().unwrap();
+    let minor = catalog::supported_minors(Engine::Redis).last().unwrap();
     let places: Vec<String> =
         declared(Engine::Redis, minor.range).iter().map(|key_path| key_path.join(".")).collect();
     for known in [

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cachewright::diagnostic::{Diagnostics, Rule, Sources, builtin};
 use cachewright::pipeline::{self, Compiled};
-use cachewright::report::{Options, human, json};
+use cachewright::report::{PrintOptions, human, json};
 use cachewright::spec::Date;
 
 use super::specs::CanarySpec;
@@ -77,16 +77,16 @@ fn sample(canary_spec: &CanarySpec) -> Vec<Reference> {
     all
 }
 
-type Render = fn(&Diagnostics, &Sources, &Options<'_>) -> String;
+type Render = fn(&Diagnostics, &Sources, &PrintOptions<'_>) -> String;
 
 /// Checks the findings in every format for secrets.
 #[track_caller]
 fn assert_no_leak(compiled: &Compiled, what: &str) {
-    assert!(!compiled.findings.is_empty(), "{what}: nothing is found");
+    assert!(!compiled.diagnostics.is_empty(), "{what}: nothing is found");
     let secrets = compiled.secrets();
     for (render, color) in [(human::render as Render, false), (human::render, true), (json::render, false)] {
-        let options = Options { color, redact: &secrets };
-        let text = render(&compiled.findings, &compiled.sources, &options);
+        let options = PrintOptions { color, redact: &secrets };
+        let text = render(&compiled.diagnostics, &compiled.sources, &options);
         if let Some(leak) = find_leak(text.as_bytes(), &[CANARY]) {
             panic!("{what}: shows {leak}:\n{text}");
         }
@@ -282,7 +282,7 @@ fn in_layers() {
             let texts = SpecFiles::default().with(Path::new("base.toml"), text.clone());
             // An upper layer overrides it, but the secret is still in the repository.
             let compiled = texts.clone().with(main, top("base.toml")).compile(main);
-            let found = compiled.findings.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
+            let found = compiled.diagnostics.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
             assert!(found, "{}", &canary_spec.text[reference.key.clone()]);
             cases.assert_no_leak(&compiled, "a layer of TOML below");
             let only = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
@@ -333,8 +333,8 @@ fn in_tables_that_are_removed() {
     std::fs::write(canary_spec.spec(), text + "\n[redis.plain.users]\nunset = [\"gone\"]\n").unwrap();
     let compiled =
         pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
-    let found = compiled.findings.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
-    assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.findings);
+    let found = compiled.diagnostics.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
+    assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.diagnostics);
     for args in [
         &["check", "spec.toml"][..],
         &["why", "spec.toml", "plain/h1"],
@@ -373,7 +373,7 @@ fn in_rules_of_users() {
         let user = format!(".plain.config]\nuser = {literal}\n");
         let compiled = compile(&canary_spec.text.replacen(".plain.config]\n", &user, 1));
         // The second line may look like a user with a strange name.
-        if !compiled.findings.is_empty() {
+        if !compiled.diagnostics.is_empty() {
             cases.assert_no_leak(&compiled, &format!("user = {rules}"));
         }
     }
@@ -446,8 +446,8 @@ fn secrets_that_cannot_be_detected() {
     let canary_spec = CanarySpec::newest().next().unwrap();
     let compiled = compile_with_template(&canary_spec, "{% set note = \"@\" | nope %}");
     let secrets = compiled.secrets();
-    let options = Options { color: false, redact: &secrets };
-    let text = human::render(&compiled.findings, &compiled.sources, &options);
+    let options = PrintOptions { color: false, redact: &secrets };
+    let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
     assert!(CANARY.is_in(text.as_bytes()), "docs/secrets.md can say better now:\n{text}");
 }
 
@@ -462,8 +462,8 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     let mut compiled =
         pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
     compiled.try_templates();
-    let read = !compiled.findings.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
-    let codes: Vec<&'static Rule> = compiled.findings.iter().map(|finding| finding.rule).collect();
+    let read = !compiled.diagnostics.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
+    let codes: Vec<&'static Rule> = compiled.diagnostics.iter().map(|finding| finding.rule).collect();
     assert!(read && !codes.is_empty(), "{line}: {codes:?}");
     compiled
 }

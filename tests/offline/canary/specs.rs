@@ -45,7 +45,7 @@ impl CanarySpec {
     /// One for every supported minor of every engine with secrets.
     pub(crate) fn all() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().flat_map(|engine| {
-            catalog::supported(engine)
+            catalog::supported_minors(engine)
                 .iter()
                 .map(move |minor| CanarySpec::new(engine, VersionRange::exactly(minor.last_known)))
         })
@@ -56,7 +56,7 @@ impl CanarySpec {
         [Engine::Redis, Engine::Valkey].into_iter().map(|engine| {
             CanarySpec::new(
                 engine,
-                VersionRange::exactly(catalog::supported(engine).last().unwrap().last_known),
+                VersionRange::exactly(catalog::supported_minors(engine).last().unwrap().last_known),
             )
         })
     }

@@ -3,10 +3,10 @@
 use std::fs;
 
 use cachewright::servers::text::acl::{AclFile, AclLineKind, write_acl_line};
-use cachewright::servers::text::argv::{Item, OptionSpec, Takes, read_argv};
+use cachewright::servers::text::argv::{ArgvItem, OptionSpec, TakesValue, read_argv};
 use cachewright::servers::text::conf::{ConfDoc, ConfLineKind, split_args, write_directive};
 use cachewright::servers::text::env_file::{EnvFile, looks_like_env_file};
-use cachewright::servers::text::memcached_conf::MemcachedConf;
+use cachewright::servers::text::memcached_conf::MemcachedConfFile;
 use serde_json::Value;
 
 use crate::support::corpus::Corpus;
@@ -33,7 +33,7 @@ fn redis_7_0_15_agrees_about_quotes(corpus: &Corpus) {
         let (name, bytes) = (entry.path.display(), entry.bytes());
 
         let doc = ConfDoc::parse(bytes);
-        let first_bad = doc.lines().iter().position(|line| matches!(line.kind, ConfLineKind::Bad(_)));
+        let first_bad = doc.lines().iter().position(|line| matches!(line.kind, ConfLineKind::Invalid(_)));
         match entry.verdict.unwrap().error {
             None => assert_eq!(first_bad, None, "{name}: the server accepts this file"),
             Some(error) if error.contains("Unbalanced quotes") => {
@@ -57,10 +57,10 @@ fn acl_files_round_trip_and_redis_7_0_15_agrees(corpus: &Corpus) {
             if !user.rules.errors.is_empty() {
                 continue;
             }
-            let rules = user.rules.plain();
+            let rules = user.rules.without_spans();
             let written = write_acl_line(&user.name.lossy(), &rules).unwrap();
             let again = AclFile::parse(written);
-            assert_eq!(again.users().next().unwrap().1.rules.plain(), rules, "{name}");
+            assert_eq!(again.users().next().unwrap().1.rules.without_spans(), rules, "{name}");
         }
     }
 }
@@ -73,7 +73,7 @@ fn memcached_files_round_trip(corpus: &Corpus) {
             assert_eq!(file.to_bytes(), bytes, "{name}");
             assert!(!file.entries().is_empty(), "{name}");
         } else {
-            let conf = MemcachedConf::parse(bytes.clone());
+            let conf = MemcachedConfFile::parse(bytes.clone());
             assert_eq!(conf.to_bytes(), bytes, "{name}");
         }
     }
@@ -106,11 +106,11 @@ const WITH_VALUE: &[(char, &str)] = &[
 fn memcached_command_lines_are_read(corpus: &Corpus) {
     let specs: Vec<OptionSpec<'_>> = WITH_VALUE
         .iter()
-        .map(|&(short, name)| OptionSpec { name, short: Some(short), takes: Takes::Value })
+        .map(|&(short, name)| OptionSpec { name, short: Some(short), takes: TakesValue::Value })
         .chain("AMkrvdLCSFXWZ".chars().map(|short| OptionSpec {
             name: if short == 'v' { "verbose" } else { "" },
             short: Some(short),
-            takes: if short == 'v' { Takes::OptionalLong } else { Takes::Nothing },
+            takes: if short == 'v' { TakesValue::OptionalLong } else { TakesValue::Nothing },
         }))
         .collect();
     let lines: Vec<Value> =
@@ -121,8 +121,8 @@ fn memcached_command_lines_are_read(corpus: &Corpus) {
             line["argv"].as_array().unwrap().iter().skip(1).filter_map(Value::as_str).collect();
         for item in read_argv(&args, &specs) {
             match item {
-                Item::Option { .. } => options += 1,
-                Item::Bad { .. } => bad += 1,
+                ArgvItem::Option { .. } => options += 1,
+                ArgvItem::Invalid { .. } => bad += 1,
                 _ => {}
             }
         }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::import::{Files, Kind};
+use cachewright::import::{ConfigKind, ServerFiles};
 use cachewright::pipeline::existing::check_existing;
-use cachewright::report::{self, Options};
+use cachewright::report::{self, PrintOptions};
 use cachewright::spec::Date;
 
 use crate::support::corpus::Corpus;
@@ -18,18 +18,19 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
         let path = &file.path;
         let today = Date { year: 2026, month: 12, day: 1 };
         let text = std::fs::read_to_string(path).unwrap();
-        let Some(kind) = Kind::of(path, &text) else {
+        let Some(kind) = ConfigKind::detect(path, &text) else {
             eprintln!("{}: not the configuration of a server", path.display());
             continue;
         };
-        let compiled = check_existing(&Files::read(kind, path, text, &SpecFiles::default()), None, today);
+        let compiled =
+            check_existing(&ServerFiles::read(kind, path, text, &SpecFiles::default()), None, today);
 
-        for finding in compiled.findings.iter() {
+        for finding in compiled.diagnostics.iter() {
             fired.push((path.strip_prefix(&corpus.root).unwrap().to_owned(), finding.rule.name));
         }
         let secrets = compiled.secrets();
-        let options = Options { color: false, redact: &secrets };
-        let text = report::human::render(&compiled.findings, &compiled.sources, &options);
+        let options = PrintOptions { color: false, redact: &secrets };
+        let text = report::human::render(&compiled.diagnostics, &compiled.sources, &options);
         assert!(!text.contains("corpus-secret"), "{text}");
         eprint!("{text}");
     }

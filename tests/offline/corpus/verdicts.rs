@@ -4,7 +4,7 @@
 //! When the verdicts were recorded, paths were changed to existing ones, `replicaof` and announced addresses were
 //! removed, modules were not loaded, and sentinels monitored 127.0.0.1. The test does the same.
 
-use cachewright::check::conf::{ConfReader, ConfVerdict, judge_conf};
+use cachewright::check::conf::{ConfVerdict, ServerMode, validate_conf};
 use cachewright::servers::catalog::{Build, Engine, Modules, Target};
 use cachewright::servers::text::conf::ConfDoc;
 
@@ -40,7 +40,7 @@ fn as_recorded(mut bytes: Vec<u8>) -> ConfDoc {
 }
 
 fn first_error(verdict: &ConfVerdict) -> Option<(usize, String)> {
-    match verdict.first_refusal() {
+    match verdict.first_rejection() {
         Some(line) => Some((line.line, line.problem.as_ref().map(ToString::to_string).unwrap_or_default())),
         None if verdict.combinations.is_empty() => None,
         None => Some((0, format!("{:?}", verdict.combinations))),
@@ -52,8 +52,8 @@ fn our_verdicts_match_those_of_redis_7_0_15(corpus: &Corpus) {
     for entry in corpus.files(&["redis", "sentinel"]) {
         let doc = as_recorded(entry.bytes());
         let recorded = entry.verdict.unwrap();
-        let reader = if entry.kind == "sentinel" { ConfReader::Sentinel } else { ConfReader::Server };
-        let ours = first_error(&judge_conf(&doc, &target(), reader));
+        let reader = if entry.kind == "sentinel" { ServerMode::Sentinel } else { ServerMode::Server };
+        let ours = first_error(&validate_conf(&doc, &target(), reader));
         if ours.as_ref().map(|(line, _)| *line) == recorded.error_line {
             agreed += 1;
         } else {

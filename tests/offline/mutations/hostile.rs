@@ -27,7 +27,7 @@ fn a_text_that_is_cut_off_is_still_read() {
                     end -= 1;
                 }
                 let compiled = spec.with(path, text[..end].to_owned()).compile();
-                assert!(compiled.findings.len() < 20, "{path} to byte {end}: {:#?}", compiled.findings);
+                assert!(compiled.diagnostics.len() < 20, "{path} to byte {end}: {:#?}", compiled.diagnostics);
             }
         }
     }
@@ -99,7 +99,7 @@ fn deep_and_long_texts_are_safe() {
         let version = "version = \"7.2\"\ntopology = \"standalone\"\n";
         writeln!(deployments, "[redis.d{n}]\n{version}hosts = [\"h{n}\"]").unwrap();
     }
-    assert_eq!(compile_in_time(format!("format = 1\nname = \"x\"\n{deployments}")).findings.len(), 300);
+    assert_eq!(compile_in_time(format!("format = 1\nname = \"x\"\n{deployments}")).diagnostics.len(), 300);
 }
 
 #[test]
@@ -112,7 +112,12 @@ fn huge_numbers_are_reported() {
             let text = text.replace(&format!("{key} = "), "unset = []\n#") + &format!("{key} = {number}\n");
             let compiled = compile_in_time(text);
             let plausible = key == "write-rate" && number.starts_with("92");
-            assert_eq!(compiled.findings.is_empty(), plausible, "{key} = {number}: {:#?}", compiled.findings);
+            assert_eq!(
+                compiled.diagnostics.is_empty(),
+                plausible,
+                "{key} = {number}: {:#?}",
+                compiled.diagnostics
+            );
         }
     }
 }

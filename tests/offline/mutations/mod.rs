@@ -31,7 +31,7 @@ fn a_mutated_token_is_reported_at_its_span() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let rounds = number("CACHEWRIGHT_ROUNDS").unwrap_or(ROUNDS);
     for spec in specs::all() {
-        if !spec.compile().findings.is_empty() {
+        if !spec.compile().diagnostics.is_empty() {
             wrong.entry(("as it is", "it has findings")).or_default().push(spec.main.to_owned());
             continue;
         }
@@ -65,10 +65,10 @@ fn a_mutated_token_is_reported_at_its_span() {
 }
 
 fn violation(mutation: &Mutation, compiled: &Compiled) -> Option<&'static str> {
-    let count = compiled.findings.len();
+    let count = compiled.diagnostics.len();
     if count == 0 {
         Some("nothing is found")
-    } else if !compiled.findings.iter().any(|finding| covers(finding, mutation, compiled)) {
+    } else if !compiled.diagnostics.iter().any(|finding| covers(finding, mutation, compiled)) {
         Some("no finding covers the place")
     } else if count > MAX_DIAGNOSTICS {
         Some("too many findings")
@@ -99,7 +99,7 @@ fn describe(spec: &Spec, mutation: &Mutation, compiled: &Compiled) -> String {
         "  {} {} {} (lines {:?})",
         spec.main, mutation.path, mutation.description, mutation.expected_lines
     );
-    for finding in compiled.findings.iter().take(6) {
+    for finding in compiled.diagnostics.iter().take(6) {
         let at = finding.span().map(|span| compiled.sources.locate(span).to_string());
         let (at, rule) = (at.unwrap_or_default(), finding.rule.name);
         write!(details, "\n    {at} {rule} {}", finding.title).unwrap();

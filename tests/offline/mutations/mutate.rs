@@ -99,7 +99,7 @@ fn known(word: &str) -> bool {
         language::RedisSpec::RECORD,
         language::MemcachedSpec::RECORD,
         language::BuildSpec::RECORD,
-        language::Credentials::RECORD,
+        language::CredentialsSpec::RECORD,
         language::TlsSpec::RECORD,
         language::NodeSpec::RECORD,
         language::UserSpec::RECORD,

@@ -1,7 +1,7 @@
 //! Random specs, like those for tests on real servers: if `check` accepts a spec, the schema does too.
 
 use cachewright::pipeline::example::compile_example;
-use cachewright::servers::catalog::{Build, Engine, Modules, Target, supported};
+use cachewright::servers::catalog::{Build, Engine, Modules, Target, supported_minors};
 
 use super::validator::{Schema, layer};
 use crate::support::random_spec;
@@ -17,7 +17,7 @@ fn random_valid_specs_satisfy_the_schema() {
     let certificates = Certificates::generate();
     let (mut accepted, mut wrong) = (0, Vec::new());
     for engine in [Engine::Redis, Engine::Valkey] {
-        for minor in supported(engine) {
+        for minor in supported_minors(engine) {
             for seed in 1..=CASES {
                 let spec = random_spec::spec(seed, &Target::new(engine, minor.range, build), &certificates);
                 if compile_example(&spec.text, &[]).checked().is_none() {

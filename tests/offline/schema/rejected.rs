@@ -11,7 +11,7 @@ use crate::mutations::specs;
 use crate::support::random::Random;
 
 fn accepted(compiled: &Compiled) -> bool {
-    compiled.findings.iter().all(|finding| finding.level != Level::Error)
+    compiled.diagnostics.iter().all(|finding| finding.level != Level::Error)
 }
 
 /// The results for one kind of mutation.
@@ -190,7 +190,7 @@ fn unusual_but_valid_specs_are_accepted() {
         let text = changed(change);
         let Some(layer) = layer("a.toml", &text) else { panic!("no TOML: {text}") };
         let compiled = specs::compile_text(text.clone());
-        let findings: Vec<_> = compiled.findings.iter().map(|finding| &finding.title).collect();
+        let findings: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();
         assert!(accepted(&compiled), "check refuses {change:?}: {findings:?}");
         let errors = schema.errors(&layer);
         assert!(errors.is_empty(), "the schema refuses {change:?}: {errors:#?}");

@@ -1,8 +1,8 @@
 //! What the schema suggests and validates in `config` tables.
 
 use cachewright::servers::catalog::memcached::{OptionValue, options};
-use cachewright::servers::catalog::{Engine, Kind, Owner, directives};
-use cachewright::servers::value::{Written, written_lines};
+use cachewright::servers::catalog::{Engine, SettingOwner, ValueKind, directives};
+use cachewright::servers::value::{SpecValue, to_conf_lines};
 use serde_json::json;
 
 use super::validator::Schema;
@@ -13,7 +13,7 @@ fn enum_values_of_every_version_are_accepted() {
     let mut cases = Vec::new();
     for engine in [Engine::Redis, Engine::Valkey] {
         for facts in directives(engine).iter().flat_map(|directive| directive.revisions) {
-            let (Kind::Enum(words) | Kind::Flags(words)) = facts.kind else { continue };
+            let (ValueKind::Enum(words) | ValueKind::Flags(words)) = facts.kind else { continue };
             for name in facts.names() {
                 cases.extend(words.iter().map(|word| (engine, name, word.word)));
             }
@@ -41,12 +41,12 @@ fn lists_are_accepted_where_check_accepts_them() {
     for engine in [Engine::Redis, Engine::Valkey] {
         for directive in directives(engine)
             .iter()
-            .filter(|directive| directive.owner != Owner::Server && !directive.secret)
+            .filter(|directive| directive.owner != SettingOwner::Server && !directive.secret)
         {
             let lists = directive
                 .revisions
                 .iter()
-                .filter(|facts| written_lines(directive, &Written::List(Vec::new()), facts.since).is_ok());
+                .filter(|facts| to_conf_lines(directive, &SpecValue::List(Vec::new()), facts.since).is_ok());
             cases.extend(lists.map(|facts| (engine, facts.name)));
         }
     }

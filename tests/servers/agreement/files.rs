@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cachewright::servers::catalog::{Target, directive};
 use cachewright::servers::text::conf::ConfDoc;
-use cachewright::servers::value::{FileSettings, Judgement, file_rules, fold_lines};
+use cachewright::servers::value::{FileSettings, Validation, file_rules, fold_lines};
 
 use crate::support::launch::Launch;
 use crate::support::port::Port;
@@ -105,7 +105,7 @@ fn our_problem(lines: &[String], target: &Target) -> Option<String> {
     for (_, line) in document.directives() {
         let name = line.key();
         let known = directive(target.engine, &name)
-            .filter(|d| d.at(target.versions.first).is_some_and(|facts| facts.knows(&name)));
+            .filter(|d| d.at(target.versions.first).is_some_and(|facts| facts.has_name(&name)));
         let Some(known) = known else { return Some(format!("unknown: {name}")) };
         let args = line.args.iter().map(|arg| arg.value.clone()).collect();
         by_name.entry(known.name).or_default().push(args);
@@ -117,7 +117,7 @@ fn our_problem(lines: &[String], target: &Target) -> Option<String> {
     let mut settings = FileSettings::default();
     for (name, lines) in by_name {
         let folded = fold_lines(directive(target.engine, name).unwrap(), &lines, target);
-        if let Some((_, reason)) = folded.judgements.iter().find_map(Judgement::refusal) {
+        if let Some((_, reason)) = folded.validations.iter().find_map(Validation::rejection) {
             return Some(format!("{name}: {reason:?}"));
         }
         settings.has_user_lines |= name == "user";

@@ -1,10 +1,13 @@
 //! The lines to test on one server, with our verdict on each.
 
 use cachewright::servers::catalog::{
-    Directive, Engine, Facts, Group, Kind, Special, Target, directive, directives,
+    Directive, DirectiveFacts, DirectiveGroup, Engine, SpecialSyntax, Target, ValueKind, directive,
+    directives,
 };
 use cachewright::servers::text::conf::ConfDoc;
-use cachewright::servers::value::{Judgement, Stage, Unknown, judge, unknown_directive};
+use cachewright::servers::value::{
+    FailureStage, UnknownDirectiveOutcome, Validation, unknown_directive, validate_directive,
+};
 
 use super::values::{RAW, values_for_kind};
 use crate::support::probe;
@@ -16,7 +19,7 @@ use crate::support::servers::Server;
 pub(crate) struct LineCase {
     pub(crate) text: String,
     /// The directive and our verdict, if the target knows the line.
-    pub(crate) judged: Option<(&'static Directive, Judgement)>,
+    pub(crate) judged: Option<(&'static Directive, Validation)>,
     /// Why the parser would stop at the line.
     pub(crate) refusal: Option<String>,
     /// The server's error message, if we know it.
@@ -68,15 +71,15 @@ pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<Line
 }
 
 /// Generic values. For directives with side effects when parsed, only wrong numbers of arguments.
-fn raw(facts: &Facts) -> impl Iterator<Item = String> + use<> {
+fn raw(facts: &DirectiveFacts) -> impl Iterator<Item = String> + use<> {
     let has_side_effects = matches!(
         facts.kind,
-        Kind::Special(
-            Special::Include { .. }
-                | Special::Dir
-                | Special::RenameCommand
-                | Special::User
-                | Special::Loadmodule
+        ValueKind::Special(
+            SpecialSyntax::Include { .. }
+                | SpecialSyntax::Dir
+                | SpecialSyntax::RenameCommand
+                | SpecialSyntax::User
+                | SpecialSyntax::Loadmodule
         )
     );
     let values = if has_side_effects { &[] } else { RAW };
@@ -84,16 +87,21 @@ fn raw(facts: &Facts) -> impl Iterator<Item = String> + use<> {
 }
 
 /// A value that should be valid.
-fn sample(facts: &Facts) -> String {
+fn sample(facts: &DirectiveFacts) -> String {
     match facts.kind {
-        Kind::Special(
-            Special::Include { .. } | Special::RenameCommand | Special::NotInFiles | Special::Sentinel,
+        ValueKind::Special(
+            SpecialSyntax::Include { .. }
+            | SpecialSyntax::RenameCommand
+            | SpecialSyntax::NotInFiles
+            | SpecialSyntax::Sentinel,
         ) => String::new(),
-        Kind::Special(Special::User) => "u0 on".to_owned(),
-        Kind::Special(Special::Loadmodule) => "/x.so".to_owned(),
-        Kind::Special(Special::Dir) => ".".to_owned(),
-        Kind::Special(Special::Replicaof { .. }) => "no one".to_owned(),
-        Kind::Special(Special::Save { .. } | Special::LatencyTrackingInfoPercentiles) => "\"\"".to_owned(),
+        ValueKind::Special(SpecialSyntax::User) => "u0 on".to_owned(),
+        ValueKind::Special(SpecialSyntax::Loadmodule) => "/x.so".to_owned(),
+        ValueKind::Special(SpecialSyntax::Dir) => ".".to_owned(),
+        ValueKind::Special(SpecialSyntax::Replicaof { .. }) => "no one".to_owned(),
+        ValueKind::Special(SpecialSyntax::Save { .. } | SpecialSyntax::LatencyTrackingInfoPercentiles) => {
+            "\"\"".to_owned()
+        }
         _ => facts.default.filter(|d| !d.is_empty()).unwrap_or("x").to_owned(),
     }
 }
@@ -114,7 +122,7 @@ fn line(text: String, target: &Target) -> LineCase {
     let document = ConfDoc::parse(text.as_bytes());
     if let Some(error) = document.errors().next() {
         return LineCase {
-            refusal: Some(format!("{:?}", error.problem)),
+            refusal: Some(format!("{:?}", error.kind)),
             text,
             judged: None,
             expected_error: None,
@@ -126,9 +134,9 @@ fn line(text: String, target: &Target) -> LineCase {
     let args: Vec<&[u8]> = parsed.args.iter().map(|arg| arg.value.as_slice()).collect();
     let name = parsed.key().into_owned();
     let version = target.versions.first;
-    let known = directive(target.engine, &name).filter(|d| d.at(version).is_some_and(|f| f.knows(&name)));
+    let known = directive(target.engine, &name).filter(|d| d.at(version).is_some_and(|f| f.has_name(&name)));
     let Some(directive) = known else {
-        let fatal = unknown_directive(&name, args.len(), target) == Unknown::Fatal;
+        let fatal = unknown_directive(&name, args.len(), target) == UnknownDirectiveOutcome::Fatal;
         return LineCase {
             text,
             judged: None,
@@ -136,13 +144,16 @@ fn line(text: String, target: &Target) -> LineCase {
             expected_error: None,
         };
     };
-    let judgement = judge(directive, &args, target);
-    let reason =
-        judgement.refusal().map(|(_, reason)| reason).filter(|reason| reason.stage() == Stage::Parse);
+    let judgement = validate_directive(directive, &args, target);
+    let reason = judgement
+        .rejection()
+        .map(|(_, reason)| reason)
+        .filter(|reason| reason.stage() == FailureStage::Parse);
     // Modules validate their settings after the file.
-    let reason = reason
-        .filter(|_| args.is_empty() || directive.group != Group::Modules || directive.name == "loadmodule");
-    let expected_error = reason.and_then(|reason| reason.server_says(target));
+    let reason = reason.filter(|_| {
+        args.is_empty() || directive.group != DirectiveGroup::Modules || directive.name == "loadmodule"
+    });
+    let expected_error = reason.and_then(|reason| reason.server_message(target));
     let refusal = reason.map(|reason| format!("{reason:?}"));
     LineCase { text, judged: Some((directive, judgement)), refusal, expected_error }
 }

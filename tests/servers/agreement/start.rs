@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use cachewright::servers::catalog::{Directive, Facts, Kind, Shown, Special, Target};
-use cachewright::servers::value::{Judgement, Reason, Value};
+use cachewright::servers::catalog::{
+    Directive, DirectiveFacts, SpecialSyntax, Target, ValueKind, Visibility,
+};
+use cachewright::servers::value::{Validation, Value, ValueError};
 
 use super::lines::LineCase;
 use crate::support::sampling::is_sampled;
@@ -112,7 +114,7 @@ fn printed(server: &Server, target: &Target, batch: &[Item<'_>]) -> Result<Vec<V
     batch.iter().map(&mut ask).collect()
 }
 
-fn facts(target: &Target, name: &str) -> &'static Facts {
+fn facts(target: &Target, name: &str) -> &'static DirectiveFacts {
     cachewright::servers::catalog::directive(target.engine, name).unwrap().at(target.versions.first).unwrap()
 }
 
@@ -120,11 +122,11 @@ fn facts(target: &Target, name: &str) -> &'static Facts {
 fn expectation(line: &LineCase, target: &Target) -> Option<(&'static Directive, Vec<u8>)> {
     let (directive, judgement) = line.judged.as_ref()?;
     let facts = directive.at(target.versions.first)?;
-    let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
+    let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
     let excluded =
         NOT_STARTED.iter().any(|(name, _)| *name == directive.name) || directive.name.starts_with("tls-");
     let value = accepted(judgement)?;
-    let ignored = matches!(facts.kind, Kind::Ignored | Kind::Special(Special::Sentinel));
+    let ignored = matches!(facts.kind, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::Sentinel));
     (shown && !excluded && !ignored && is_harmless(directive.name, value))
         .then(|| (*directive, value.printed(directive, target.versions.first)))
 }
@@ -148,7 +150,7 @@ fn is_harmless(name: &str, value: &Value) -> bool {
 }
 
 /// The value of a line if a server starts with it.
-fn accepted(judgement: &Judgement) -> Option<&Value> {
-    let crashes = judgement.refusal().is_some_and(|(_, reason)| *reason == Reason::CrashesTheServer);
+fn accepted(judgement: &Validation) -> Option<&Value> {
+    let crashes = judgement.rejection().is_some_and(|(_, reason)| *reason == ValueError::CrashesTheServer);
     if crashes { None } else { judgement.value() }
 }

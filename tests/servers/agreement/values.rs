@@ -1,6 +1,6 @@
 //! Values to test: generated from the facts about a directive, and generic texts.
 
-use cachewright::servers::catalog::{Facts, Kind, Numeric, Special};
+use cachewright::servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
 
 /// Arguments to test for every directive, whatever its kind.
 pub(crate) const RAW: &[&str] = &[
@@ -49,11 +49,13 @@ pub(crate) const RAW: &[&str] = &[
 ];
 
 /// Values to test for the kind of a directive.
-pub(crate) fn values_for_kind(facts: &Facts) -> Vec<String> {
+pub(crate) fn values_for_kind(facts: &DirectiveFacts) -> Vec<String> {
     let mut values = match facts.kind {
-        Kind::Bool => texts(&["yes", "no", "YES", "Yes", "yesno", "y"]),
-        Kind::Enum(words) => words.iter().flat_map(|w| [w.word.to_owned(), w.word.to_uppercase()]).collect(),
-        Kind::Flags(words) => {
+        ValueKind::Bool => texts(&["yes", "no", "YES", "Yes", "yesno", "y"]),
+        ValueKind::Enum(words) => {
+            words.iter().flat_map(|w| [w.word.to_owned(), w.word.to_uppercase()]).collect()
+        }
+        ValueKind::Flags(words) => {
             let mut values: Vec<String> = words.iter().map(|w| w.word.to_uppercase()).collect();
             for pair in words.windows(2) {
                 values.push(format!("{} {}", pair[1].word, pair[0].word));
@@ -63,16 +65,16 @@ pub(crate) fn values_for_kind(facts: &Facts) -> Vec<String> {
             values.push(format!("{} nosuchword", words[0].word));
             values
         }
-        Kind::Integer(numeric) => numbers(numeric),
-        Kind::Memory(numeric) => numbers(numeric).into_iter().chain(sizes()).collect(),
-        Kind::MemoryOrPercent { numeric, max_percent } => {
+        ValueKind::Integer(numeric) => numbers(numeric),
+        ValueKind::Memory(numeric) => numbers(numeric).into_iter().chain(sizes()).collect(),
+        ValueKind::MemoryOrPercent { numeric, max_percent } => {
             let max = u32::from(max_percent);
             let percents = [0, 1, 5, max, max + 1].map(|p| format!("{p}%"));
             let odd =
                 ["05%", "-5%", "%", "5 %", "5.5%", "18446744073709551606", "18446744073709551500", "-5"];
             numbers(numeric).into_iter().chain(sizes()).chain(percents).chain(texts(&odd)).collect()
         }
-        Kind::Octal(_) | Kind::Special(Special::UncheckedOctal) => texts(&[
+        ValueKind::Octal(_) | ValueKind::Special(SpecialSyntax::UncheckedOctal) => texts(&[
             "700",
             "0700",
             "777",
@@ -90,12 +92,12 @@ pub(crate) fn values_for_kind(facts: &Facts) -> Vec<String> {
             "0o7",
             "99999999999999999999999",
         ]),
-        Kind::Text { .. } => text_values(),
-        Kind::Ignored => texts(&["1", "1 2", "x y z"]),
-        Kind::Special(special) => special_values(special),
+        ValueKind::Text { .. } => text_values(),
+        ValueKind::Ignored => texts(&["1", "1 2", "x y z"]),
+        ValueKind::Special(special) => special_values(special),
     };
     values.extend(facts.default.filter(|d| !d.is_empty()).map(|default| {
-        let several = matches!(facts.kind, Kind::Special(_) | Kind::Flags(_));
+        let several = matches!(facts.kind, ValueKind::Special(_) | ValueKind::Flags(_));
         if several { default.to_owned() } else { quoted(default) }
     }));
     values
@@ -110,7 +112,7 @@ fn quoted(text: &str) -> String {
 }
 
 /// The bounds and the numbers next to them.
-fn numbers(numeric: Numeric) -> Vec<String> {
+fn numbers(numeric: NumericRange) -> Vec<String> {
     let (min, max) = (numeric.min, numeric.max);
     let middle = min + (max - min) / 3;
     [min - 1, min, min + 1, middle, max - 1, max, max + 1, 16, 17, 500, 501, -5, -2_147_483_648]
@@ -193,9 +195,9 @@ fn text_values() -> Vec<String> {
 
 /// Values of directives with their own grammar.
 #[expect(clippy::too_many_lines, reason = "a table")]
-fn special_values(special: Special) -> Vec<String> {
+fn special_values(special: SpecialSyntax) -> Vec<String> {
     match special {
-        Special::Bind { .. } => {
+        SpecialSyntax::Bind { .. } => {
             let mut values = texts(&[
                 "127.0.0.1",
                 "127.0.0.1 -::1",
@@ -207,7 +209,7 @@ fn special_values(special: Special) -> Vec<String> {
             values.extend([16, 17].map(|number| vec!["127.0.0.1"; number].join(" ")));
             values
         }
-        Special::ClientOutputBufferLimit { .. } => texts(&[
+        SpecialSyntax::ClientOutputBufferLimit { .. } => texts(&[
             "replica 256mb 64mb 60",
             "slave 1k 1kb 5",
             "NORMAL 0 0 0",
@@ -233,7 +235,7 @@ fn special_values(special: Special) -> Vec<String> {
             "normal 0 0 \" 5\"",
             "pubsub 1 2 3 pubsub 4 5 6",
         ]),
-        Special::LatencyTrackingInfoPercentiles => texts(&[
+        SpecialSyntax::LatencyTrackingInfoPercentiles => texts(&[
             "50",
             "50.0 99.000 99.99",
             "100",
@@ -266,7 +268,7 @@ fn special_values(special: Special) -> Vec<String> {
             "0x1.8p1",
             "infinity",
         ]),
-        Special::NotifyKeyspaceEvents { .. } => texts(&[
+        SpecialSyntax::NotifyKeyspaceEvents { .. } => texts(&[
             "Ex",
             "KEA",
             "AKE",
@@ -289,7 +291,7 @@ fn special_values(special: Special) -> Vec<String> {
             "nK",
             "\"\"",
         ]),
-        Special::OomScoreAdjValues { .. } => texts(&[
+        SpecialSyntax::OomScoreAdjValues { .. } => texts(&[
             "0 200 800",
             "\"0 100 700\"",
             "0 200",
@@ -307,7 +309,7 @@ fn special_values(special: Special) -> Vec<String> {
             "007 8 9",
             "1x 2 3",
         ]),
-        Special::Replicaof { .. } => texts(&[
+        SpecialSyntax::Replicaof { .. } => texts(&[
             "127.0.0.1 6379",
             "no one",
             "NO ONE",
@@ -328,7 +330,7 @@ fn special_values(special: Special) -> Vec<String> {
             "\"\" 5",
             "one no",
         ]),
-        Special::Save { .. } => texts(&[
+        SpecialSyntax::Save { .. } => texts(&[
             "900 1",
             "900 1 300 10",
             "\"900 1 300 10\"",
@@ -353,13 +355,13 @@ fn special_values(special: Special) -> Vec<String> {
             "900s 1",
             "900 99999999999999999999",
         ]),
-        Special::UncheckedMemory => sizes(),
-        Special::Sentinel => texts(&["monitor m 127.0.0.1 6379 2", "myid x"]),
-        Special::Loadmodule => texts(&["/nonexistent.so a b"]),
-        Special::User => texts(&["u1 on", "u2 on >p ~* +@all", "u3"]),
-        Special::RenameCommand => texts(&["a", "a b c"]),
-        Special::Include { .. } => texts(&["a b"]),
-        Special::Dir => texts(&[".", ". ."]),
-        Special::NotInFiles | Special::UncheckedOctal => Vec::new(),
+        SpecialSyntax::UncheckedMemory => sizes(),
+        SpecialSyntax::Sentinel => texts(&["monitor m 127.0.0.1 6379 2", "myid x"]),
+        SpecialSyntax::Loadmodule => texts(&["/nonexistent.so a b"]),
+        SpecialSyntax::User => texts(&["u1 on", "u2 on >p ~* +@all", "u3"]),
+        SpecialSyntax::RenameCommand => texts(&["a", "a b c"]),
+        SpecialSyntax::Include { .. } => texts(&["a b"]),
+        SpecialSyntax::Dir => texts(&[".", ". ."]),
+        SpecialSyntax::NotInFiles | SpecialSyntax::UncheckedOctal => Vec::new(),
     }
 }

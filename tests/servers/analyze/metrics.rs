@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use cachewright::live::{self, Limits, Reading, Sample, Server, State};
+use cachewright::live::{self, ConnectOptions, KeySample, NodeState, Reading, Timeouts};
 
 use super::{analyze, command_with, repeat, run, spec_for, under_load, url};
 use crate::support::fleet::{cluster_nodes, join, replicated};
@@ -17,9 +17,9 @@ fn block_on<T>(work: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
 }
 
-pub(crate) fn reading(node: &RunningServer) -> (Server, Reading) {
-    let server = Server::at(&node.socket().to_string().parse().unwrap());
-    let reading = block_on(live::read(&server, Limits::default())).unwrap();
+pub(crate) fn reading(node: &RunningServer) -> (ConnectOptions, Reading) {
+    let server = ConnectOptions::new(&node.socket().to_string().parse().unwrap());
+    let reading = block_on(live::read(&server, Timeouts::default())).unwrap();
     (server, reading)
 }
 
@@ -75,12 +75,12 @@ fn the_key_sample_is_stable_while_the_keyspace_grows() {
         join(&cluster);
         for node in [&server.launch().start(), &cluster[0]] {
             repeat(node, 30_000, "SET # x");
-            let (server, Reading { state: State::Server(state), .. }) = reading(node) else { panic!() };
-            let limits = Limits { answer: 4 * wait::TIMEOUT, ..Limits::default() };
+            let (server, Reading { state: NodeState::Server(state), .. }) = reading(node) else { panic!() };
+            let limits = Timeouts { reply: 4 * wait::TIMEOUT, ..Timeouts::default() };
             let first = block_on(live::sample(&server, &state, None, limits)).unwrap();
             repeat(node, 6000, "SET new# x");
             let second = block_on(live::sample(&server, &state, Some(&first), limits)).unwrap();
-            let ids = |sample: &Sample| sample.keys.iter().map(|key| key.id).collect::<BTreeSet<_>>();
+            let ids = |sample: &KeySample| sample.keys.iter().map(|key| key.id).collect::<BTreeSet<_>>();
             assert!(ids(&first).difference(&ids(&second)).count() < 20);
             assert!((11_500..12_700).contains(&second.keys.len()), "{}", second.keys.len());
         }

@@ -3,9 +3,9 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use cachewright::analyze::{Node, analyze};
+use cachewright::analyze::{MeasuredNode, analyze};
 use cachewright::diagnostic::Suggestion;
-use cachewright::live::{Route, State};
+use cachewright::live::{NodeState, Route};
 use cachewright::spec::Date;
 
 use super::metrics::reading;
@@ -94,9 +94,9 @@ fn memory_is_unused_after_a_week() {
     let node = server.launch().line("maxmemory 4gb").start();
     assert_healthy(&node);
     let (server, mut last) = reading(&node);
-    let State::Server(state) = &mut last.state else { panic!("{last:?}") };
+    let NodeState::Server(state) = &mut last.state else { panic!("{last:?}") };
     *state.info.get_mut("uptime_in_days").unwrap() = "7".to_owned();
-    let nodes = [Node {
+    let nodes = [MeasuredNode {
         group: String::new(),
         name: String::new(),
         declared: None,
@@ -105,7 +105,7 @@ fn memory_is_unused_after_a_week() {
         last,
         now: time::OffsetDateTime::UNIX_EPOCH,
         samples: Ok(Vec::new()),
-        tracked: Ok(Vec::new()),
+        hot_keys: Ok(Vec::new()),
     }];
     let today = Date { year: 2026, month: 1, day: 1 };
     let diagnostic = &analyze(&nodes, None, today)[0].nodes[0].diagnostics[0];

@@ -69,7 +69,7 @@ fn is_healthy(fleet: &[RunningServer]) -> bool {
 fn follow_advice(site: &Site, server: &Server) {
     for difference in drift(site, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
         let is_advised =
-            matches!(&difference.action, Some(Action::ByHand(text)) if text.contains("all/move-slots.sh"));
+            matches!(&difference.action, Some(Action::Manual(text)) if text.contains("all/move-slots.sh"));
         assert!(is_advised, "{difference:?}");
     }
     let (code, reported) = site.run_script(server, "all/move-slots.sh", None);

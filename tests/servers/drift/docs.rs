@@ -1,7 +1,7 @@
 //! Checks the commands and permissions in docs/drift.md.
 
-use cachewright::change::{Class, Standing, Subject};
-use cachewright::live::{ErrorKind, Question};
+use cachewright::change::{ChangeClass, DriftSource, Subject};
+use cachewright::live::{ErrorKind, Request};
 
 use crate::support::port::Port;
 use crate::support::servers::Servers;
@@ -16,35 +16,37 @@ fn block(name: &str) -> Vec<String> {
 }
 
 /// One question of each kind. With a new kind, this does not compile.
-fn questions() -> Vec<Question> {
+fn questions() -> Vec<Request> {
     let name = || "NAME".to_owned();
     let all = vec![
-        Question::Info,
-        Question::Settings,
-        Question::Setting("NAME"),
-        Question::Users,
-        Question::ClusterNodes,
-        Question::ClusterState,
-        Question::Watched,
-        Question::ReplicasOf(name()),
-        Question::SentinelsOf(name()),
-        Question::Quorum(name()),
-        Question::SentinelSettings,
+        Request::Info,
+        Request::Settings,
+        Request::Setting("NAME"),
+        Request::Users,
+        Request::ClusterNodes,
+        Request::ClusterInfo,
+        Request::Masters,
+        Request::ReplicasOf(name()),
+        Request::SentinelsOf(name()),
+        Request::Quorum(name()),
+        Request::SentinelSettings,
     ];
     for one in &all {
         match one {
-            Question::Info
-            | Question::Settings
-            | Question::Setting(_)
-            | Question::Users
-            | Question::ClusterNodes
-            | Question::ClusterState
-            | Question::Watched
-            | Question::ReplicasOf(_)
-            | Question::SentinelsOf(_)
-            | Question::Quorum(_)
-            | Question::SentinelSettings => {}
-            Question::Statistics | Question::Listeners => panic!("only `analyze` and `import` ask {one:?}"),
+            Request::Info
+            | Request::Settings
+            | Request::Setting(_)
+            | Request::Users
+            | Request::ClusterNodes
+            | Request::ClusterInfo
+            | Request::Masters
+            | Request::ReplicasOf(_)
+            | Request::SentinelsOf(_)
+            | Request::Quorum(_)
+            | Request::SentinelSettings => {}
+            Request::Statistics | Request::HelloSubscribers => {
+                panic!("only `analyze` and `import` ask {one:?}")
+            }
         }
     }
     all
@@ -52,7 +54,7 @@ fn questions() -> Vec<Question> {
 
 #[test]
 fn the_page_lists_every_command_that_is_sent() {
-    let sent: Vec<String> = questions().iter().map(|question| question.words().join(" ")).collect();
+    let sent: Vec<String> = questions().iter().map(|question| question.args().join(" ")).collect();
     assert_eq!(block("commands"), sent);
 }
 
@@ -69,7 +71,7 @@ fn the_permissions_on_the_page_are_sufficient_and_necessary() {
         let mut connection = running.connect().unwrap();
         redis::cmd("AUTH").arg("watcher").arg("x").query::<()>(&mut connection).unwrap();
         for question in questions() {
-            let words = question.words();
+            let words = question.args();
             // Servers do not know these.
             if words[0] == "SENTINEL" {
                 continue;
@@ -96,7 +98,7 @@ fn the_permissions_on_the_page_are_sufficient_and_necessary() {
 fn the_page_lists_every_class_and_kind() {
     let path = crate::support::files::repo_path("docs/drift.md");
     let page = std::fs::read_to_string(path).unwrap();
-    let classes = Class::ALL.iter().map(|class| class.name());
+    let classes = ChangeClass::ALL.iter().map(|class| class.name());
     let errors = [
         ErrorKind::Unreachable,
         ErrorKind::Timeout,
@@ -121,11 +123,11 @@ fn the_page_lists_every_class_and_kind() {
         Subject::User(name()),
     ];
     let standings = [
-        Standing::NotRolledOut,
-        Standing::Pending,
-        Standing::Rewritten,
-        Standing::PendingOrRewritten,
-        Standing::RunningOnly,
+        DriftSource::NotRolledOut,
+        DriftSource::Pending,
+        DriftSource::Rewritten,
+        DriftSource::PendingOrRewritten,
+        DriftSource::RunningOnly,
     ];
     let standings = standings.iter().map(|standing| standing.name());
     let kinds = errors.iter().map(|kind| kind.name()).chain(subjects.iter().map(Subject::kind));

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use cachewright::live::{self, Error, Limits, Login, Server, ServerState};
+use cachewright::live::{self, ConnectOptions, Credentials, Error, ServerState, Timeouts};
 use cachewright::servers::text::acl::Sensitive;
 
 use super::fixture::{DriftOptions, differences, render, version_and_build};
@@ -13,17 +13,18 @@ use crate::support::servers::{Engine, Servers};
 use crate::support::wait;
 
 /// Short, for servers that never respond.
-const SHORT: Limits =
-    Limits { connect: Duration::from_millis(500), answer: Duration::from_millis(500), retries: 1 };
+const SHORT: Timeouts =
+    Timeouts { connect: Duration::from_millis(500), reply: Duration::from_millis(500), retries: 1 };
 
 /// Long, for servers that respond, even on slow machines.
-const LONG: Limits = Limits { connect: Duration::from_secs(20), answer: Duration::from_secs(20), retries: 1 };
+const LONG: Timeouts =
+    Timeouts { connect: Duration::from_secs(20), reply: Duration::from_secs(20), retries: 1 };
 
-fn server_at(port: u16) -> Server {
-    Server::at(&format!("127.0.0.1:{port}").parse().unwrap())
+fn server_at(port: u16) -> ConnectOptions {
+    ConnectOptions::new(&format!("127.0.0.1:{port}").parse().unwrap())
 }
 
-fn observe(server: &Server, limits: Limits) -> Result<ServerState, Error> {
+fn observe(server: &ConnectOptions, limits: Timeouts) -> Result<ServerState, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(live::observe_server(server, &[], false, limits))
 }
@@ -32,7 +33,7 @@ fn error(port: u16) -> Error {
     error_with_limits(port, LONG)
 }
 
-fn error_with_limits(port: u16, limits: Limits) -> Error {
+fn error_with_limits(port: u16, limits: Timeouts) -> Error {
     observe(&server_at(port), limits).map(|replies| replies.identity).unwrap_err()
 }
 
@@ -60,7 +61,7 @@ fn errors_are_distinguished() {
 
     let held = std::sync::Mutex::new(Vec::new());
     let silent = fake(move |stream| held.lock().unwrap().push(stream));
-    assert_eq!(error_with_limits(silent, SHORT), Error::NoAnswer);
+    assert_eq!(error_with_limits(silent, SHORT), Error::Timeout);
 
     // One byte from time to time, forever: the timeout applies to the whole response.
     let slow_sender = fake(|mut stream| {
@@ -68,16 +69,16 @@ fn errors_are_distinguished() {
             std::thread::sleep(Duration::from_millis(50));
         }
     });
-    assert!(matches!(error_with_limits(slow_sender, SHORT), Error::NoAnswer | Error::UnknownServer(_)));
+    assert!(matches!(error_with_limits(slow_sender, SHORT), Error::Timeout | Error::UnknownServer(_)));
 
     let closing = fake(|stream| drop(stream.shutdown(Shutdown::Both)));
-    assert!(matches!(error(closing), Error::Lost(_)), "{:?}", error(closing));
+    assert!(matches!(error(closing), Error::ConnectionLost(_)), "{:?}", error(closing));
 
     let halfway = fake(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"$1000\r\nredis_version:7.0.15\r\n");
     });
-    assert!(matches!(error(halfway), Error::Lost(_)), "{:?}", error(halfway));
+    assert!(matches!(error(halfway), Error::ConnectionLost(_)), "{:?}", error(halfway));
 
     let web = fake(|mut stream| {
         read_request(&mut stream);
@@ -88,7 +89,7 @@ fn errors_are_distinguished() {
 
     // A server at `maxclients` sends this error on connect, and closes the connection.
     let full = fake(|mut stream| drop(stream.write_all(b"-ERR max number of clients reached\r\n")));
-    assert!(matches!(error(full), Error::TurnedAway(_)), "{:?}", error(full));
+    assert!(matches!(error(full), Error::ConnectionRejected(_)), "{:?}", error(full));
 
     let endless = fake(|mut stream| {
         let _ = stream.write_all(b"$1000000000\r\n");
@@ -125,16 +126,16 @@ fn errors_of_real_servers() {
         // It needs a login.
         let locked = server.launch().line("requirepass right").login(None, "right").start();
         assert_eq!(error(locked.port()), Error::NeedsLogin, "{server}");
-        let password = |text: &str| Some(Login { user: None, password: Sensitive(text.into()) });
-        let wrong = Server { login: password("wrong"), ..server_at(locked.port()) };
+        let password = |text: &str| Some(Credentials { user: None, password: Sensitive(text.into()) });
+        let wrong = ConnectOptions { login: password("wrong"), ..server_at(locked.port()) };
         let reported = observe(&wrong, LONG).map(|replies| replies.identity);
         assert!(matches!(reported, Err(Error::WrongLogin(_))), "{server}: {reported:?}");
-        let right = Server { login: password("right"), ..server_at(locked.port()) };
+        let right = ConnectOptions { login: password("right"), ..server_at(locked.port()) };
         assert!(observe(&right, LONG).is_ok(), "{server}");
 
         // A password for a server without one: it responds, and its users show that it is open.
         let open = server.launch().line("lua-time-limit 100").start();
-        let unneeded_login = Server { login: password("needless"), ..server_at(open.port()) };
+        let unneeded_login = ConnectOptions { login: password("needless"), ..server_at(open.port()) };
         let replies = observe(&unneeded_login, LONG);
         assert!(replies.is_ok(), "{server}: {replies:?}");
 
@@ -154,15 +155,15 @@ fn errors_of_real_servers() {
 
         // It is stopped with SIGSTOP.
         open.signal("STOP");
-        assert_eq!(error_with_limits(open.port(), SHORT), Error::NoAnswer, "{server}");
+        assert_eq!(error_with_limits(open.port(), SHORT), Error::Timeout, "{server}");
         open.signal("CONT");
 
         // CONFIG has another name, which is used.
         let renamed = server.launch().line("rename-command CONFIG hidden").start();
         let replies = observe(&server_at(renamed.port()), LONG).unwrap();
         assert!(replies.settings.is_err(), "{server}");
-        let with_name = Server {
-            renamed: [("config".to_owned(), "hidden".to_owned())].into(),
+        let with_name = ConnectOptions {
+            renamed_commands: [("config".to_owned(), "hidden".to_owned())].into(),
             ..server_at(renamed.port())
         };
         assert!(observe(&with_name, LONG).unwrap().settings.is_ok(), "{server}");
@@ -188,8 +189,8 @@ fn timeouts_run_in_parallel() {
     let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
     let started = Instant::now();
     let reported = differences(&site, &DriftOptions { via, limits: SHORT, ..DriftOptions::default() });
-    assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::NoAnswer.to_string())).count(), nodes);
-    assert!(started.elapsed() < SHORT.answer * 20, "{:?}", started.elapsed());
+    assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::Timeout.to_string())).count(), nodes);
+    assert!(started.elapsed() < SHORT.reply * 20, "{:?}", started.elapsed());
 }
 
 /// Two nodes that are the same server: it is unclear which one, so no differences are reported.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright::change::{self, Change, Context, Copies};
-use cachewright::live::{self, Access, Address, GivenLogin, Limits, TlsSettings};
+use cachewright::change::{self, Change, DriftContext, HostFileReader};
+use cachewright::live::{self, Address, FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use cachewright::model::AnyNode;
 use cachewright::servers::text::acl::Sensitive;
 
@@ -46,7 +46,7 @@ pub(crate) struct DriftOptions {
     pub(crate) without_napi_ids: bool,
     pub(crate) tls: TlsSettings,
     pub(crate) now: Option<OffsetDateTime>,
-    pub(crate) limits: Limits,
+    pub(crate) limits: Timeouts,
 }
 
 /// The drift of every checked node, by node name.
@@ -58,15 +58,15 @@ pub(crate) fn drift(site: &Site, options: &DriftOptions) -> BTreeMap<String, Res
 pub(crate) fn drift_with(
     site: &Site,
     options: &DriftOptions,
-    copies: Option<Copies<'_>>,
+    copies: Option<HostFileReader<'_>>,
 ) -> BTreeMap<String, Result<Vec<Change>, String>> {
     let secrets = Passwords::default();
-    let login = options.login.as_ref().map(|(user, password)| GivenLogin {
+    let login = options.login.as_ref().map(|(user, password)| LoginOverride {
         user: user.clone(),
         password: Some(Sensitive(password.clone().into_bytes())),
         for_sentinels: false,
     });
-    let access = Access {
+    let access = FleetAccess {
         login,
         tls: options.tls.clone(),
         tls_options: Vec::new(),
@@ -75,12 +75,12 @@ pub(crate) fn drift_with(
         secrets: &secrets,
         read: &|path: &Path| std::fs::read(path).ok(),
         limits: options.limits,
-        at_once: 16,
+        concurrency: 16,
     };
     let nodes: Vec<AnyNode<'_>> = AnyNode::all(&site.model).collect();
     let observed = live::observe(&site.model, &nodes, &access, || ());
     let context =
-        Context { secrets: &secrets, copies, now: options.now.unwrap_or_else(OffsetDateTime::now_utc) };
+        DriftContext { secrets: &secrets, copies, now: options.now.unwrap_or_else(OffsetDateTime::now_utc) };
     let reports = change::compare(&site.model, &observed, &context);
     reports
         .into_iter()

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use cachewright::change::{Change, Class, Standing, Subject};
+use cachewright::change::{Change, ChangeClass, DriftSource, Subject};
 use cachewright::model::NodeId;
 
 use super::fixture::{DriftOptions, drift_with, render, version_and_build};
@@ -31,10 +31,10 @@ fn working(rendered: &str) -> String {
 }
 
 /// The reported settings: name, class and state of the files.
-fn settings(outcome: &[Change]) -> Vec<(String, Class, Option<Standing>)> {
+fn settings(outcome: &[Change]) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
     let summarize = |change: &Change| match &change.subject {
-        Subject::Setting(name) => (name.clone(), change.class, change.standing),
-        other => (other.to_string(), change.class, change.standing),
+        Subject::Setting(name) => (name.clone(), change.class, change.source),
+        other => (other.to_string(), change.class, change.source),
     };
     outcome.iter().map(summarize).collect()
 }
@@ -68,7 +68,7 @@ impl Host {
         (path == self.working.0).then(|| std::fs::read(&self.working.1).unwrap())
     }
 
-    fn drift(&self, site: &Site) -> Vec<(String, Class, Option<Standing>)> {
+    fn drift(&self, site: &Site) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
         let copies = |host: &str, path: &str| self.copy(host, path);
         let mut outcome = drift_with(site, &DriftOptions::default(), Some(&copies));
         settings(&outcome.remove("one/a").unwrap().unwrap())
@@ -89,13 +89,13 @@ fn the_state_of_files_is_reported() {
         let expected = |class, standing| vec![("maxmemory".to_owned(), class, Some(standing))];
         // Only on the running server.
         running.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
-        assert_eq!(host.drift(&site), expected(Class::Changed, Standing::RunningOnly), "{server}");
+        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::RunningOnly), "{server}");
         // And in the working file.
         running.command(&["CONFIG", "REWRITE"]);
-        assert_eq!(host.drift(&site), expected(Class::Changed, Standing::Rewritten), "{server}");
+        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::Rewritten), "{server}");
         // Reverted on the running server, but its file still has it.
         running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
-        assert_eq!(host.drift(&site), expected(Class::AtRestart, Standing::Rewritten), "{server}");
+        assert_eq!(host.drift(&site), expected(ChangeClass::AtRestart, DriftSource::Rewritten), "{server}");
         running.command(&["CONFIG", "REWRITE"]);
         assert_eq!(host.drift(&site), [], "{server}, back");
 
@@ -105,14 +105,18 @@ fn the_state_of_files_is_reported() {
         assert_ne!(new, old);
         host.rendered.1 = old.clone();
         std::fs::write(&host.working.1, working(&old)).unwrap();
-        assert_eq!(host.drift(&site), expected(Class::AtRestart, Standing::NotRolledOut), "{server}");
+        assert_eq!(
+            host.drift(&site),
+            expected(ChangeClass::AtRestart, DriftSource::NotRolledOut),
+            "{server}"
+        );
         running.command(&["CONFIG", "SET", "maxmemory", "512mb"]);
-        assert_eq!(host.drift(&site), expected(Class::Changed, Standing::NotRolledOut), "{server}");
+        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::NotRolledOut), "{server}");
         // Rolled out, but not restarted.
         host.rendered.1 = new;
-        assert_eq!(host.drift(&site), expected(Class::Changed, Standing::Pending), "{server}");
+        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::Pending), "{server}");
         running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
-        assert_eq!(host.drift(&site), expected(Class::Moved, Standing::Pending), "{server}");
+        assert_eq!(host.drift(&site), expected(ChangeClass::Expected, DriftSource::Pending), "{server}");
 
         // Only one of the two files was copied.
         running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
@@ -121,7 +125,7 @@ fn the_state_of_files_is_reported() {
             let outcome = drift_with(&site, &DriftOptions::default(), Some(&copies)).remove("one/a");
             let reported = settings(&outcome.unwrap().unwrap());
             assert!(
-                reported.contains(&("files".to_owned(), Class::Unreadable, None)),
+                reported.contains(&("files".to_owned(), ChangeClass::Unreadable, None)),
                 "{server}: {path}: {reported:?}"
             );
         }
@@ -130,6 +134,6 @@ fn the_state_of_files_is_reported() {
         let outcome = drift_with(&site, &DriftOptions::default(), Some(&nothing));
         let reported: BTreeMap<String, Vec<_>> =
             outcome.into_iter().map(|(node, list)| (node, settings(&list.unwrap()))).collect();
-        assert_eq!(reported["one/a"], [("files".to_owned(), Class::Unreadable, None)], "{server}");
+        assert_eq!(reported["one/a"], [("files".to_owned(), ChangeClass::Unreadable, None)], "{server}");
     }
 }

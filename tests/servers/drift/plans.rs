@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
-use cachewright::change::{Action, Change, Rendered, Subject, diff};
+use cachewright::change::{Action, Change, DiffSide, Subject, diff};
 use cachewright::check::Checked;
 use cachewright::diagnostic::Diagnostics;
-use cachewright::model::{Assigned, Model, Origin, Setting};
-use cachewright::render::{Artifact, RenderOptions, emit};
-use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
-use cachewright::servers::value::observed;
+use cachewright::model::{Model, Origin, Setting, SettingValue};
+use cachewright::render::{Artifact, RenderOptions, render_all};
+use cachewright::servers::catalog::{Directive, SettingOwner, Visibility, directives};
+use cachewright::servers::value::parse_config_get;
 
 use super::fixture::{DriftOptions, differences, render, standalone};
 use super::mutate::candidates;
@@ -34,7 +34,7 @@ struct Spec {
 impl Spec {
     fn new(model: Model) -> Self {
         let model = Checked::new(model, &Diagnostics::default()).unwrap();
-        let files = emit(&model, &RenderOptions::default()).unwrap();
+        let files = render_all(&model, &RenderOptions::default()).unwrap();
         Spec { model, files }
     }
 
@@ -43,7 +43,7 @@ impl Spec {
         let mut model: Model = (*self.model).clone();
         let deployment = &mut model.deployments[0];
         for setting in settings {
-            deployment.nodes[0].own.remove(&setting.name);
+            deployment.nodes[0].overrides.remove(&setting.name);
             Arc::make_mut(&mut deployment.shared).set(setting.clone());
         }
         Spec::new(model)
@@ -51,7 +51,7 @@ impl Spec {
 
     /// The changes on the server, without files.
     fn changes(&self, new: &Spec) -> Vec<Change> {
-        let [old, new] = [self, new].map(|spec| Rendered { model: &spec.model, files: &spec.files });
+        let [old, new] = [self, new].map(|spec| DiffSide { model: &spec.model, files: &spec.files });
         let nodes = diff(old, new).nodes.into_iter();
         let changes = nodes.flat_map(|node| node.changes);
         changes
@@ -130,8 +130,12 @@ fn try_one(
 ) -> Option<Result<Option<Setting>, String>> {
     let version = server.catalog_version();
     let facts = directive.at(version)?;
-    let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
-    if !shown || directive.owner == Owner::Server || directive.secret || EXCLUDED.contains(&directive.name) {
+    let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
+    if !shown
+        || directive.owner == SettingOwner::Server
+        || directive.secret
+        || EXCLUDED.contains(&directive.name)
+    {
         return None;
     }
     let rows: Vec<String> = redis::from_redis_value(running.command(&["CONFIG", "GET", facts.name])).unwrap();
@@ -139,14 +143,16 @@ fn try_one(
     let mut refused = None;
     for candidate in candidates(facts, &before) {
         let engine = old.model.deployments[0].target.engine;
-        let Some(value) = observed(directive, engine, version, candidate.as_bytes()) else { continue };
+        let Some(value) = parse_config_get(directive, engine, version, candidate.as_bytes()) else {
+            continue;
+        };
         let setting = Setting {
             name: facts.name.to_owned(),
             directive: Some(directive),
-            value: Assigned::Value(value),
+            value: SettingValue::Value(value),
             origin: Origin::Default,
             value_span: None,
-            overrode: Vec::new(),
+            overridden: Vec::new(),
         };
         let changes = old.changes(&old.with(std::slice::from_ref(&setting)));
         let change = match changes.as_slice() {

@@ -1,6 +1,6 @@
 //! A primary and its replicas: the current roles, whatever the initial ones in the spec.
 
-use cachewright::change::{Action, Class};
+use cachewright::change::{Action, ChangeClass};
 
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_replica;
@@ -27,7 +27,7 @@ fn counted_drift(site: &Site) -> Vec<String> {
     let mut lines = Vec::new();
     for (node, outcome) in drift(site, &DriftOptions::default()) {
         let list = outcome.unwrap_or_else(|error| panic!("{node}: {error}"));
-        let counted = list.iter().filter(|change| change.class != Class::Moved);
+        let counted = list.iter().filter(|change| change.class != ChangeClass::Expected);
         lines.extend(counted.map(|change| {
             format!(
                 "{node}: {} {}: {} -> {}",
@@ -106,7 +106,7 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         );
         assert!(reported[1].contains("auth: (none) -> (secret)"), "{reported:?}");
         let link = drift(&site, &DriftOptions::default()).remove("set/c").unwrap().unwrap().remove(0);
-        let cause = matches!(&link.action, Some(Action::ByHand(text)) if text.contains("auth` on c and `"));
+        let cause = matches!(&link.action, Some(Action::Manual(text)) if text.contains("auth` on c and `"));
         assert!(cause, "{link:?}");
 
         // The primary is down: one line for it, and none for its replicas.

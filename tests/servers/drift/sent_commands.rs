@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-use cachewright::live::Question;
+use cachewright::live::Request;
 
 use super::fixture::{DriftOptions, drift, render, version_and_build};
 use super::{memcached, sentinels};
@@ -113,19 +113,19 @@ fn sentinels_only_get_their_commands() {
         assert!(reported.values().any(Result::is_ok), "{server}: {reported:?}");
         let name = || sentinels::NAME.to_owned();
         let listed = [
-            Question::Info,
-            Question::Users,
-            Question::Watched,
-            Question::ReplicasOf(name()),
-            Question::SentinelsOf(name()),
-            Question::Quorum(name()),
-            Question::SentinelSettings,
+            Request::Info,
+            Request::Users,
+            Request::Masters,
+            Request::ReplicasOf(name()),
+            Request::SentinelsOf(name()),
+            Request::Quorum(name()),
+            Request::SentinelSettings,
         ];
         let commands = commands(&recorded.lock().unwrap());
         assert!(!commands.is_empty(), "{server}");
         for words in &commands {
             let login = requires_password && words[0] == "AUTH";
-            let is_listed = listed.iter().any(|question| question.words().as_slice() == words.as_slice());
+            let is_listed = listed.iter().any(|question| question.args().as_slice() == words.as_slice());
             assert!(login || is_listed, "{server}: {words:?} is sent");
         }
     }
@@ -151,7 +151,7 @@ fn memcached_only_gets_its_commands() {
 /// Whether a command is on the list.
 fn is_listed(words: &[String]) -> bool {
     let fixed =
-        [Question::Info, Question::Settings, Question::Users, Question::ClusterNodes, Question::ClusterState];
+        [Request::Info, Request::Settings, Request::Users, Request::ClusterNodes, Request::ClusterInfo];
     let one_setting = words.len() == 3 && words[..2] == ["CONFIG", "GET"] && !words[2].contains('*');
-    one_setting || fixed.iter().any(|question| question.words().as_slice() == words)
+    one_setting || fixed.iter().any(|question| question.args().as_slice() == words)
 }

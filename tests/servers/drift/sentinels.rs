@@ -1,6 +1,6 @@
 //! Sentinels: a set that watches a primary and its replicas.
 
-use cachewright::servers::catalog::sentinel::{Scope, directives};
+use cachewright::servers::catalog::sentinel::{SentinelScope, directives};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
@@ -141,7 +141,8 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
     let mut tried = 0;
     for directive in directives(fixture.site.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
-        let (true, Some(option), Scope::Primary) = (facts.shown, facts.sentinel_set, directive.scope) else {
+        let (true, Some(option), SentinelScope::Primary) = (facts.shown, facts.sentinel_set, directive.scope)
+        else {
             continue;
         };
         let before = sentinel_field(sentinel, NAME, option).unwrap_or_default();

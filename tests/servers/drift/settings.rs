@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright::change::Subject;
-use cachewright::servers::catalog::{Directive, Owner, Shown, directives};
+use cachewright::servers::catalog::{Directive, SettingOwner, Visibility, directives};
 
 use super::fixes;
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
@@ -89,8 +89,8 @@ fn try_all(server: &'static Server) -> Stats {
     let mut connection = fixture.running.connect().unwrap();
     for directive in directives(fixture.site.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
-        let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias | Shown::ByExactName);
-        if !facts.runtime || !shown || directive.owner == Owner::Server {
+        let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
+        if !facts.runtime || !shown || directive.owner == SettingOwner::Server {
             continue;
         }
         let Some(before) = get(&mut connection, facts.name) else { continue };
@@ -162,7 +162,7 @@ fn get(connection: &mut redis::Connection, name: &str) -> Option<String> {
 /// Values other than the current one.
 fn other_values(
     directive: &Directive,
-    facts: &cachewright::servers::catalog::Facts,
+    facts: &cachewright::servers::catalog::DirectiveFacts,
     now: &str,
 ) -> Vec<String> {
     if directive.name == "port" {

@@ -16,7 +16,7 @@ use crate::support::spec_files::{SpecFiles, findings};
 use crate::support::tls::Certificates;
 use crate::support::tools::{python, succeed, tool_path};
 use cachewright::pipeline::example::compile_example;
-use cachewright::render::{RenderOptions, emit_one};
+use cachewright::render::{RenderOptions, render_file};
 
 const PASSWORD: &str = "correct-horse";
 const MAIN: &str = "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\n\
@@ -152,11 +152,11 @@ fn every_design_passes_check_and_its_user_may_run_its_commands() {
             "config = {{ maxmemory = \"64gb\", maxmemory-policy = {policy:?} }}\nusers.app = {{ passwords.env = \"P\", keyspaces = [{name:?}] }}"
         );
         let compiled = compile_example(&format!("{MAIN}{extra}\n{text}"), &[]);
-        assert!(compiled.findings.is_empty(), "{}", findings(&compiled));
+        assert!(compiled.diagnostics.is_empty(), "{}", findings(&compiled));
         let main = &compiled.model.unwrap().deployments[0];
         for command in line("# Commands:").split(", ").filter(|part| part.starts_with(char::is_uppercase)) {
             let command = command.split(' ').next().unwrap().to_lowercase();
-            assert!(main.rights(main.user("app").unwrap()).may(&command, None), "{name}: {command}");
+            assert!(main.permissions(main.user("app").unwrap()).allows(&command, None), "{name}: {command}");
         }
         if name == "leaderboard" {
             insta::assert_snapshot!("design", text);
@@ -173,7 +173,7 @@ fn another_language_is_another_template() {
     );
     let model =
         compile_example(&spec, &[("t/go.j2", "{{ connections[0].keyspaces[0].name }}")]).checked().unwrap();
-    let file = emit_one(&model, &RenderOptions::default(), "clients/app/cache.go").unwrap().unwrap();
+    let file = render_file(&model, &RenderOptions::default(), "clients/app/cache.go").unwrap().unwrap();
     assert_eq!(*file.bytes, *b"a_b");
 }
 

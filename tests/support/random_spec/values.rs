@@ -1,7 +1,8 @@
 //! Valid values of a directive, generated only from the facts in the catalog, in the syntax of specs.
 
 use cachewright::servers::catalog::{
-    Directive, EnumWord, Facts, Kind, Numeric, Owner, Shown, Special, Target, WithoutFeature,
+    Directive, DirectiveFacts, EnumWord, NumericRange, SettingOwner, SpecialSyntax, Target, ValueKind,
+    Visibility, WithoutFeature,
 };
 
 use crate::support::random::Random;
@@ -75,17 +76,17 @@ pub(crate) fn line(directive: &'static Directive, target: &Target, random: &mut 
     let facts = directive.at(target.versions.first)?;
     let same_in_all_patches =
         directive.within(target.versions).count() == 1 && facts.covers(target.versions.last);
-    let is_in_build = |facts: &Facts| {
+    let is_in_build = |facts: &DirectiveFacts| {
         facts.needs.is_none_or(|f| target.build.has(f)) || facts.without_feature == WithoutFeature::OffOnly
     };
-    let shown = matches!(facts.shown, Shown::Listed | Shown::ByAlias);
+    let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias);
     let excluded =
         EXCLUDED.iter().any(|(name, _)| *name == directive.name) || needs_certificates(directive.name);
     if !same_in_all_patches
         || !shown
         || excluded
         || directive.secret
-        || directive.owner != Owner::Operator
+        || directive.owner != SettingOwner::Operator
         || !is_in_build(facts)
     {
         return None;
@@ -107,35 +108,35 @@ fn needs_certificates(name: &str) -> bool {
     name.starts_with("tls-") && !name.starts_with("tls-session-") && !PLAIN.contains(&name)
 }
 
-fn value(name: &str, facts: &Facts, target: &Target, random: &mut Random) -> Option<String> {
+fn value(name: &str, facts: &DirectiveFacts, target: &Target, random: &mut Random) -> Option<String> {
     let off_only = facts.needs.is_some_and(|feature| !target.build.has(feature));
     let safe_range = SAFE_RANGES.iter().find(|(known, ..)| *known == name);
-    let bounds = |numeric: Numeric| match (safe_range, facts.clamp) {
+    let bounds = |numeric: NumericRange| match (safe_range, facts.clamp) {
         (Some((_, min, max)), _) => (*min, *max),
         (None, Some(clamp)) => clamp,
         (None, None) => (numeric.min, numeric.max),
     };
     Some(match facts.kind {
-        Kind::Bool if off_only => "false".to_owned(),
-        Kind::Bool => (*random.pick(&["true", "false", "\"yes\"", "\"NO\""])).to_owned(),
-        Kind::Enum(words) => {
+        ValueKind::Bool if off_only => "false".to_owned(),
+        ValueKind::Bool => (*random.pick(&["true", "false", "\"yes\"", "\"NO\""])).to_owned(),
+        ValueKind::Enum(words) => {
             let words = usable(words, target);
             let word = random.pick(&words);
             if random.once_in(3) { quoted(&word.to_uppercase()) } else { quoted(word) }
         }
-        Kind::Flags(words) => flags(&usable(words, target), random),
-        Kind::Integer(numeric) => {
+        ValueKind::Flags(words) => flags(&usable(words, target), random),
+        ValueKind::Integer(numeric) => {
             let (min, max) = bounds(numeric);
             // Redis before 6.2.2 crashes on a frequency of 0 or above 1000.
             let (min, max) = if name == "hz" { (1, 500) } else { (min, max) };
             // All numbers are read as signed 64 bits, whatever their range.
             number(random.number(min, max.min(i64::MAX.into())))
         }
-        Kind::Memory(numeric) => {
+        ValueKind::Memory(numeric) => {
             let (min, max) = bounds(numeric);
             size(min, max, random)
         }
-        Kind::MemoryOrPercent { numeric, max_percent } => {
+        ValueKind::MemoryOrPercent { numeric, max_percent } => {
             if random.once_in(2) {
                 // A percentage of `maxmemory`, which is either 0 or not small.
                 quoted(&format!("{}%", random.number(1, max_percent.into())))
@@ -144,15 +145,15 @@ fn value(name: &str, facts: &Facts, target: &Target, random: &mut Random) -> Opt
                 size(min, max, random)
             }
         }
-        Kind::Octal(_) | Kind::Special(Special::UncheckedOctal) => {
+        ValueKind::Octal(_) | ValueKind::Special(SpecialSyntax::UncheckedOctal) => {
             quoted(random.pick::<&str>(&["700", "770", "0777", "0", "600"]))
         }
-        Kind::Text { .. } => {
+        ValueKind::Text { .. } => {
             let known = TEXTS.iter().find(|(known, _)| *known == name).map(|(_, texts)| *texts);
             quoted(random.pick::<&str>(known.unwrap_or(&["word-1", "two words", "üñï \\ 'x'"])))
         }
-        Kind::Special(special) => special_values(special, random)?,
-        Kind::Ignored => return None,
+        ValueKind::Special(special) => special_values(special, random)?,
+        ValueKind::Ignored => return None,
     })
 }
 
@@ -192,9 +193,9 @@ fn size(min: i128, max: i128, random: &mut Random) -> String {
     }
 }
 
-fn special_values(special: Special, random: &mut Random) -> Option<String> {
+fn special_values(special: SpecialSyntax, random: &mut Random) -> Option<String> {
     Some(match special {
-        Special::Save { .. } => (*random.pick(&[
+        SpecialSyntax::Save { .. } => (*random.pick(&[
             "[]",
             "\"\"",
             "[\"900 1\"]",
@@ -202,14 +203,14 @@ fn special_values(special: Special, random: &mut Random) -> Option<String> {
             "\"86400 1\"",
         ]))
         .to_owned(),
-        Special::ClientOutputBufferLimit { .. } => (*random.pick(&[
+        SpecialSyntax::ClientOutputBufferLimit { .. } => (*random.pick(&[
             "[\"replica 512mb 128mb 60\"]",
             "\"pubsub 64mb 16mb 90\"",
             "[\"normal 0 0 0\", \"slave 1gb 256mb 120\", \"pubsub 32mb 8mb 60\"]",
             "[]",
         ]))
         .to_owned(),
-        Special::NotifyKeyspaceEvents { all, others } => {
+        SpecialSyntax::NotifyKeyspaceEvents { all, others } => {
             let letters: Vec<char> = all.chars().chain(others.chars()).collect();
             let mut text: String = (0..random.below(6)).map(|_| *random.pick(&letters)).collect();
             if random.once_in(3) {
@@ -218,13 +219,13 @@ fn special_values(special: Special, random: &mut Random) -> Option<String> {
             // Without K or E, no events are published, but servers accept that.
             quoted(&(if random.once_in(5) { text } else { text + "K" }))
         }
-        Special::OomScoreAdjValues { .. } => {
+        SpecialSyntax::OomScoreAdjValues { .. } => {
             (*random.pick(&["[0, 200, 800]", "\"100 200 300\"", "[-1000, 0, 1000]"])).to_owned()
         }
-        Special::LatencyTrackingInfoPercentiles => {
+        SpecialSyntax::LatencyTrackingInfoPercentiles => {
             (*random.pick(&["[50, 99, 99.9]", "\"0 100\"", "[]", "[99.99]"])).to_owned()
         }
-        Special::UncheckedMemory => size(1 << 20, 1 << 30, random),
+        SpecialSyntax::UncheckedMemory => size(1 << 20, 1 << 30, random),
         _ => return None,
     })
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use cachewright::spec::shape::{Field, Form, Presence, Record, Scalar, Shape, Words, prose};
+use cachewright::spec::shape::{Field, Form, Presence, Record, Scalar, Shape, Words, join_doc_lines};
 use cachewright::spec::{EXTENDS, Spec, UNSET};
 
 pub(super) fn markdown() -> String {
@@ -11,7 +11,7 @@ pub(super) fn markdown() -> String {
     // Writing to a String cannot fail.
     let _ = writeln!(page, "\n## Values\n\n| value | syntax |\n|---|---|");
     for scalar in &outline.scalars {
-        let _ = writeln!(page, "| {} | {} |", scalar.name, escape_cell(&prose(scalar.doc)));
+        let _ = writeln!(page, "| {} | {} |", scalar.name, escape_cell(&join_doc_lines(scalar.doc)));
     }
     let _ = writeln!(page, "\n## Tables\n\nKeys in bold are required, in one of the layers.");
     for section in &outline.sections {
@@ -51,7 +51,7 @@ enum SectionKind {
 
 impl Section {
     fn introduction(&self) -> String {
-        let mut text = prose(self.record.doc);
+        let mut text = join_doc_lines(self.record.doc);
         if !self.paths.is_empty() {
             let paths: Vec<String> = self.paths.iter().map(|path| format!("`{path}`")).collect();
             let _ = write!(text, " It is at {}.", paths.join(", "));
@@ -183,10 +183,10 @@ fn enum_values(words: &Words) -> String {
 
 /// The description of a key, followed by that of each enum value.
 fn description(field: &Field) -> String {
-    let mut text = prose(field.doc);
+    let mut text = join_doc_lines(field.doc);
     if let Shape::Words(words) = (field.shape)() {
         for (word, doc) in words.words {
-            let _ = write!(text, "<br>`{word}`: {}", prose(doc));
+            let _ = write!(text, "<br>`{word}`: {}", join_doc_lines(doc));
         }
     }
     text

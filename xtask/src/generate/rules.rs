@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
 use cachewright::diagnostic::{Enabled, Level, Needs, Rule, RuleGroup};
-use cachewright::report::rules::{level, messages};
+use cachewright::report::rules::{example_output, level_label};
 
 use super::GeneratedFile;
 use crate::repo_path;
@@ -28,7 +28,7 @@ fn index() -> Result<String> {
     for group in RuleGroup::iter() {
         writeln!(text, "\n## {}\n\n| rule | level | finds |\n|---|---|---|", group.name())?;
         for rule in Rule::all().filter(|rule| rule.group == group) {
-            writeln!(text, "| [{0}]({0}.md) | {1} | {2} |", rule.name, level(rule), rule.summary())?;
+            writeln!(text, "| [{0}]({0}.md) | {1} | {2} |", rule.name, level_label(rule), rule.summary())?;
         }
     }
     Ok(text)
@@ -54,7 +54,7 @@ fn page(rule: &Rule) -> Result<String> {
     let (before, rest) =
         body.rsplit_once("```text\n").context("no `text` code block for the example's output")?;
     let (_, after) = rest.split_once("```\n").context("unclosed code block")?;
-    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", messages(&rule.failing())))
+    Ok(format!("{header}\n\n{before}```text\n{}```\n{after}", example_output(&rule.failing())))
 }
 
 fn describe_level(rule: &Rule) -> String {

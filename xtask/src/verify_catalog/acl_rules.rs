@@ -1,16 +1,16 @@
 //! Verifies the ACL facts by applying each rule to a test user.
 
 use cachewright::learn::{Aspect, CatalogComparison};
-use cachewright::live::Failure;
-use cachewright::live::redis::RedisServer;
-use cachewright::servers::catalog::acl::{self, AclArg, SanitizePrinted, Subcommands};
+use cachewright::live::ClientError;
+use cachewright::live::redis::RedisClient;
+use cachewright::servers::catalog::acl::{self, AclArg, SanitizePrinted, SubcommandRules};
 
 const TEST_USER: &str = "x";
 
 /// Any well-formed SHA-256 hash.
 const HASH: &str = "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08";
 
-pub(super) fn verify(server: &mut RedisServer, report: &mut CatalogComparison) -> Result<(), Failure> {
+pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -> Result<(), ClientError> {
     let (engine, version) = (report.identity.engine, report.identity.version);
     let mut compare = |subject: &str, expected: &str, found: &str| {
         report.differs(Aspect::AclRules, subject, expected, found);
@@ -25,7 +25,7 @@ pub(super) fn verify(server: &mut RedisServer, report: &mut CatalogComparison) -
         }
     }
     let Some(behaviour) = acl::behaviour(engine, version) else { return Ok(()) };
-    let any_first_argument = behaviour.subcommands == Subcommands::AnyFirstArgument;
+    let any_first_argument = behaviour.subcommands == SubcommandRules::AnyFirstArgument;
     compare(
         "+config|nothing",
         outcome(any_first_argument),
@@ -82,16 +82,16 @@ fn with_sample_argument(text: &str, arg: Option<AclArg>) -> String {
 }
 
 /// The `ACL LIST` line of a new user with these rules; `None` if the server rejects them.
-fn create_user(server: &mut RedisServer, rules: &[String]) -> Result<Option<String>, Failure> {
+fn create_user(server: &mut RedisClient, rules: &[String]) -> Result<Option<String>, ClientError> {
     server.command(&["ACL", "DELUSER", TEST_USER])?;
     let rules = rules.iter().map(String::as_str);
     let command: Vec<&str> = ["ACL", "SETUSER", TEST_USER].into_iter().chain(rules).collect();
     match server.command(&command) {
         Ok(_) => {}
-        Err(Failure::Refused(_)) => return Ok(None),
+        Err(ClientError::Rejected(_)) => return Ok(None),
         Err(failure) => return Err(failure),
     }
-    let lines = server.texts(&["ACL", "LIST"])?;
+    let lines = server.strings(&["ACL", "LIST"])?;
     let prefix = format!("user {TEST_USER} ");
     Ok(lines.into_iter().find_map(|line| line.strip_prefix(&prefix).map(str::to_owned)))
 }

@@ -2,8 +2,8 @@
 
 use cachewright::learn::TempServer;
 use cachewright::learn::{Aspect, CatalogComparison};
-use cachewright::live::Failure;
-use cachewright::live::memcached::MemcachedServer;
+use cachewright::live::ClientError;
+use cachewright::live::memcached::MemcachedClient;
 use cachewright::servers::catalog::memcached::{StatFormat, options};
 use cachewright::servers::value::printed_option;
 
@@ -11,8 +11,8 @@ use cachewright::servers::value::printed_option;
 const NON_NUMERIC_COMMANDS: [&str; 5] =
     ["lru tune", "stats sizes_enable", "refresh_certs", "lru_crawler enable", "lru_crawler disable"];
 
-pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, Failure> {
-    let mut server = MemcachedServer::connect(&process.address)?;
+pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, ClientError> {
+    let mut server = MemcachedClient::connect(&process.address)?;
     let mut report = CatalogComparison::new(server.identity()?);
     let version = report.identity.version;
     let rows = server.settings(false)?.unwrap_or_default();
@@ -49,7 +49,7 @@ pub(super) fn verify(process: &TempServer) -> Result<CatalogComparison, Failure>
             let line = format!("{command} {number}");
             let accepted = match server.command(&line) {
                 Ok(_) => true,
-                Err(Failure::Refused(_)) => false,
+                Err(ClientError::Rejected(_)) => false,
                 Err(failure) => return Err(failure),
             };
             report.differs(Aspect::Runtime, &line, true, accepted);

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use cachewright::learn::{CatalogComparison, TempServer, learn_program};
+use cachewright::learn::{CatalogComparison, TempServer, learn_from_binary};
 use cachewright::live::Protocol;
 
 pub(crate) fn run(binary: &Path) -> Result<()> {
@@ -28,7 +28,7 @@ fn compare(binary: &Path) -> Result<CatalogComparison> {
     if Command::new(binary).arg("--version").output()?.stdout.starts_with(b"memcached") {
         return Ok(memcached::verify(&TempServer::new(binary, &[], Protocol::Memcached)?)?);
     }
-    let (_, mut report) = learn_program(binary, &[], None)?;
+    let (_, mut report) = learn_from_binary(binary, &[], None)?;
     let server = TempServer::new(binary, &[], Protocol::Redis)?;
     acl_rules::verify(&mut server.connect()?, &mut report)?;
     let sentinel = TempServer::new(binary, &["--sentinel".to_owned()], Protocol::Redis)?;

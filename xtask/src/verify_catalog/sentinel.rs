@@ -4,21 +4,23 @@
 use std::collections::BTreeMap;
 
 use cachewright::learn::{Aspect, CatalogComparison};
-use cachewright::live::Failure;
-use cachewright::live::redis::RedisServer;
-use cachewright::servers::catalog::sentinel::{Scope, SentinelArgKind, SentinelFacts, behaviour, directives};
+use cachewright::live::ClientError;
+use cachewright::live::redis::RedisClient;
+use cachewright::servers::catalog::sentinel::{
+    SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directives,
+};
 
 /// The name of the dummy primary that the sentinel monitors.
 const PRIMARY_NAME: &str = "unreachable";
 
-pub(super) fn verify(server: &mut RedisServer, report: &mut CatalogComparison) -> Result<(), Failure> {
+pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -> Result<(), ClientError> {
     let (engine, version) = (report.identity.engine, report.identity.version);
     let mut compare = |subject: &str, expected: &str, found: &str| {
         report.differs(Aspect::Sentinel, subject, expected, found);
     };
     let rows = match server.pairs(&["SENTINEL", "CONFIG", "GET", "*"]) {
         Ok(rows) => Some(rows),
-        Err(Failure::Refused(_)) => None,
+        Err(ClientError::Rejected(_)) => None,
         Err(failure) => return Err(failure),
     };
     let has_config = behaviour(engine, version).is_some_and(|behaviour| behaviour.config_command);
@@ -31,7 +33,7 @@ pub(super) fn verify(server: &mut RedisServer, report: &mut CatalogComparison) -
     for directive in directives(engine) {
         let Some(facts) = directive.at(version) else { continue };
         let name = facts.name;
-        if directive.scope == Scope::Global {
+        if directive.scope == SentinelScope::Global {
             let found = rows.remove(name);
             compare(name, exists(facts.config_set && has_config), exists(found.is_some()));
             if let Some(value) = found {
@@ -88,10 +90,10 @@ fn sample_values(facts: &SentinelFacts, option: &str, rows: &BTreeMap<String, St
 }
 
 /// Whether the server knows the option; it may still reject the value.
-fn is_known_option(server: &mut RedisServer, command: &[&str]) -> Result<bool, Failure> {
+fn is_known_option(server: &mut RedisClient, command: &[&str]) -> Result<bool, ClientError> {
     match server.command(command) {
         Ok(_) => Ok(true),
-        Err(Failure::Refused(message)) => Ok(!message.contains("Unknown option")),
+        Err(ClientError::Rejected(message)) => Ok(!message.contains("Unknown option")),
         Err(failure) => Err(failure),
     }
 }

@@ -1,4 +1,4 @@
-use crate::model::Assigned;
+use crate::model::SettingValue;
 use crate::pipeline::example::compile_example;
 use crate::servers::value::Value;
 use crate::testing::rule_names;
@@ -15,8 +15,8 @@ fn values(topology: &str, rest: &str, name: &str) -> Vec<Option<String>> {
     let model = compile_example(&spec("7.2", topology, rest), &[]).model.unwrap();
     let deployment = &model.deployments[0];
     let value = |node| match &deployment.setting(node, name)?.value {
-        Assigned::Value(Value::Integer(number)) => Some(number.to_string()),
-        Assigned::Value(Value::Bool(on)) => Some(on.to_string()),
+        SettingValue::Value(Value::Integer(number)) => Some(number.to_string()),
+        SettingValue::Value(Value::Bool(on)) => Some(on.to_string()),
         other => panic!("{other:?}"),
     };
     deployment.nodes.iter().map(value).collect()
@@ -95,10 +95,10 @@ fn key_passwords_need_a_server_that_supports_them() {
     for (version, expected) in [("6.0", 1), ("6.2", 1), ("6.2.2", 0), ("7.2", 0)] {
         let compiled = compile_example(&spec(version, REPLICATED, &table), &[]);
         let relevant = compiled
-            .findings
+            .diagnostics
             .iter()
-            .filter(|finding| finding.rule != crate::check::rules::exposed_version::RULE);
-        let titles: Vec<_> = relevant.map(|finding| finding.title.as_str()).collect();
+            .filter(|diagnostic| diagnostic.rule != crate::check::rules::exposed_version::RULE);
+        let titles: Vec<_> = relevant.map(|diagnostic| diagnostic.title.as_str()).collect();
         let title = format!("`tls.key-file-password` needs Redis 6.2.2, and `s` runs {version}");
         assert_eq!(titles, vec![title.as_str(); expected], "{version}");
     }

@@ -21,7 +21,7 @@ fn nodes_have_typed_and_derived_options() {
         ),
         &[],
     );
-    assert!(compiled.findings.is_empty(), "{:?}", compiled.findings);
+    assert!(compiled.diagnostics.is_empty(), "{:?}", compiled.diagnostics);
     let nodes = compiled.model.unwrap().memcached.remove(0).nodes;
     let ids: Vec<_> = nodes.iter().map(|node| (node.id.0.as_str(), node.port)).collect();
     assert_eq!(ids, [("a-11211", 11211), ("a-11212", 11212), ("b", 11211)]);
@@ -30,7 +30,7 @@ fn nodes_have_typed_and_derived_options() {
             Some(value) => format!("{name}={value}"),
             None => name.to_owned(),
         };
-        node.own.given().map(text).collect()
+        node.overrides.arguments().map(text).collect()
     };
     assert_eq!(
         options(&nodes[1]),
@@ -75,9 +75,9 @@ fn each_mistake_is_reported_once() {
 #[test]
 fn derived_options_can_be_overridden() {
     let compiled = compile_example(&spec("1.6.18", "listen = { override = \"10.0.0.9\" }"), &[]);
-    assert!(compiled.findings.is_empty(), "{:?}", compiled.findings);
+    assert!(compiled.diagnostics.is_empty(), "{:?}", compiled.diagnostics);
     let nodes = compiled.model.unwrap().memcached.remove(0).nodes;
-    assert_eq!(nodes[0].own.get("listen").unwrap().text(), Some("10.0.0.9"));
+    assert_eq!(nodes[0].overrides.get("listen").unwrap().text(), Some("10.0.0.9"));
 }
 
 /// Findings that follow from a misread value are only reported if the finding about the value itself is silenced.

@@ -15,7 +15,7 @@ fn spec(version: &str, set: &str, watch: &str) -> String {
 
 fn model(version: &str, set: &str, watch: &str) -> Model {
     let compiled = compile_example(&spec(version, set, watch), &[]);
-    let titles: Vec<_> = compiled.findings.iter().map(|finding| &finding.title).collect();
+    let titles: Vec<_> = compiled.diagnostics.iter().map(|diagnostic| &diagnostic.title).collect();
     assert!(titles.is_empty(), "{titles:?}");
     compiled.model.unwrap()
 }
@@ -100,9 +100,9 @@ fn host_names_need_resolve_hostnames() {
     let set = with_hostname("7.0", "").model.unwrap().sentinels.remove(0);
     assert_eq!(lines(set.global.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
-    assert_eq!(explicit.findings.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
+    assert_eq!(explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(), [builtin::DERIVED_BY_HAND]);
     let old = with_hostname("6.0", "");
-    assert!(old.findings.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
+    assert!(old.diagnostics.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
     assert!(old.model.unwrap().sentinels[0].global.is_empty());
 }
 

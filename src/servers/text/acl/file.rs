@@ -1,8 +1,8 @@
-use super::read::{Rules, read_words};
+use super::read::{ParsedAclRules, read_words};
 use super::rule::has_whitespace_or_nul;
-use crate::servers::text::conf::Directive;
+use crate::servers::text::conf::ConfDirective;
 use crate::servers::text::lines::{lines, trim};
-use crate::servers::text::{Problem, Span, SyntaxError, Word};
+use crate::servers::text::{ByteRange, SyntaxError, SyntaxErrorKind, Word};
 
 /// An ACL file, read like `ACLLoadFromFile`: its bytes and the meaning of each line.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,9 +14,9 @@ pub struct AclFile {
 /// One line, including its line break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AclLine {
-    pub span: Span,
+    pub span: ByteRange,
     /// The line without its line break and surrounding whitespace.
-    pub content: Span,
+    pub content: ByteRange,
     pub kind: AclLineKind,
 }
 
@@ -26,7 +26,7 @@ pub enum AclLineKind {
     /// A user, possibly with errors in its rules.
     User(AclUser),
     /// A line that servers reject as a whole.
-    Bad(SyntaxError),
+    Invalid(SyntaxError),
 }
 
 /// A user as written.
@@ -34,7 +34,7 @@ pub enum AclLineKind {
 pub struct AclUser {
     /// The name. It is empty after two spaces, because servers read `user  on` that way.
     pub name: Word,
-    pub rules: Rules,
+    pub rules: ParsedAclRules,
 }
 
 impl AclFile {
@@ -58,8 +58,8 @@ impl AclFile {
         &self.text
     }
 
-    pub fn bytes(&self, span: Span) -> &[u8] {
-        span.of(&self.text)
+    pub fn bytes(&self, span: ByteRange) -> &[u8] {
+        span.slice(&self.text)
     }
 
     /// The users, each with the index of its line. A name can appear twice: 6.x uses the last one, 7.0 rejects the
@@ -76,15 +76,15 @@ impl AclFile {
         self.lines.iter().flat_map(|line| match &line.kind {
             AclLineKind::Blank => &[],
             AclLineKind::User(user) => user.rules.errors.as_slice(),
-            AclLineKind::Bad(error) => std::slice::from_ref(error),
+            AclLineKind::Invalid(error) => std::slice::from_ref(error),
         })
     }
 }
 
-fn read_line(text: &[u8], span: Span, content: Span) -> AclLineKind {
-    if let Some(nul) = span.of(text).iter().position(|&byte| byte == 0) {
-        let nul_range = Span::new(nul, nul + 1).shifted(span.start);
-        return AclLineKind::Bad(SyntaxError::new(nul_range, Problem::Nul));
+fn read_line(text: &[u8], span: ByteRange, content: ByteRange) -> AclLineKind {
+    if let Some(nul) = span.slice(text).iter().position(|&byte| byte == 0) {
+        let nul_range = ByteRange::new(nul, nul + 1).shifted(span.start);
+        return AclLineKind::Invalid(SyntaxError::new(nul_range, SyntaxErrorKind::Nul));
     }
     if content.is_empty() {
         return AclLineKind::Blank;
@@ -93,26 +93,26 @@ fn read_line(text: &[u8], span: Span, content: Span) -> AclLineKind {
     match words.as_slice() {
         [user, name, rules @ ..] if user.value == b"user" => {
             if has_whitespace_or_nul(&name.value) {
-                return AclLineKind::Bad(SyntaxError::new(name.span, Problem::AclName));
+                return AclLineKind::Invalid(SyntaxError::new(name.span, SyntaxErrorKind::AclName));
             }
             let rules: Vec<Word> = rules.iter().map(|word| trim_word(text, word)).collect();
             AclLineKind::User(AclUser { name: name.clone(), rules: read_words(&rules) })
         }
-        _ if content.of(text).starts_with(b"#") => {
-            AclLineKind::Bad(SyntaxError::new(content, Problem::AclComment))
+        _ if content.slice(text).starts_with(b"#") => {
+            AclLineKind::Invalid(SyntaxError::new(content, SyntaxErrorKind::AclComment))
         }
-        _ => AclLineKind::Bad(SyntaxError::new(content, Problem::AclNotUser)),
+        _ => AclLineKind::Invalid(SyntaxError::new(content, SyntaxErrorKind::AclNotUser)),
     }
 }
 
 /// Splits at every space, so there is an empty word between two spaces in a row.
-fn split_words(text: &[u8], content: Span) -> Vec<Word> {
+fn split_words(text: &[u8], content: ByteRange) -> Vec<Word> {
     let mut start = content.start as usize;
     content
-        .of(text)
+        .slice(text)
         .split(|&byte| byte == b' ')
         .map(|part| {
-            let span = Span::new(start, start + part.len());
+            let span = ByteRange::new(start, start + part.len());
             start += part.len() + 1;
             Word { value: part.to_vec(), span }
         })
@@ -123,7 +123,7 @@ fn split_words(text: &[u8], content: Span) -> Vec<Word> {
 /// parenthesis next to a tab.
 fn trim_word(text: &[u8], word: &Word) -> Word {
     let span = trim(text, word.span, b"\t\r\n");
-    let value = span.of(text);
+    let value = span.slice(text);
     let opens = value.starts_with(b"(") && !value.ends_with(b")");
     if word.value.starts_with(b"(") || opens { word.clone() } else { Word { value: value.to_vec(), span } }
 }
@@ -132,13 +132,13 @@ fn trim_word(text: &[u8], word: &Word) -> Word {
 ///
 /// # Errors
 /// No name, or one with whitespace. Errors in the rules are part of the result.
-pub fn read_conf_user(line: &Directive) -> Result<AclUser, SyntaxError> {
+pub fn read_conf_user(line: &ConfDirective) -> Result<AclUser, SyntaxError> {
     let word = |arg: &crate::servers::text::conf::Arg| Word { value: arg.value.clone(), span: arg.span };
     let Some((name, rules)) = line.args.split_first().filter(|_| line.is("user")) else {
-        return Err(SyntaxError::new(line.span(), Problem::AclNotUser));
+        return Err(SyntaxError::new(line.span(), SyntaxErrorKind::AclNotUser));
     };
     if has_whitespace_or_nul(&name.value) {
-        return Err(SyntaxError::new(name.span, Problem::AclName));
+        return Err(SyntaxError::new(name.span, SyntaxErrorKind::AclName));
     }
     let rules: Vec<Word> = rules.iter().map(word).collect();
     Ok(AclUser { name: word(name), rules: read_words(&rules) })
@@ -152,8 +152,8 @@ mod tests {
     use crate::servers::text::acl::AclRule;
     use crate::servers::text::conf::ConfDoc;
 
-    fn problems(text: &str) -> Vec<Problem> {
-        AclFile::parse(text).errors().map(|error| error.problem).collect()
+    fn problems(text: &str) -> Vec<SyntaxErrorKind> {
+        AclFile::parse(text).errors().map(|error| error.kind).collect()
     }
 
     #[test]
@@ -171,17 +171,17 @@ mod tests {
         assert_eq!(
             problems("# c\nUSER a on\nuser\nuser\ta on\nalice on\n"),
             [
-                Problem::AclComment,
-                Problem::AclNotUser,
-                Problem::AclNotUser,
-                Problem::AclNotUser,
-                Problem::AclNotUser,
+                SyntaxErrorKind::AclComment,
+                SyntaxErrorKind::AclNotUser,
+                SyntaxErrorKind::AclNotUser,
+                SyntaxErrorKind::AclNotUser,
+                SyntaxErrorKind::AclNotUser,
             ]
         );
-        assert_eq!(problems("user a\tb on"), [Problem::AclName]);
+        assert_eq!(problems("user a\tb on"), [SyntaxErrorKind::AclName]);
         assert_eq!(
             problems("user a \"on\" nope\nuser b \0"),
-            [Problem::AclUnknownRule, Problem::AclUnknownRule, Problem::Nul,]
+            [SyntaxErrorKind::AclUnknownRule, SyntaxErrorKind::AclUnknownRule, SyntaxErrorKind::Nul,]
         );
     }
 
@@ -198,11 +198,11 @@ mod tests {
         let file = AclFile::parse("user a \ton\t +get\tx (~a\t +get)");
         let rules = &file.users().next().unwrap().1.rules;
         assert_eq!(rules.rules[0].rule, AclRule::On);
-        assert_eq!(rules.errors[0].problem, Problem::AclBlank);
+        assert_eq!(rules.errors[0].kind, SyntaxErrorKind::AclBlank);
         assert!(matches!(&rules.rules[1].rule, AclRule::Selector(inner) if inner.len() == 2));
         // `+get)` is then a separate rule for an unknown command.
-        assert_eq!(problems("user a \t(~a +get)"), [Problem::AclUnknownRule]);
-        assert_eq!(problems("user a (~a)\t on"), [Problem::AclUnclosedSelector]);
+        assert_eq!(problems("user a \t(~a +get)"), [SyntaxErrorKind::AclUnknownRule]);
+        assert_eq!(problems("user a (~a)\t on"), [SyntaxErrorKind::AclUnclosedSelector]);
     }
 
     #[test]
@@ -213,8 +213,8 @@ mod tests {
         assert_eq!(user.rules.rules.len(), 3);
         assert_eq!(doc.bytes(user.rules.rules[1].span), b"\">two words\"");
         assert_eq!(doc.bytes(user.rules.rules[2].inner[1]), b"+get");
-        assert_eq!(users.next().unwrap().unwrap_err().problem, Problem::AclNotUser);
-        assert_eq!(users.next().unwrap().unwrap_err().problem, Problem::AclName);
+        assert_eq!(users.next().unwrap().unwrap_err().kind, SyntaxErrorKind::AclNotUser);
+        assert_eq!(users.next().unwrap().unwrap_err().kind, SyntaxErrorKind::AclName);
     }
 
     proptest! {

@@ -11,6 +11,6 @@ mod rule;
 mod write;
 
 pub use file::{AclFile, AclLine, AclLineKind, AclUser, read_conf_user};
-pub use read::{Rules, SpannedRule, read_rules, read_words};
+pub use read::{ParsedAclRules, SpannedRule, read_rules, read_words};
 pub use rule::{AclRule, Sensitive};
 pub use write::{write_acl_line, write_rule};

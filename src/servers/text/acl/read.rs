@@ -2,38 +2,38 @@ use super::AclRule;
 use crate::servers::text::conf::split_args;
 use crate::servers::text::lines::is_space;
 use crate::servers::text::mapped::MappedBytes;
-use crate::servers::text::{Problem, Span, SyntaxError, Word};
+use crate::servers::text::{ByteRange, SyntaxError, SyntaxErrorKind, Word};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpannedRule {
     pub rule: AclRule,
     /// The span of its word, or of all words of a selector.
-    pub span: Span,
+    pub span: ByteRange,
     /// For a selector: the span of each of its rules, in order.
-    pub inner: Vec<Span>,
+    pub inner: Vec<ByteRange>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Rules {
+pub struct ParsedAclRules {
     /// The rules, in order. The order matters.
     pub rules: Vec<SpannedRule>,
     pub errors: Vec<SyntaxError>,
 }
 
-impl Rules {
+impl ParsedAclRules {
     /// The rules without their spans.
-    pub fn plain(&self) -> Vec<AclRule> {
+    pub fn without_spans(&self) -> Vec<AclRule> {
         self.rules.iter().map(|rule| rule.rule.clone()).collect()
     }
 }
 
 /// Reads rules from one string: `~app:* +@read -@dangerous`. Words are separated by any amount of ASCII whitespace.
 /// Spans are relative to `text`.
-pub fn read_rules(text: &str) -> Rules {
+pub fn read_rules(text: &str) -> ParsedAclRules {
     let mut words = Vec::new();
     let mut start = 0;
     for part in text.as_bytes().split(|&byte| is_space(byte)) {
-        let span = Span::new(start, start + part.len());
+        let span = ByteRange::new(start, start + part.len());
         // Keep empty words, so that a selector's text is as long as its source.
         words.push(Word { value: part.to_vec(), span });
         start += part.len() + 1;
@@ -46,8 +46,8 @@ pub fn read_rules(text: &str) -> Rules {
 /// Empty words are ignored. A word that starts with `(` but does not end with `)` is joined with the words after it,
 /// up to one that ends with `)`. A second `(` inside is an error: 7.2 reads it as a rule and rejects it, 7.0 starts
 /// again and forgets the words before it (tested on 7.0.15).
-pub fn read_words(words: &[Word]) -> Rules {
-    let mut parsed = Rules::default();
+pub fn read_words(words: &[Word]) -> ParsedAclRules {
+    let mut parsed = ParsedAclRules::default();
     let mut rest = words.iter();
     while let Some(word) = rest.next() {
         if word.value.is_empty() {
@@ -62,10 +62,10 @@ pub fn read_words(words: &[Word]) -> Rules {
         let mut span = word.span;
         while !text.bytes().ends_with(b")") {
             let Some(next) = rest.next() else {
-                parsed.errors.push(SyntaxError::new(word.span, Problem::AclUnclosedSelector));
+                parsed.errors.push(SyntaxError::new(word.span, SyntaxErrorKind::AclUnclosedSelector));
                 return parsed;
             };
-            text.push(b' ', Span { start: span.end, end: next.span.start });
+            text.push(b' ', ByteRange { start: span.end, end: next.span.start });
             text.push_word(&next.value, next.span);
             span = span.to(next.span);
         }
@@ -74,7 +74,7 @@ pub fn read_words(words: &[Word]) -> Rules {
     parsed
 }
 
-impl Rules {
+impl ParsedAclRules {
     fn push_word(&mut self, word: &Word) {
         match AclRule::read(&word.value) {
             Ok(rule) => self.rules.push(SpannedRule { rule, span: word.span, inner: Vec::new() }),
@@ -83,10 +83,10 @@ impl Rules {
     }
 
     /// A selector is split once more, with the quotes of redis.conf.
-    fn push_selector(&mut self, text: &MappedBytes, span: Span) {
+    fn push_selector(&mut self, text: &MappedBytes, span: ByteRange) {
         let bytes = text.bytes();
         let Ok(args) = split_args(&bytes[1..bytes.len() - 1], 1) else {
-            self.errors.push(SyntaxError::new(span, Problem::AclSelectorQuotes));
+            self.errors.push(SyntaxError::new(span, SyntaxErrorKind::AclSelectorQuotes));
             return;
         };
         let mut rules = Vec::new();
@@ -94,11 +94,11 @@ impl Rules {
         for arg in args {
             let source = text.source(arg.span);
             match AclRule::read(&arg.value) {
-                Ok(rule) if rule.fits_selector() => {
+                Ok(rule) if rule.is_allowed_in_selector() => {
                     rules.push(rule);
                     inner.push(source);
                 }
-                Ok(_) => self.errors.push(SyntaxError::new(source, Problem::AclNotInSelector)),
+                Ok(_) => self.errors.push(SyntaxError::new(source, SyntaxErrorKind::AclNotInSelector)),
                 Err(problem) => self.errors.push(SyntaxError::new(source, problem)),
             }
         }
@@ -113,9 +113,9 @@ mod tests {
     use super::*;
     use crate::servers::text::acl::Sensitive;
 
-    fn problems(text: &str) -> Vec<(Problem, &str)> {
+    fn problems(text: &str) -> Vec<(SyntaxErrorKind, &str)> {
         let errors = read_rules(text).errors;
-        errors.into_iter().map(|error| (error.problem, &text[error.span.range()])).collect()
+        errors.into_iter().map(|error| (error.kind, &text[error.span.range()])).collect()
     }
 
     #[test]
@@ -133,7 +133,7 @@ mod tests {
         let get = AclRule::Command { allow: true, name: "get".into(), sub: None };
         let key = |read, write, pattern: &[u8]| AclRule::KeyPattern { read, write, pattern: pattern.into() };
         assert_eq!(
-            read.plain(),
+            read.without_spans(),
             [
                 AclRule::On,
                 AclRule::Selector(vec![key(true, true, b"a:*"), get]),
@@ -141,8 +141,8 @@ mod tests {
                 AclRule::Selector(vec![key(true, false, b"b")]),
             ]
         );
-        assert_eq!(read.rules[1].span, Span::new(3, 15));
-        assert_eq!(read.rules[1].inner, [Span::new(4, 8), Span::new(10, 14)]);
+        assert_eq!(read.rules[1].span, ByteRange::new(3, 15));
+        assert_eq!(read.rules[1].inner, [ByteRange::new(4, 8), ByteRange::new(10, 14)]);
     }
 
     #[test]
@@ -150,17 +150,17 @@ mod tests {
         assert_eq!(
             problems("(~a on >pw) bad (~b (+get)"),
             [
-                (Problem::AclNotInSelector, "on"),
-                (Problem::AclNotInSelector, ">pw"),
-                (Problem::AclUnknownRule, "bad"),
-                (Problem::AclUnknownRule, "(+get"),
+                (SyntaxErrorKind::AclNotInSelector, "on"),
+                (SyntaxErrorKind::AclNotInSelector, ">pw"),
+                (SyntaxErrorKind::AclUnknownRule, "bad"),
+                (SyntaxErrorKind::AclUnknownRule, "(+get"),
             ]
         );
     }
 
     #[test]
     fn an_open_selector_is_one_error() {
-        assert_eq!(problems("on (~a +get"), [(Problem::AclUnclosedSelector, "(~a")]);
+        assert_eq!(problems("on (~a +get"), [(SyntaxErrorKind::AclUnclosedSelector, "(~a")]);
     }
 
     #[test]
@@ -168,18 +168,18 @@ mod tests {
         let read = read_rules(r#"(~"it's" +get)"#);
         let AclRule::Selector(rules) = &read.rules[0].rule else { panic!("no selector") };
         assert!(matches!(&rules[0], AclRule::KeyPattern { pattern, .. } if pattern == b"it's"));
-        assert_eq!(problems("(~it's +get)"), [(Problem::AclSelectorQuotes, "(~it's +get)")]);
+        assert_eq!(problems("(~it's +get)"), [(SyntaxErrorKind::AclSelectorQuotes, "(~it's +get)")]);
     }
 
     #[test]
     fn quoted_arguments_of_a_conf_line_keep_their_whitespace() {
         let words = [
-            Word { value: b">two words".to_vec(), span: Span::new(0, 12) },
-            Word { value: b"(~a +get)".to_vec(), span: Span::new(13, 24) },
+            Word { value: b">two words".to_vec(), span: ByteRange::new(0, 12) },
+            Word { value: b"(~a +get)".to_vec(), span: ByteRange::new(13, 24) },
         ];
         let read = read_words(&words);
         assert_eq!(read.rules[0].rule, AclRule::AddPassword(Sensitive(b"two words".to_vec())));
-        assert_eq!(read.rules[1].inner, [Span::new(13, 24); 2]);
+        assert_eq!(read.rules[1].inner, [ByteRange::new(13, 24); 2]);
     }
 
     proptest! {

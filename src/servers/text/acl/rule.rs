@@ -1,6 +1,6 @@
 use std::fmt;
 
-use crate::servers::text::Problem;
+use crate::servers::text::SyntaxErrorKind;
 use crate::servers::text::lines::is_space;
 
 /// A value that `Debug` does not show.
@@ -86,7 +86,7 @@ pub enum AclRule {
 
 impl AclRule {
     /// Whether the rule is allowed in a selector; the others are only for users.
-    pub fn fits_selector(&self) -> bool {
+    pub fn is_allowed_in_selector(&self) -> bool {
         matches!(
             self,
             Self::KeyPattern { .. }
@@ -109,7 +109,7 @@ impl AclRule {
     ///
     /// Keywords are case-insensitive, as with `strcasecmp`. It is stricter than servers, which accept some nonsense:
     /// `%R` without `~` (an empty pattern), `%~x` on 7.0 (a pattern without permission).
-    pub(super) fn read(word: &[u8]) -> Result<Self, Problem> {
+    pub(super) fn read(word: &[u8]) -> Result<Self, SyntaxErrorKind> {
         if let Some(rule) = keyword(word) {
             return Ok(rule);
         }
@@ -128,7 +128,7 @@ impl AclRule {
             }
             [sign @ (b'+' | b'-'), command @ ..] => read_command(*sign == b'+', command),
             [b'd' | b'D', b'b' | b'B', b'=', list @ ..] => read_databases(list),
-            _ => Err(Problem::AclUnknownRule),
+            _ => Err(SyntaxErrorKind::AclUnknownRule),
         }
     }
 }
@@ -165,42 +165,42 @@ pub(super) fn is_hash(hash: &[u8]) -> bool {
     hash.len() == 64 && hash.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-fn read_hash(hash: &[u8]) -> Result<Sensitive<String>, Problem> {
+fn read_hash(hash: &[u8]) -> Result<Sensitive<String>, SyntaxErrorKind> {
     match std::str::from_utf8(hash) {
         Ok(text) if is_hash(hash) => Ok(Sensitive(text.to_owned())),
-        _ => Err(Problem::AclHash),
+        _ => Err(SyntaxErrorKind::AclHash),
     }
 }
 
-fn read_pattern(pattern: &[u8]) -> Result<Vec<u8>, Problem> {
-    if has_whitespace_or_nul(pattern) { Err(Problem::AclBlank) } else { Ok(pattern.to_vec()) }
+fn read_pattern(pattern: &[u8]) -> Result<Vec<u8>, SyntaxErrorKind> {
+    if has_whitespace_or_nul(pattern) { Err(SyntaxErrorKind::AclBlank) } else { Ok(pattern.to_vec()) }
 }
 
-fn read_permission(rest: &[u8]) -> Result<AclRule, Problem> {
-    let tilde = rest.iter().position(|&byte| byte == b'~').ok_or(Problem::AclKeyPermission)?;
+fn read_permission(rest: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
+    let tilde = rest.iter().position(|&byte| byte == b'~').ok_or(SyntaxErrorKind::AclKeyPermission)?;
     let (letters, pattern) = rest.split_at(tilde);
     let (read, write) = match letters.to_ascii_uppercase().as_slice() {
         b"R" => (true, false),
         b"W" => (false, true),
         b"RW" | b"WR" => (true, true),
-        _ => return Err(Problem::AclKeyPermission),
+        _ => return Err(SyntaxErrorKind::AclKeyPermission),
     };
     let pattern = read_pattern(pattern.get(1..).unwrap_or_default())?;
     Ok(AclRule::KeyPattern { read, write, pattern })
 }
 
-fn read_name(name: &[u8]) -> Result<String, Problem> {
+fn read_name(name: &[u8]) -> Result<String, SyntaxErrorKind> {
     if name.is_empty() {
-        return Err(Problem::AclNoName);
+        return Err(SyntaxErrorKind::AclNoName);
     }
     if has_whitespace_or_nul(name) {
-        return Err(Problem::AclBlank);
+        return Err(SyntaxErrorKind::AclBlank);
     }
-    let name = std::str::from_utf8(name).map_err(|_| Problem::AclUnknownRule)?;
+    let name = std::str::from_utf8(name).map_err(|_| SyntaxErrorKind::AclUnknownRule)?;
     Ok(name.to_ascii_lowercase())
 }
 
-fn read_command(allow: bool, command: &[u8]) -> Result<AclRule, Problem> {
+fn read_command(allow: bool, command: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
     let (name, sub) = match command.iter().position(|&byte| byte == b'|') {
         None => (command, None),
         Some(bar) => (&command[..bar], Some(read_name(&command[bar + 1..])?)),
@@ -208,7 +208,7 @@ fn read_command(allow: bool, command: &[u8]) -> Result<AclRule, Problem> {
     Ok(AclRule::Command { allow, name: read_name(name)?, sub })
 }
 
-fn read_databases(list: &[u8]) -> Result<AclRule, Problem> {
+fn read_databases(list: &[u8]) -> Result<AclRule, SyntaxErrorKind> {
     // `parse` alone would accept a sign.
     let number = |text: &[u8]| {
         let digits = text.iter().all(u8::is_ascii_digit);
@@ -218,14 +218,14 @@ fn read_databases(list: &[u8]) -> Result<AclRule, Problem> {
         .map(number)
         .collect::<Option<Vec<u32>>>()
         .map(AclRule::Databases)
-        .ok_or(Problem::AclDatabases)
+        .ok_or(SyntaxErrorKind::AclDatabases)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read(word: &str) -> Result<AclRule, Problem> {
+    fn read(word: &str) -> Result<AclRule, SyntaxErrorKind> {
         AclRule::read(word.as_bytes())
     }
 
@@ -240,8 +240,8 @@ mod tests {
         assert_eq!(read("+@ALL"), Ok(AclRule::AllCommands));
         assert_eq!(read("-@all"), Ok(AclRule::NoCommands));
         assert_eq!(read("AllDBs"), Ok(AclRule::AllDatabases));
-        assert_eq!(read("onn"), Err(Problem::AclUnknownRule));
-        assert_eq!(read("\"on\""), Err(Problem::AclUnknownRule));
+        assert_eq!(read("onn"), Err(SyntaxErrorKind::AclUnknownRule));
+        assert_eq!(read("\"on\""), Err(SyntaxErrorKind::AclUnknownRule));
     }
 
     #[test]
@@ -251,7 +251,7 @@ mod tests {
         assert_eq!(read("+a|b|c"), Ok(command(true, "a", Some("b|c"))));
         assert_eq!(read("-@Dangerous"), Ok(AclRule::Category { allow: false, name: "dangerous".into() }));
         for word in ["+", "-", "+@", "+debug|", "+|x"] {
-            assert_eq!(read(word), Err(Problem::AclNoName), "{word}");
+            assert_eq!(read(word), Err(SyntaxErrorKind::AclNoName), "{word}");
         }
     }
 
@@ -263,9 +263,9 @@ mod tests {
         assert_eq!(read("%W~a~b"), Ok(pattern(false, true)));
         assert_eq!(read("%wR~a~b"), Ok(pattern(true, true)));
         for word in ["%", "%R", "%~a", "%RR~a", "%X~a"] {
-            assert_eq!(read(word), Err(Problem::AclKeyPermission), "{word}");
+            assert_eq!(read(word), Err(SyntaxErrorKind::AclKeyPermission), "{word}");
         }
-        assert_eq!(read("~a\tb"), Err(Problem::AclBlank));
+        assert_eq!(read("~a\tb"), Err(SyntaxErrorKind::AclBlank));
     }
 
     #[test]
@@ -274,15 +274,15 @@ mod tests {
         assert_eq!(read("<p w"), Ok(AclRule::RemovePassword(Sensitive(b"p w".to_vec()))));
         let hash = "0123456789abcdef".repeat(4);
         assert_eq!(read(&format!("#{hash}")), Ok(AclRule::AddHash(Sensitive(hash.clone()))));
-        assert_eq!(read(&format!("!{}", hash.to_uppercase())), Err(Problem::AclHash));
-        assert_eq!(read("# comment"), Err(Problem::AclHash));
+        assert_eq!(read(&format!("!{}", hash.to_uppercase())), Err(SyntaxErrorKind::AclHash));
+        assert_eq!(read("# comment"), Err(SyntaxErrorKind::AclHash));
     }
 
     #[test]
     fn databases() {
         assert_eq!(read("db=0,15"), Ok(AclRule::Databases(vec![0, 15])));
         for word in ["db=", "db=1,", "db=-1", "db=+1", "db=a", "db=99999999999"] {
-            assert_eq!(read(word), Err(Problem::AclDatabases), "{word}");
+            assert_eq!(read(word), Err(SyntaxErrorKind::AclDatabases), "{word}");
         }
     }
 

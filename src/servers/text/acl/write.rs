@@ -1,7 +1,7 @@
 use super::AclRule;
 use super::rule::{has_whitespace_or_nul, is_hash};
 use crate::servers::text::conf::force_quote;
-use crate::servers::text::{Format, Unrepresentable};
+use crate::servers::text::{TextFormat, Unrepresentable};
 
 /// The text of one rule for `ACL SETUSER`, where passwords can contain whitespace.
 ///
@@ -21,7 +21,7 @@ pub fn write_rule(rule: &AclRule) -> Result<Vec<u8>, Unrepresentable> {
 /// Anything that [`write_rule`] rejects; a user name that is empty or contains whitespace; a password with a space, a
 /// line break, a NUL byte or a tab at its end, because an ACL file has no quotes.
 pub fn write_acl_line(name: &str, rules: &[AclRule]) -> Result<Vec<u8>, Unrepresentable> {
-    check_name(name, Format::AclFile)?;
+    check_name(name, TextFormat::AclFile)?;
     let mut line = format!("user {name}").into_bytes();
     for rule in rules {
         if let AclRule::AddPassword(password) | AclRule::RemovePassword(password) = rule {
@@ -34,10 +34,10 @@ pub fn write_acl_line(name: &str, rules: &[AclRule]) -> Result<Vec<u8>, Unrepres
 }
 
 fn unrepresentable(what: &'static str, reason: &'static str) -> Unrepresentable {
-    Unrepresentable::new(Format::AclRule, what, reason)
+    Unrepresentable::new(TextFormat::AclRule, what, reason)
 }
 
-fn check_name(name: &str, format: Format) -> Result<(), Unrepresentable> {
+fn check_name(name: &str, format: TextFormat) -> Result<(), Unrepresentable> {
     let unrepresentable = |reason| Err(Unrepresentable::new(format, "a user name", reason));
     match name {
         "" => unrepresentable("is empty"),
@@ -50,7 +50,7 @@ fn check_name(name: &str, format: Format) -> Result<(), Unrepresentable> {
 
 fn check_file_password(password: &[u8]) -> Result<(), Unrepresentable> {
     let unrepresentable =
-        |offset, reason| Err(Unrepresentable::new(Format::AclFile, "a password", reason).at(offset));
+        |offset, reason| Err(Unrepresentable::new(TextFormat::AclFile, "a password", reason).at(offset));
     match password.iter().position(|byte| matches!(byte, b' ' | b'\n' | 0)) {
         Some(offset) => unrepresentable(offset, "contains a space, a line break or a NUL byte"),
         None if password.ends_with(b"\t") || password.ends_with(b"\r") => {
@@ -63,7 +63,7 @@ fn check_file_password(password: &[u8]) -> Result<(), Unrepresentable> {
 fn write_selector(rules: &[AclRule]) -> Result<Vec<u8>, Unrepresentable> {
     let mut text = vec![b'('];
     for (index, rule) in rules.iter().enumerate() {
-        if !rule.fits_selector() {
+        if !rule.is_allowed_in_selector() {
             return Err(unrepresentable("a selector", "contains a rule that is only for users"));
         }
         if index > 0 {
@@ -190,7 +190,8 @@ mod tests {
 
     #[test]
     fn typical_line() {
-        let rules = read_rules("ON >p'w ~a:* %r~b allkeys +GET -config|SET +@read db=1,2 (~c +get)").plain();
+        let rules =
+            read_rules("ON >p'w ~a:* %r~b allkeys +GET -config|SET +@read db=1,2 (~c +get)").without_spans();
         let expected = "user app on >p'w ~a:* %R~b ~* +get -config|set +@read db=1,2 (~c +get)";
         assert_eq!(line("app", &rules).unwrap(), expected);
     }
@@ -199,7 +200,7 @@ mod tests {
     fn an_acl_file_has_no_quotes() {
         for bad in ["a b", "a\nuser evil on", "\0", "a\t", "a\r"] {
             let error = line("a", &[password(bad)]).unwrap_err();
-            assert_eq!((error.format, error.what), (Format::AclFile, "a password"), "{bad:?}");
+            assert_eq!((error.format, error.what), (TextFormat::AclFile, "a password"), "{bad:?}");
         }
         assert_eq!(line("a", &[password("\"x\"\ty")]).unwrap(), "user a >\"x\"\ty");
         for name in ["", "a b", "a\tb", "a\n"] {
@@ -277,20 +278,20 @@ mod tests {
                 let file = AclFile::parse(line);
                 let (_, user) = file.users().next().unwrap();
                 prop_assert_eq!(&user.rules.errors, &[]);
-                prop_assert_eq!(user.rules.plain(), rules.clone());
+                prop_assert_eq!(user.rules.without_spans(), rules.clone());
             }
             let doc = ConfDoc::parse(conf_user(&rules));
             let user = read_conf_user(doc.directives().next().unwrap().1).unwrap();
             prop_assert_eq!(&user.rules.errors, &[]);
-            prop_assert_eq!(user.rules.plain(), rules);
+            prop_assert_eq!(user.rules.without_spans(), rules);
         }
 
         #[test]
         fn rules_that_were_read_can_be_written(text in "[-+@~%&()<>!|RWa\"' =,0]{0,24}") {
-            let rules = read_rules(&text).plain();
+            let rules = read_rules(&text).without_spans();
             let doc = ConfDoc::parse(conf_user(&rules));
             let user = read_conf_user(doc.directives().next().unwrap().1).unwrap();
-            prop_assert_eq!(user.rules.plain(), rules);
+            prop_assert_eq!(user.rules.without_spans(), rules);
         }
     }
 }

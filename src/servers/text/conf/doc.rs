@@ -2,7 +2,7 @@ use std::borrow::Cow;
 
 use super::{Arg, split_args};
 use crate::servers::text::lines::{lines, trim};
-use crate::servers::text::{Problem, Span, SyntaxError};
+use crate::servers::text::{ByteRange, SyntaxError, SyntaxErrorKind};
 
 /// Characters that servers trim from both ends of a line first.
 const TRIMMED: &[u8] = b" \t\r\n";
@@ -17,9 +17,9 @@ pub struct ConfDoc {
 /// One line, including its line break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfLine {
-    pub span: Span,
+    pub span: ByteRange,
     /// The line without its line break and surrounding whitespace.
-    pub content: Span,
+    pub content: ByteRange,
     pub kind: ConfLineKind,
 }
 
@@ -28,19 +28,19 @@ pub enum ConfLineKind {
     Blank,
     /// A comment: its first character after whitespace is `#`.
     Comment,
-    Directive(Directive),
+    Directive(ConfDirective),
     /// A line that servers reject.
-    Bad(SyntaxError),
+    Invalid(SyntaxError),
 }
 
 /// A directive as written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Directive {
+pub struct ConfDirective {
     pub name: Arg,
     pub args: Vec<Arg>,
 }
 
-impl Directive {
+impl ConfDirective {
     /// The name in lower case: servers ignore the case.
     pub fn key(&self) -> Cow<'_, str> {
         match self.name.lossy() {
@@ -55,13 +55,13 @@ impl Directive {
     }
 
     /// From the name to the last argument.
-    pub fn span(&self) -> Span {
+    pub fn span(&self) -> ByteRange {
         self.args.last().map_or(self.name.span, |last| self.name.span.to(last.span))
     }
 }
 
 impl ConfDoc {
-    /// Reads a file. This never fails: lines that servers reject are [`ConfLineKind::Bad`].
+    /// Reads a file. This never fails: lines that servers reject are [`ConfLineKind::Invalid`].
     ///
     /// Lines can have any length: servers read them in pieces of 1024 bytes, but join them.
     pub fn parse(text: impl Into<Vec<u8>>) -> Self {
@@ -79,12 +79,12 @@ impl ConfDoc {
         &self.text
     }
 
-    pub fn bytes(&self, span: Span) -> &[u8] {
-        span.of(&self.text)
+    pub fn bytes(&self, span: ByteRange) -> &[u8] {
+        span.slice(&self.text)
     }
 
     /// The directives, each with the index of its line.
-    pub fn directives(&self) -> impl Iterator<Item = (usize, &Directive)> {
+    pub fn directives(&self) -> impl Iterator<Item = (usize, &ConfDirective)> {
         self.lines.iter().enumerate().filter_map(|(index, line)| match &line.kind {
             ConfLineKind::Directive(directive) => Some((index, directive)),
             _ => None,
@@ -92,7 +92,7 @@ impl ConfDoc {
     }
 
     /// The directive on line `index`.
-    pub fn directive(&self, index: usize) -> Option<&Directive> {
+    pub fn directive(&self, index: usize) -> Option<&ConfDirective> {
         match &self.lines.get(index)?.kind {
             ConfLineKind::Directive(directive) => Some(directive),
             _ => None,
@@ -102,35 +102,35 @@ impl ConfDoc {
     /// All lines that servers reject. A server itself only reports the first.
     pub fn errors(&self) -> impl Iterator<Item = &SyntaxError> {
         self.lines.iter().filter_map(|line| match &line.kind {
-            ConfLineKind::Bad(error) => Some(error),
+            ConfLineKind::Invalid(error) => Some(error),
             _ => None,
         })
     }
 }
 
-fn read_line(text: &[u8], span: Span) -> ConfLine {
+fn read_line(text: &[u8], span: ByteRange) -> ConfLine {
     let content = trim(text, span, TRIMMED);
     ConfLine { span, content, kind: read_kind(text, span, content) }
 }
 
-fn read_kind(text: &[u8], span: Span, content: Span) -> ConfLineKind {
+fn read_kind(text: &[u8], span: ByteRange, content: ByteRange) -> ConfLineKind {
     // A NUL byte matters anywhere in the line, even in a comment: servers lose the text after it, including the line
     // break, so the next line continues this one.
-    if let Some(nul) = span.of(text).iter().position(|&byte| byte == 0) {
-        let nul_range = Span::new(nul, nul + 1).shifted(span.start);
-        return ConfLineKind::Bad(SyntaxError::new(nul_range, Problem::Nul));
+    if let Some(nul) = span.slice(text).iter().position(|&byte| byte == 0) {
+        let nul_range = ByteRange::new(nul, nul + 1).shifted(span.start);
+        return ConfLineKind::Invalid(SyntaxError::new(nul_range, SyntaxErrorKind::Nul));
     }
-    let bytes = content.of(text);
+    let bytes = content.slice(text);
     if bytes.starts_with(b"#") {
         return ConfLineKind::Comment;
     }
     match split_args(bytes, content.start) {
-        Err(error) => ConfLineKind::Bad(error),
+        Err(error) => ConfLineKind::Invalid(error),
         Ok(args) => {
             let mut args = args.into_iter();
             match args.next() {
                 None => ConfLineKind::Blank,
-                Some(name) => ConfLineKind::Directive(Directive { name, args: args.collect() }),
+                Some(name) => ConfLineKind::Directive(ConfDirective { name, args: args.collect() }),
             }
         }
     }
@@ -159,7 +159,7 @@ mod tests {
                 ConfLineKind::Blank => 'b',
                 ConfLineKind::Comment => 'c',
                 ConfLineKind::Directive(_) => 'd',
-                ConfLineKind::Bad(_) => '!',
+                ConfLineKind::Invalid(_) => '!',
             })
             .collect();
         assert_eq!(kinds, "cbdd!cd");
@@ -173,9 +173,12 @@ mod tests {
     #[test]
     fn errors_are_collected_from_all_lines() {
         let doc = ConfDoc::parse("a \"\nb 1\nc 'x'y\nd \0\n");
-        let problems: Vec<_> = doc.errors().map(|error| error.problem).collect();
-        assert_eq!(problems, [Problem::UnclosedQuote, Problem::TextAfterQuote, Problem::Nul]);
-        assert_eq!(doc.errors().next().unwrap().span, Span::new(2, 3));
+        let problems: Vec<_> = doc.errors().map(|error| error.kind).collect();
+        assert_eq!(
+            problems,
+            [SyntaxErrorKind::UnclosedQuote, SyntaxErrorKind::TextAfterQuote, SyntaxErrorKind::Nul]
+        );
+        assert_eq!(doc.errors().next().unwrap().span, ByteRange::new(2, 3));
     }
 
     #[test]

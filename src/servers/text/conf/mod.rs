@@ -10,6 +10,6 @@ mod doc;
 mod quote;
 mod split;
 
-pub use doc::{ConfDoc, ConfLine, ConfLineKind, Directive};
+pub use doc::{ConfDirective, ConfDoc, ConfLine, ConfLineKind};
 pub use quote::{force_quote, push_directive, quote_conf, survives_unescaped, write_directive};
 pub use split::{Arg, Quote, split_args};

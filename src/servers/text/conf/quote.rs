@@ -1,7 +1,7 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-use crate::servers::text::{Format, Unrepresentable};
+use crate::servers::text::{TextFormat, Unrepresentable};
 
 /// One argument for a configuration file: bare if that is safe, otherwise in double quotes. Always valid UTF-8,
 /// always on one line, and read back by `sdssplitargs` as `arg`.
@@ -26,7 +26,7 @@ pub fn quote_conf(arg: &[u8]) -> Result<Cow<'_, str>, Unrepresentable> {
 pub fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
     if let Some(nul) = arg.iter().position(|&byte| byte == 0) {
         let reason = "contains a NUL byte, where servers cut most settings";
-        return Err(Unrepresentable::new(Format::RedisConf, "a value", reason).at(nul));
+        return Err(Unrepresentable::new(TextFormat::RedisConf, "a value", reason).at(nul));
     }
     let mut quoted = String::with_capacity(arg.len() + 2);
     quoted.push('"');
@@ -50,7 +50,7 @@ pub fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
         Some(offset) => {
             let reason = "contains a double quote, a backslash or a line break, which this server loses when \
                           it writes the file again";
-            Err(Unrepresentable::new(Format::RedisConf, "a value", reason).at(offset))
+            Err(Unrepresentable::new(TextFormat::RedisConf, "a value", reason).at(offset))
         }
     }
 }
@@ -75,7 +75,7 @@ pub fn push_directive<A: AsRef<[u8]>>(
     args: &[A],
 ) -> Result<(), Unrepresentable> {
     if name.is_empty() {
-        return Err(Unrepresentable::new(Format::RedisConf, "a directive's name", "is empty"));
+        return Err(Unrepresentable::new(TextFormat::RedisConf, "a directive's name", "is empty"));
     }
     // As the first word, `#` would make the line a comment.
     if name.starts_with('#') {

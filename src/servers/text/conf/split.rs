@@ -2,7 +2,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use crate::servers::text::lines::is_space;
-use crate::servers::text::{Problem, Span, SyntaxError};
+use crate::servers::text::{ByteRange, SyntaxError, SyntaxErrorKind};
 
 /// How an argument was quoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct Arg {
     /// The bytes that the server reads.
     pub value: Vec<u8>,
     /// Its span, including quotes.
-    pub span: Span,
+    pub span: ByteRange,
     pub quote: Quote,
 }
 
@@ -50,7 +50,7 @@ impl fmt::Debug for Arg {
 /// An unclosed quote, a closing quote without whitespace after it, or a NUL byte, where C strings end.
 pub fn split_args(line: &[u8], offset: u32) -> Result<Vec<Arg>, SyntaxError> {
     if let Some(nul) = line.iter().position(|&byte| byte == 0) {
-        return Err(SyntaxError::new(Span::new(nul, nul + 1).shifted(offset), Problem::Nul));
+        return Err(SyntaxError::new(ByteRange::new(nul, nul + 1).shifted(offset), SyntaxErrorKind::Nul));
     }
     let mut splitter = Splitter { line, pos: 0, offset };
     let mut args = Vec::new();
@@ -80,8 +80,8 @@ impl Splitter<'_> {
         }
     }
 
-    fn error(&self, start: usize, end: usize, problem: Problem) -> SyntaxError {
-        SyntaxError::new(Span::new(start, end).shifted(self.offset), problem)
+    fn error(&self, start: usize, end: usize, problem: SyntaxErrorKind) -> SyntaxError {
+        SyntaxError::new(ByteRange::new(start, end).shifted(self.offset), problem)
     }
 
     fn argument(&mut self) -> Result<Arg, SyntaxError> {
@@ -106,7 +106,7 @@ impl Splitter<'_> {
                 }
             }
         }
-        Ok(Arg { value, span: Span::new(start, self.pos).shifted(self.offset), quote })
+        Ok(Arg { value, span: ByteRange::new(start, self.pos).shifted(self.offset), quote })
     }
 
     /// Reads from an opening to its closing quote, which ends the argument.
@@ -118,7 +118,7 @@ impl Splitter<'_> {
                 self.pos += 1;
                 return match self.peek(0) {
                     Some(next) if !is_space(next) => {
-                        Err(self.error(self.pos - 1, self.pos + 1, Problem::TextAfterQuote))
+                        Err(self.error(self.pos - 1, self.pos + 1, SyntaxErrorKind::TextAfterQuote))
                     }
                     _ => Ok(()),
                 };
@@ -127,7 +127,7 @@ impl Splitter<'_> {
             value.push(decoded);
             self.pos += length;
         }
-        Err(self.error(open, self.line.len(), Problem::UnclosedQuote))
+        Err(self.error(open, self.line.len(), SyntaxErrorKind::UnclosedQuote))
     }
 
     /// Decodes the next byte inside double quotes. Returns it and the number of input bytes consumed.
@@ -172,9 +172,9 @@ mod tests {
         split_args(line, 0).unwrap().into_iter().map(|arg| arg.value).collect()
     }
 
-    fn problem(line: &[u8]) -> (Problem, Span) {
+    fn problem(line: &[u8]) -> (SyntaxErrorKind, ByteRange) {
         let error = split_args(line, 0).unwrap_err();
-        (error.problem, error.span)
+        (error.kind, error.span)
     }
 
     #[test]
@@ -188,21 +188,21 @@ mod tests {
     fn single_quotes_have_one_escape() {
         assert_eq!(values(br"'it\'s \n \\ '"), [br"it's \n \\ "]);
         // A backslash does not escape another one.
-        assert_eq!(problem(br"'a\\'").0, Problem::UnclosedQuote);
+        assert_eq!(problem(br"'a\\'").0, SyntaxErrorKind::UnclosedQuote);
     }
 
     #[test]
     fn quotes_can_begin_inside_an_argument_but_must_end_it() {
         assert_eq!(values(br#"foo"bar baz" x"#), [&b"foobar baz"[..], b"x"]);
-        assert_eq!(problem(br#"a "b"c"#), (Problem::TextAfterQuote, Span::new(4, 6)));
-        assert_eq!(problem(b"'a''b'").0, Problem::TextAfterQuote);
+        assert_eq!(problem(br#"a "b"c"#), (SyntaxErrorKind::TextAfterQuote, ByteRange::new(4, 6)));
+        assert_eq!(problem(b"'a''b'").0, SyntaxErrorKind::TextAfterQuote);
     }
 
     #[test]
     fn unclosed_quotes_point_at_the_quote() {
-        assert_eq!(problem(br#"requirepass "abc"#), (Problem::UnclosedQuote, Span::new(12, 16)));
-        assert_eq!(problem(br#"a "b\"#).0, Problem::UnclosedQuote);
-        assert_eq!(problem(b"a it's").1, Span::new(4, 6));
+        assert_eq!(problem(br#"requirepass "abc"#), (SyntaxErrorKind::UnclosedQuote, ByteRange::new(12, 16)));
+        assert_eq!(problem(br#"a "b\"#).0, SyntaxErrorKind::UnclosedQuote);
+        assert_eq!(problem(b"a it's").1, ByteRange::new(4, 6));
     }
 
     #[test]
@@ -224,10 +224,10 @@ mod tests {
         assert_eq!(
             seen,
             [
-                (Span::new(100, 101), Quote::Bare),
-                (Span::new(103, 108), Quote::Double),
-                (Span::new(109, 112), Quote::Single),
-                (Span::new(113, 117), Quote::Mixed),
+                (ByteRange::new(100, 101), Quote::Bare),
+                (ByteRange::new(103, 108), Quote::Double),
+                (ByteRange::new(109, 112), Quote::Single),
+                (ByteRange::new(113, 117), Quote::Mixed),
             ]
         );
         assert_eq!(values(br#""""#), [b""]);
@@ -235,6 +235,6 @@ mod tests {
 
     #[test]
     fn nul_is_rejected() {
-        assert_eq!(problem(b"a b\0c"), (Problem::Nul, Span::new(3, 4)));
+        assert_eq!(problem(b"a b\0c"), (SyntaxErrorKind::Nul, ByteRange::new(3, 4)));
     }
 }

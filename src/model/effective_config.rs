@@ -3,41 +3,41 @@
 
 use std::collections::BTreeSet;
 
-use crate::diagnostic::{At, Owner, Span};
-use crate::model::{Assigned, Deployment, Model, Node, SentinelSet, Setting, Settings, Topology};
+use crate::diagnostic::{Owner, Span, Spanned};
+use crate::model::{Deployment, Model, Node, SentinelSet, Setting, SettingValue, Settings, Topology};
 use crate::servers::catalog::{Directive, Target, directive};
 use crate::servers::value::{Defaults, FileValues, OutputLimits, SavePoint, Value};
 use crate::spec::TlsSpec;
 
 /// A common view of a Redis or Valkey deployment and a sentinel set.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Servers<'m> {
-    pub(crate) name: &'m At<String>,
+pub(crate) struct NodeGroup<'m> {
+    pub(crate) name: &'m Spanned<String>,
     pub(crate) target: &'m Target,
     pub(crate) version_span: Span,
     pub(crate) shared: &'m Settings,
     pub(crate) nodes: &'m [Node],
     pub(crate) invalid: &'m BTreeSet<String>,
     /// TLS as declared in the spec, whether or not the build supports it.
-    pub(crate) tls_spec: Option<&'m At<TlsSpec>>,
-    pub(crate) build_tls: Option<At<bool>>,
+    pub(crate) tls_spec: Option<&'m Spanned<TlsSpec>>,
+    pub(crate) build_tls: Option<Spanned<bool>>,
     pub(crate) deployment: Option<&'m Deployment>,
     defaults: &'static Defaults,
 }
 
-/// The directive that [`Running::output_limits`] reads.
+/// The directive that [`EffectiveConfig::output_limits`] reads.
 pub(crate) const OUTPUT_LIMITS: &str = "client-output-buffer-limit";
 
-impl<'m> Servers<'m> {
+impl<'m> NodeGroup<'m> {
     /// Every deployment of Redis and Valkey, then every set of sentinels.
-    pub(crate) fn all(model: &'m Model) -> impl Iterator<Item = Servers<'m>> {
-        let deployments = model.deployments.iter().map(Servers::of_deployment);
-        deployments.chain(model.sentinels.iter().map(Servers::from_sentinels))
+    pub(crate) fn all(model: &'m Model) -> impl Iterator<Item = NodeGroup<'m>> {
+        let deployments = model.deployments.iter().map(NodeGroup::from_deployment);
+        deployments.chain(model.sentinels.iter().map(NodeGroup::from_sentinels))
     }
 
-    pub(crate) fn of_deployment(deployment: &'m Deployment) -> Self {
+    pub(crate) fn from_deployment(deployment: &'m Deployment) -> Self {
         let build = deployment.spec.build.as_ref();
-        Servers {
+        NodeGroup {
             name: &deployment.name,
             target: &deployment.target,
             version_span: deployment.version_span,
@@ -47,13 +47,13 @@ impl<'m> Servers<'m> {
             tls_spec: deployment.spec.tls.as_ref(),
             build_tls: build.and_then(|build| build.tls),
             deployment: Some(deployment),
-            defaults: Defaults::of(deployment.target, deployment.target.versions),
+            defaults: Defaults::for_versions(deployment.target, deployment.target.versions),
         }
     }
 
     fn from_sentinels(set: &'m SentinelSet) -> Self {
         let build = set.spec.build.as_ref();
-        Servers {
+        NodeGroup {
             name: &set.name,
             target: &set.target,
             version_span: set.version_span,
@@ -63,7 +63,7 @@ impl<'m> Servers<'m> {
             tls_spec: set.spec.tls.as_ref(),
             build_tls: build.and_then(|build| build.tls),
             deployment: None,
-            defaults: Defaults::of(set.target, set.target.versions),
+            defaults: Defaults::for_versions(set.target, set.target.versions),
         }
     }
 
@@ -73,12 +73,12 @@ impl<'m> Servers<'m> {
         if self.deployment.is_some() { Owner::Deployment(name) } else { Owner::Sentinels(name) }
     }
 
-    pub(crate) fn on(&self, node: &'m Node) -> Running<'m> {
-        Running { servers: *self, node }
+    pub(crate) fn config_for(&self, node: &'m Node) -> EffectiveConfig<'m> {
+        EffectiveConfig { group: *self, node }
     }
 
     /// Looks up a directive by any alias, and returns it with its canonical name in the target version.
-    pub(crate) fn known(&self, name: &str) -> Option<(&'static Directive, &'static str)> {
+    pub(crate) fn lookup_directive(&self, name: &str) -> Option<(&'static Directive, &'static str)> {
         let directive = directive(self.target, name)?;
         Some((directive, directive.at(self.target.versions.last)?.name))
     }
@@ -93,9 +93,9 @@ impl<'m> Servers<'m> {
     }
 
     /// Whether a setting just repeats the default.
-    pub(crate) fn says_the_default(&self, setting: &Setting) -> bool {
+    pub(crate) fn is_default(&self, setting: &Setting) -> bool {
         let default = setting.directive.and_then(|directive| self.defaults.get(directive));
-        matches!(&setting.value, Assigned::Value(value) if Some(value) == default)
+        matches!(&setting.value, SettingValue::Value(value) if Some(value) == default)
     }
 
     /// Whether one of the directives has an invalid value, so that nothing that depends on it is known.
@@ -104,12 +104,13 @@ impl<'m> Servers<'m> {
     }
 
     /// The first `maxmemory-policy` that starts with `prefix`, among the servers with a memory limit.
-    pub(crate) fn policy(self, prefix: &str) -> Option<At<&'static str>> {
-        Running::each(self)
+    pub(crate) fn find_eviction_policy(self, prefix: &str) -> Option<Spanned<&'static str>> {
+        EffectiveConfig::for_group(self)
             .filter(|server| server.number("maxmemory").is_some_and(|limit| limit > 0))
             .find_map(|server| {
-                let policy = server.word("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
-                Some(At::new(policy, server.place_or_node("maxmemory-policy")))
+                let policy =
+                    server.enum_value("maxmemory-policy").filter(|policy| policy.starts_with(prefix))?;
+                Some(Spanned::new(policy, server.span_or_node("maxmemory-policy")))
             })
     }
 
@@ -119,7 +120,7 @@ impl<'m> Servers<'m> {
 }
 
 /// The name of a deployment or a set for messages: `sessions`, or the sentinels `main`.
-impl std::fmt::Display for Servers<'_> {
+impl std::fmt::Display for NodeGroup<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let prefix = if self.deployment.is_none() { "the sentinels " } else { "" };
         write!(f, "{prefix}`{}`", self.name.value)
@@ -128,53 +129,53 @@ impl std::fmt::Display for Servers<'_> {
 
 /// The effective configuration of one server or sentinel.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Running<'m> {
-    pub(crate) servers: Servers<'m>,
+pub(crate) struct EffectiveConfig<'m> {
+    pub(crate) group: NodeGroup<'m>,
     pub(crate) node: &'m Node,
 }
 
-impl<'m> Running<'m> {
-    pub(crate) fn of_server(deployment: &'m Deployment, node: &'m Node) -> Self {
-        Servers::of_deployment(deployment).on(node)
+impl<'m> EffectiveConfig<'m> {
+    pub(crate) fn for_server(deployment: &'m Deployment, node: &'m Node) -> Self {
+        NodeGroup::from_deployment(deployment).config_for(node)
     }
 
-    pub(crate) fn of_sentinel(set: &'m SentinelSet, node: &'m Node) -> Self {
-        Servers::from_sentinels(set).on(node)
+    pub(crate) fn for_sentinel(set: &'m SentinelSet, node: &'m Node) -> Self {
+        NodeGroup::from_sentinels(set).config_for(node)
     }
 
-    pub(crate) fn each(servers: Servers<'m>) -> impl Iterator<Item = Running<'m>> {
-        servers.nodes.iter().map(move |node| servers.on(node))
+    pub(crate) fn for_group(servers: NodeGroup<'m>) -> impl Iterator<Item = EffectiveConfig<'m>> {
+        servers.nodes.iter().map(move |node| servers.config_for(node))
     }
 
     /// Looks up an explicit or derived setting by any of the directive's aliases.
     pub(crate) fn setting(&self, name: &str) -> Option<&'m Setting> {
         // Settings of modules are not in the catalogue.
-        let name = self.servers.known(name).map_or(name, |(_, canonical)| canonical);
-        self.node.own.get(name).or_else(|| self.servers.shared.get(name))
+        let name = self.group.lookup_directive(name).map_or(name, |(_, canonical)| canonical);
+        self.node.overrides.get(name).or_else(|| self.group.shared.get(name))
     }
 
     /// All explicit and derived settings.
     pub(crate) fn settings(&self) -> impl Iterator<Item = &'m Setting> + use<'m> {
-        self.servers.shared.overlaid(&self.node.own)
+        self.group.shared.with_overrides(&self.node.overrides)
     }
 
     /// Whether the version has the directive.
-    pub(crate) fn knows(&self, name: &str) -> bool {
-        self.servers.known(name).is_some()
+    pub(crate) fn supports(&self, name: &str) -> bool {
+        self.group.lookup_directive(name).is_some()
     }
 
     /// The span of the setting's key; `None` if the server's default applies.
-    pub(crate) fn place(&self, name: &str) -> Option<Span> {
+    pub(crate) fn span(&self, name: &str) -> Option<Span> {
         self.setting(name)?.origin.span()
     }
 
     /// The span of the setting's key, or of the node if the server's default applies.
-    pub(crate) fn place_or_node(&self, name: &str) -> Span {
-        self.place(name).unwrap_or(self.node.span)
+    pub(crate) fn span_or_node(&self, name: &str) -> Span {
+        self.span(name).unwrap_or(self.node.span)
     }
 
     /// The span of the setting's value, for fixes.
-    pub(crate) fn value_place(&self, name: &str) -> Option<Span> {
+    pub(crate) fn value_span(&self, name: &str) -> Option<Span> {
         self.setting(name)?.value_span
     }
 
@@ -182,20 +183,20 @@ impl<'m> Running<'m> {
     /// is a secret or a list of lines, if the version does not have the directive, or if the default differs between the
     /// versions.
     pub(crate) fn value(&self, name: &str) -> Option<&'m Value> {
-        let (directive, canonical) = self.servers.known(name)?;
-        if self.servers.has_invalid(&[canonical, "config", "profiles"]) {
+        let (directive, canonical) = self.group.lookup_directive(name)?;
+        if self.group.has_invalid(&[canonical, "config", "profiles"]) {
             return None;
         }
         match self.setting(canonical).map(|setting| &setting.value) {
-            Some(Assigned::Value(value)) => Some(value),
+            Some(SettingValue::Value(value)) => Some(value),
             Some(_) => None,
-            None if self.servers.may_have_dropped_settings() => None,
-            None => self.servers.defaults.get(directive),
+            None if self.group.may_have_dropped_settings() => None,
+            None => self.group.defaults.get(directive),
         }
     }
 
-    pub(crate) fn switch(&self, name: &str) -> Option<bool> {
-        self.value(name)?.as_switch()
+    pub(crate) fn boolean(&self, name: &str) -> Option<bool> {
+        self.value(name)?.as_bool()
     }
 
     /// The limits of output buffers. A line sets those of its class; the others keep their defaults.
@@ -205,7 +206,7 @@ impl<'m> Running<'m> {
             _ => None,
         };
         let set = self.value(OUTPUT_LIMITS).and_then(limits)?;
-        let default = self.servers.defaults.get(directive(self.servers.target, OUTPUT_LIMITS)?);
+        let default = self.group.defaults.get(directive(self.group.target, OUTPUT_LIMITS)?);
         Some(default.and_then(limits).map_or(set, |default| set.or(default)))
     }
 
@@ -220,9 +221,9 @@ impl<'m> Running<'m> {
     }
 
     /// An explicit or derived integer. Ignores the server's default.
-    pub(crate) fn integer(&self, name: &str) -> Option<i128> {
+    pub(crate) fn configured_integer(&self, name: &str) -> Option<i128> {
         match self.setting(name)?.value {
-            Assigned::Value(Value::Integer(number)) => Some(number),
+            SettingValue::Value(Value::Integer(number)) => Some(number),
             _ => None,
         }
     }
@@ -232,7 +233,7 @@ impl<'m> Running<'m> {
     }
 
     /// The value of an enum directive.
-    pub(crate) fn word(&self, name: &str) -> Option<&'static str> {
+    pub(crate) fn enum_value(&self, name: &str) -> Option<&'static str> {
         self.value(name)?.as_word()
     }
 
@@ -245,7 +246,7 @@ impl<'m> Running<'m> {
     }
 
     /// Whether the value is this word, or has it among its flags.
-    pub(crate) fn says(&self, name: &str, word: &str) -> bool {
+    pub(crate) fn has_flag(&self, name: &str, word: &str) -> bool {
         match self.value(name) {
             Some(Value::Word(value)) => *value == word,
             Some(Value::Flags(words)) => words.contains(&word),
@@ -277,10 +278,10 @@ impl<'m> Running<'m> {
 }
 
 /// Only the values in the rendered file, without defaults.
-impl FileValues for Running<'_> {
+impl FileValues for EffectiveConfig<'_> {
     fn value(&self, name: &'static str) -> Option<&Value> {
         match &self.setting(name)?.value {
-            Assigned::Value(value) => Some(value),
+            SettingValue::Value(value) => Some(value),
             _ => None,
         }
     }
