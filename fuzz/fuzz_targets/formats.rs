@@ -6,11 +6,11 @@ use cachewright::live::cluster_nodes;
 use cachewright::servers::text::acl::AclFile;
 use cachewright::servers::text::argv::read_sub_options;
 use cachewright::servers::text::env_file::EnvFile;
-use cachewright::servers::text::memcached_conf::MemcachedConf;
+use cachewright::servers::text::memcached_conf::MemcachedConfFile;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     assert_eq!(AclFile::parse(bytes).to_bytes(), bytes);
-    assert_eq!(MemcachedConf::parse(bytes).to_bytes(), bytes);
+    assert_eq!(MemcachedConfFile::parse(bytes).to_bytes(), bytes);
     assert_eq!(EnvFile::parse(bytes).to_bytes(), bytes);
     read_sub_options(bytes);
     cluster_nodes(&String::from_utf8_lossy(bytes));

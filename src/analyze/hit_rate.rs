@@ -56,7 +56,7 @@ pub struct Prediction {
 
 impl Prediction {
     /// How long to measure for a reliable prediction, with a margin for changing load.
-    pub fn minutes_needed(&self) -> f64 {
+    pub(crate) fn minutes_needed(&self) -> f64 {
         (1.5 * MIN_SURVIVAL_TIMES_OBSERVED * self.survival / 60.0).ceil()
     }
 

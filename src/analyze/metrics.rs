@@ -83,12 +83,12 @@ impl Metrics {
     }
 
     /// Whether the hit rate is that since the start, because there were too few reads between the readings.
-    pub fn is_since_start(&self) -> bool {
+    pub(crate) fn is_since_start(&self) -> bool {
         self.recent.is_none_or(|(hits, misses)| hits + misses < MIN_READS)
     }
 
     /// The hit rate in percent.
-    pub fn hit_rate(&self) -> Option<f64> {
+    pub(crate) fn hit_rate(&self) -> Option<f64> {
         let (hits, misses) = if self.is_since_start() { self.since_start? } else { self.recent? };
         (hits + misses > 0.0).then(|| 100.0 * hits / (hits + misses))
     }
@@ -106,7 +106,7 @@ fn lag(node: &MeasuredNode<'_>, group: &[MeasuredNode<'_>]) -> Option<f64> {
 }
 
 /// Formats a byte count: `3.2GB`, `4GB`.
-pub fn format_bytes(bytes: f64) -> String {
+pub(crate) fn format_bytes(bytes: f64) -> String {
     let units =
         [("TB", 40), ("GB", 30), ("MB", 20), ("KB", 10)].map(|(name, power)| (name, 2_f64.powi(power)));
     let (name, unit) = units.into_iter().find(|(_, unit)| bytes >= *unit).unwrap_or(("B", 1.0));

@@ -10,10 +10,11 @@ mod replay;
 mod rules;
 pub(crate) mod sampling;
 
-pub use hit_rate::{HitRateEstimate, Prediction};
-pub use metrics::{Metrics, format_bytes};
-pub use node::{LiveRole, MeasuredNode};
-pub use rules::{category, is_problem};
+pub(crate) use hit_rate::{HitRateEstimate, Prediction};
+pub(crate) use metrics::{Metrics, format_bytes};
+pub(crate) use node::LiveRole;
+pub use node::MeasuredNode;
+pub(crate) use rules::{category, is_problem};
 
 use crate::check::lint_level;
 use crate::diagnostic::{Diagnostic, Level, Rule};
@@ -64,7 +65,7 @@ impl<'a> NodeAnalysis<'a> {
         NodeAnalysis { node, metrics: Metrics::new(node, peers), rules, diagnostics }
     }
 
-    pub fn worst_problem(&self) -> Option<&Diagnostic> {
+    pub(crate) fn worst_problem(&self) -> Option<&Diagnostic> {
         self.diagnostics.iter().find(|diagnostic| is_problem(diagnostic.rule, diagnostic.level))
     }
 }

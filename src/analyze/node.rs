@@ -46,7 +46,7 @@ pub enum LiveRole {
 
 impl MeasuredNode<'_> {
     /// `deployment/node`, or the address if there is no spec.
-    pub fn full_name(&self) -> String {
+    pub(crate) fn full_name(&self) -> String {
         self.declared.map_or_else(|| self.name.clone(), |declared| declared.name())
     }
 
@@ -66,7 +66,7 @@ impl MeasuredNode<'_> {
     }
 
     /// Whether it did not answer at all.
-    pub fn is_down(&self) -> bool {
+    pub(crate) fn is_down(&self) -> bool {
         matches!(self.error(), Some(Error::NoConnection(_) | Error::Timeout))
     }
 
@@ -76,7 +76,7 @@ impl MeasuredNode<'_> {
     }
 
     /// Failed requests that the rules depend on, each with the ACL permission that it needs.
-    pub fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
+    pub(crate) fn failed_requests(&self) -> Vec<(&'static str, &RequestError)> {
         let all = match &self.last.state {
             NodeState::Server(state) => vec![
                 ("config|get", state.settings.as_ref().err()),
@@ -94,18 +94,18 @@ impl MeasuredNode<'_> {
     }
 
     /// Whether all data needed to detect problems could be read.
-    pub fn is_checked(&self) -> bool {
+    pub(crate) fn is_checked(&self) -> bool {
         self.error().is_none() && self.failed_requests().is_empty()
     }
 
     /// Whether it is a connected replica of another node.
-    pub fn replicates_from(&self, primary: &MeasuredNode<'_>) -> bool {
+    pub(crate) fn replicates_from(&self, primary: &MeasuredNode<'_>) -> bool {
         self.field_is("master_link_status", "up")
             && primary.role() == LiveRole::Primary
             && self.field("master_replid") == primary.field("master_replid")
     }
 
-    pub fn policy(&self) -> &str {
+    pub(crate) fn policy(&self) -> &str {
         self.field("maxmemory_policy").unwrap_or_default()
     }
 
@@ -115,7 +115,7 @@ impl MeasuredNode<'_> {
     }
 
     /// The seconds between the readings.
-    pub fn elapsed_seconds(&self) -> f64 {
+    pub(crate) fn elapsed_seconds(&self) -> f64 {
         self.last.taken_at.duration_since(self.first.taken_at).as_secs_f64()
     }
 
@@ -173,7 +173,7 @@ impl MeasuredNode<'_> {
     }
 
     /// The memory that counts against the limit, and the limit, if there is one.
-    pub fn memory(&self) -> Option<(f64, f64)> {
+    pub(crate) fn memory(&self) -> Option<(f64, f64)> {
         let used = self.number("used_memory")? - self.number("mem_not_counted_for_evict")?;
         Some((used, self.number("maxmemory").filter(|limit| *limit > 0.0)?))
     }
@@ -189,7 +189,7 @@ impl MeasuredNode<'_> {
     }
 
     /// The number of keys in all databases, and of those with a TTL.
-    pub fn key_counts(&self) -> (f64, f64) {
+    pub(crate) fn key_counts(&self) -> (f64, f64) {
         let databases = || self.fields().filter(|(name, _)| name.starts_with("db"));
         let sum = |name| databases().filter_map(|(_, line)| subfield::<f64>(line, name)).sum();
         (sum("keys"), sum("expires"))

@@ -12,7 +12,7 @@ use crate::spec::TlsSpec;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// Report a certificate if it is valid for fewer days than this, so that it can be renewed in time.
-pub const EXPIRY_WARNING_DAYS: i64 = 14;
+pub(crate) const EXPIRY_WARNING_DAYS: i64 = 14;
 
 /// Checks the date of a server's certificate, and compares it with a copy of its file if there is one.
 pub(super) fn compare(
@@ -63,7 +63,7 @@ fn days_between(from: Date, to: Date) -> i64 {
 }
 
 /// The end of a certificate's validity.
-pub fn valid_until(der: &[u8]) -> Option<OffsetDateTime> {
+pub(crate) fn valid_until(der: &[u8]) -> Option<OffsetDateTime> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     OffsetDateTime::from_unix_timestamp(certificate.validity().not_after.timestamp()).ok()
 }

@@ -2,14 +2,14 @@
 //! servers or prints.
 
 mod baseline;
-pub mod certificate;
+pub(crate) mod certificate;
 mod diff;
 mod expected;
 mod files;
 mod group;
 mod hazards;
 mod memcached;
-pub mod output;
+pub(crate) mod output;
 mod plan;
 pub(crate) mod rules;
 mod secrets;
@@ -22,16 +22,16 @@ mod types;
 mod users;
 mod versions;
 
-pub use baseline::{AcceptedChange, Baseline};
-pub use diff::{Diff, DiffSide, DiffSummary, NodeDiff, UpgradeDiagnostics, diff};
+pub(crate) use baseline::{AcceptedChange, Baseline};
+pub(crate) use diff::{Diff, DiffSummary, UpgradeDiagnostics};
+pub use diff::{DiffSide, diff};
 pub use files::HostFileReader;
-pub use secrets::SecretCache;
-pub use serving::refused_writes;
-pub use tally::DriftTotals;
-pub use types::{
-    Action, Change, ChangeClass, ComparedValue, DriftSource, PasswordArgument, ServerCommand, Subject,
-};
-pub use versions::version_warnings;
+pub(crate) use secrets::SecretCache;
+pub(crate) use serving::refused_writes;
+pub(crate) use tally::DriftTotals;
+pub use types::{Action, Change, ChangeClass, DriftSource, Subject};
+pub(crate) use types::{ComparedValue, PasswordArgument, ServerCommand};
+pub(crate) use versions::version_warnings;
 
 use std::collections::BTreeMap;
 

@@ -15,7 +15,7 @@ use crate::servers::text::conf::ConfDoc;
 const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FileChange {
+pub(crate) enum FileChange {
     Missing,
     Obsolete,
     Mode {
@@ -29,14 +29,14 @@ pub enum FileChange {
 
 /// A line of a unified diff.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DiffLine {
+pub(crate) enum DiffLine {
     HunkHeader(String),
     Text(ChangeTag, String),
     MissingNewline,
 }
 
 /// Each distinct change with the paths of its files, ordered by path. The nodes of a deployment often share a change.
-pub fn file_changes<'c>(
+pub(crate) fn file_changes<'c>(
     comparison: &'c OutputComparison<'_>,
     model: &Model,
 ) -> Vec<(FileChange, Vec<&'c str>)> {
@@ -152,13 +152,13 @@ fn find_directive(name: &str) -> Option<&'static catalog::Directive> {
 
 /// A changed setting that affects which data a server loads at its next start.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DataHazard {
+pub(crate) struct DataHazard {
     pub setting: &'static str,
     pub warning: &'static str,
 }
 
 /// Each hazard with the paths of the configuration files that have it.
-pub fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<DataHazard, Vec<&'a str>> {
+pub(crate) fn data_hazards<'a>(comparison: &OutputComparison<'a>) -> BTreeMap<DataHazard, Vec<&'a str>> {
     let mut hazards = BTreeMap::<DataHazard, Vec<&str>>::new();
     for file in &comparison.changed {
         let is_conf = ENGINES.into_iter().any(|engine| path_ends_with(file.new, conf_file(engine)));

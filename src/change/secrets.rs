@@ -6,18 +6,18 @@ use std::sync::{Mutex, PoisonError};
 use crate::render::{Secret, SecretSource};
 use crate::spec::SecretRef;
 
-pub struct SecretCache<'s> {
+pub(crate) struct SecretCache<'s> {
     source: &'s dyn SecretSource,
     cache: Mutex<BTreeMap<SecretRef, Option<Secret>>>,
 }
 
 impl<'s> SecretCache<'s> {
-    pub fn new(source: &'s dyn SecretSource) -> Self {
+    pub(crate) fn new(source: &'s dyn SecretSource) -> Self {
         SecretCache { source, cache: Mutex::new(BTreeMap::new()) }
     }
 
     /// The value of a reference, or `None` if the variable or file is missing or empty.
-    pub fn get(&self, reference: &SecretRef) -> Option<Secret> {
+    pub(crate) fn get(&self, reference: &SecretRef) -> Option<Secret> {
         // The map is valid even if another thread panicked.
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let look_up = || self.source.get(reference).filter(|secret| !secret.0.is_empty());

@@ -21,7 +21,7 @@ pub(super) fn compare(reported: &ServerState) -> Vec<Change> {
 }
 
 /// Each error with which a server refuses writes, with its reason and what to do.
-pub fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, String)> {
+pub(crate) fn refused_writes(reported: &ServerState) -> Vec<(&'static str, String, String)> {
     let info = &reported.info;
     let field_is = |name: &str, value: &str| info.get(name).is_some_and(|field| field == value);
     // Replicas always accept writes from their primary.

@@ -5,7 +5,7 @@ use super::types::ChangeClass;
 
 /// Numbers of nodes and differences.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct DriftTotals {
+pub(crate) struct DriftTotals {
     /// All selected nodes.
     pub nodes: usize,
     /// Nodes that could not be checked.
@@ -24,7 +24,7 @@ pub struct DriftTotals {
 
 impl DriftTotals {
     /// With `deny_moved`, expected changes count as drift.
-    pub fn new(reports: &[NodeReport<'_>], deny_moved: bool) -> Self {
+    pub(crate) fn new(reports: &[NodeReport<'_>], deny_moved: bool) -> Self {
         let mut tally = DriftTotals { nodes: reports.len(), ..DriftTotals::default() };
         for report in reports {
             tally.unobserved += usize::from(report.outcome.is_err());
@@ -46,7 +46,7 @@ impl DriftTotals {
     }
 
     /// Nodes and items that could not be checked.
-    pub fn unknown(&self) -> usize {
+    pub(crate) fn unknown(&self) -> usize {
         self.unobserved + self.unreadable
     }
 }

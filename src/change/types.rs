@@ -132,7 +132,7 @@ impl ChangeClass {
     }
 
     /// Whether it counts as drift. With `deny_moved`, expected changes do too.
-    pub const fn counts_as_drift(self, deny_moved: bool) -> bool {
+    pub(crate) const fn counts_as_drift(self, deny_moved: bool) -> bool {
         self.is_drift() || (deny_moved && matches!(self, ChangeClass::Expected))
     }
 }
@@ -314,7 +314,7 @@ impl Change {
         }
     }
 
-    pub fn needs_restart(&self) -> bool {
+    pub(crate) fn needs_restart(&self) -> bool {
         match &self.action {
             Some(Action::Restart) => true,
             // Removed servers are not restarted.

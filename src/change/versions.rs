@@ -13,7 +13,11 @@ use crate::servers::catalog::{Engine, Target, Version, directive, supported_mino
 use crate::spec::Date;
 
 /// A warning for each version with serious known vulnerabilities, and for each with settings that the catalogue lacks.
-pub fn version_warnings(model: &Model, today: Date, states: &[(AnyNode<'_>, NodeState)]) -> Vec<Diagnostic> {
+pub(crate) fn version_warnings(
+    model: &Model,
+    today: Date,
+    states: &[(AnyNode<'_>, NodeState)],
+) -> Vec<Diagnostic> {
     let mut running: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, NodeState)>> = BTreeMap::new();
     for entry @ (_, state) in states {
         let identity = match state {

@@ -52,7 +52,7 @@ pub enum LineError {
 
 impl LineError {
     /// Whether the server stops at the line; otherwise, it fails later.
-    pub fn stops_the_parser(&self) -> bool {
+    pub(crate) fn stops_the_parser(&self) -> bool {
         match self {
             LineError::UnknownDirective(unknown) => *unknown == UnknownDirectiveOutcome::Fatal,
             LineError::Rejected(reason) => reason.stage() == FailureStage::Parse,

@@ -13,7 +13,7 @@ use crate::spec::{Date, Lint, LintLevel, Named};
 /// Sets the level of every lint. A deployment's level overrides the spec's, a rule's that of its group, and expired
 /// levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes findings that
 /// follow from an error.
-pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
+pub(crate) fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     expired_lint::check(model, today, diagnostics);
     let mut silenced = BTreeSet::new();
     diagnostics.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut silenced));
@@ -33,7 +33,12 @@ pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
 }
 
 /// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.
-pub fn lint_level(model: &Model, today: Date, rule: &'static Rule, owner: Owner<&str>) -> Option<Level> {
+pub(crate) fn lint_level(
+    model: &Model,
+    today: Date,
+    rule: &'static Rule,
+    owner: Owner<&str>,
+) -> Option<Level> {
     match configured_level(model, today, rule, Some(owner)) {
         None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
         Some((LintLevel::Allow, _)) => None,

@@ -12,8 +12,8 @@ mod nodes;
 pub(crate) mod rules;
 mod threshold;
 
-pub use example::Example;
-pub use lints::{apply_lints, lint_level};
+pub(crate) use example::Example;
+pub(crate) use lints::{apply_lints, lint_level};
 
 use crate::diagnostic::{Diagnostics, Rule};
 use crate::model::Model;
@@ -50,7 +50,7 @@ pub fn check(model: &Model) -> Diagnostics {
 }
 
 /// Whether [`check`] runs this rule, rather than only an earlier or later stage.
-pub fn is_model_rule(rule: &Rule) -> bool {
+pub(crate) fn is_model_rule(rule: &Rule) -> bool {
     inventory::iter::<Check>().any(|check| check.rule == rule)
 }
 

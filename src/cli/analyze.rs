@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::args::{ConnectionArgs, FileAccessArgs};
-use super::clock::today;
 use super::drift::{CheckedSpec, access, compile_checked};
 use super::exit::Exit;
 use super::output::Output;
@@ -17,6 +16,7 @@ use crate::diagnostic::Sources;
 use crate::files::LocalSecrets;
 use crate::live::select;
 use crate::model::Model;
+use crate::pipeline::clock::today;
 use crate::pipeline::measure::{Endpoint, MeasureOptions, endpoints, measure};
 use crate::report::analyze::{AnalyzeReport, emit};
 use crate::report::drift::{HumanOptions, LiveFormat};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use clap::{Args, ColorChoice, Parser, Subcommand};
 
-use super::clock::today;
 use crate::files::{AccessPolicy, FileError, reject_checkout_symlinks};
 use crate::live::Address;
 use crate::pipeline::Compiled;
+use crate::pipeline::clock::today;
 use crate::pipeline::input::Input;
 use crate::servers::value::parse_duration;
 
@@ -19,7 +19,7 @@ use crate::servers::value::parse_duration;
 /// checked.
 #[derive(Debug, Parser)]
 #[command(name = "cachewright", version, arg_required_else_help = true, max_term_width = 100)]
-pub struct Cli {
+pub(crate) struct Cli {
     /// When to use colour
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(super) color: ColorChoice,

@@ -4,12 +4,12 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 
 use super::args::FileAccessArgs;
-use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
 use crate::files::{ConfinedReader, is_stdin};
 use crate::pipeline::Compiled;
+use crate::pipeline::clock::today;
 use crate::pipeline::fix::{FixOutcome, FixedDiagnostics, apply_fixes};
 use crate::pipeline::input::{Input, check_command, save_edits};
 use crate::pipeline::layers::{SplitInputs, split_layers};

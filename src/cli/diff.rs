@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use super::args::FileAccessArgs;
-use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 use crate::change::{Diff, diff};
 use crate::files::ConfinedReader;
+use crate::pipeline::clock::today;
 use crate::pipeline::compare::{CompareError, RenderedSpec};
 use crate::pipeline::{Compiled, compile};
 use crate::report;

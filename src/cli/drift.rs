@@ -10,7 +10,6 @@ use std::time::SystemTime;
 
 use self::baseline::Abort;
 use super::args::{ConnectionArgs, FileAccessArgs};
-use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
@@ -20,6 +19,7 @@ use crate::diagnostic::Sources;
 use crate::files::LocalSecrets;
 use crate::live::select;
 use crate::model::Model;
+use crate::pipeline::clock::today;
 use crate::pipeline::drift::{DriftOptions, detect};
 use crate::report;
 use crate::report::drift::{AppliedBaseline, DriftReport, HumanOptions, LiveFormat};

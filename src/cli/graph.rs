@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use super::analyze::selected_endpoints;
 use super::args::{ConnectionArgs, FileAccessArgs};
-use super::clock::today;
 use super::drift::compile_checked;
 use super::exit::Exit;
 use super::output::Output;
 use crate::analyze::analyze;
+use crate::pipeline::clock::today;
 use crate::pipeline::measure::{MeasureOptions, measure};
 use crate::report::graph::{GraphFormat, draw};
 

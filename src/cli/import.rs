@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use super::args::{FileAccessArgs, TlsArgs};
-use super::clock::today;
 use super::drift::access::{password, tls};
 use super::exit::Exit;
 use super::output::Output;
@@ -11,6 +10,7 @@ use crate::diagnostic::pluralize;
 use crate::files::{check_new, write_atomic, write_secrets};
 use crate::import::ServerFiles;
 use crate::live::{Address, Credentials, TlsClient};
+use crate::pipeline::clock::today;
 use crate::pipeline::import::import;
 use crate::pipeline::input::read_servers;
 use crate::pipeline::live_import::LiveImport;

@@ -5,7 +5,6 @@ mod analyze;
 mod args;
 mod catalog;
 mod check;
-mod clock;
 mod completions;
 mod credentials;
 mod design;
@@ -31,7 +30,7 @@ use std::process::ExitCode;
 
 use clap::{ColorChoice, Parser};
 
-pub use args::Cli;
+pub(crate) use args::Cli;
 use output::Output;
 
 /// Runs the command that the process's arguments name.

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use super::args::FileAccessArgs;
-use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 use crate::diagnostic::pluralize;
 use crate::files::{check_overwrite, write_atomic};
 use crate::model::Model;
+use crate::pipeline::clock::today;
 use crate::pipeline::input::Input;
 use crate::report::placement::{PINS_HEADER, pins_layer, table};
 

@@ -4,11 +4,11 @@
 use std::path::PathBuf;
 
 use super::args::FileAccessArgs;
-use super::clock::today;
 use super::diff::{ChangesArgs, print_diff, print_error};
 use super::exit::Exit;
 use super::output::Output;
 use crate::files::is_stdin;
+use crate::pipeline::clock::today;
 use crate::pipeline::compare::{CompareError, UpgradeRequest};
 use crate::pipeline::input::{Input, save_edits};
 use crate::servers::catalog::{Engine, Release, VersionRange};

@@ -53,7 +53,7 @@ pub enum Literal {
 }
 
 impl Literal {
-    pub fn to_toml(&self) -> String {
+    pub(crate) fn to_toml(&self) -> String {
         match self {
             Literal::Bool(flag) => flag.to_string(),
             Literal::Integer(number) => number.to_string(),

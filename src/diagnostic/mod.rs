@@ -10,13 +10,15 @@ mod rule;
 mod source;
 mod wording;
 
-pub use fix::{Applicability, Edit, Fix};
-pub use help::{Help, Literal, Suggestion, Syntax};
-pub use owner::Owner;
+pub(crate) use fix::{Applicability, Edit, Fix};
+pub use help::{Help, Suggestion};
+pub(crate) use help::{Literal, Syntax};
+pub(crate) use owner::Owner;
 pub(crate) use redact::{MASK, Redaction, clamp};
 pub(crate) use rule::declare_rule;
 pub use rule::{Enabled, Needs, Rule, RuleGroup};
-pub use source::{FilePosition, LineColumn, Source, SourceId, Sources, Span, Spanned};
+pub(crate) use source::Source;
+pub use source::{SourceId, Sources, Span, Spanned};
 pub(crate) use wording::{closest_match, io_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.
@@ -114,13 +116,13 @@ impl Diagnostic {
     }
 
     #[must_use]
-    pub fn on_nodes(mut self, nodes: impl IntoIterator<Item = String>) -> Self {
+    pub(crate) fn on_nodes(mut self, nodes: impl IntoIterator<Item = String>) -> Self {
         self.nodes.extend(nodes);
         self
     }
 
     /// The syntax in which to print its suggestions.
-    pub fn syntax(&self, sources: &Sources) -> Syntax {
+    pub(crate) fn syntax(&self, sources: &Sources) -> Syntax {
         match self.location {
             Location::Server { syntax, .. } => syntax,
             _ => sources.syntax(self.span()),
@@ -147,13 +149,13 @@ impl Diagnostic {
 
     /// Adds help that ends with a setting, which is printed in the syntax of the input.
     #[must_use]
-    pub fn suggest(self, text: impl Into<String>, name: &str, value: impl Into<Literal>) -> Self {
+    pub(crate) fn suggest(self, text: impl Into<String>, name: &str, value: impl Into<Literal>) -> Self {
         self.help(Help::new(text, Suggestion::set(name, value)))
     }
 
     /// Like [`Diagnostic::suggest`]. If the spec has the setting's value at `span`, also offers to replace it.
     #[must_use]
-    pub fn suggest_at(
+    pub(crate) fn suggest_at(
         self,
         span: Option<Span>,
         text: impl Into<String>,
@@ -181,13 +183,13 @@ impl Diagnostic {
 
     /// Adds a safe fix that removes the entry with this key, or this item.
     #[must_use]
-    pub fn fix_by_removing(self, span: Span) -> Self {
+    pub(crate) fn fix_by_removing(self, span: Span) -> Self {
         self.fix_by_edits(vec![Edit::Remove { span }])
     }
 
     /// Adds a safe fix with several edits.
     #[must_use]
-    pub fn fix_by_edits(mut self, edits: Vec<Edit>) -> Self {
+    pub(crate) fn fix_by_edits(mut self, edits: Vec<Edit>) -> Self {
         self.fix = Some(Fix { edits, applicability: Applicability::Safe });
         self
     }
@@ -202,7 +204,7 @@ impl Diagnostic {
 
     /// Suggests the right name of a key or a setting. The fix is safe if only `-` and `_` differ.
     #[must_use]
-    pub fn did_you_mean(self, written: Spanned<&str>, name: &str) -> Self {
+    pub(crate) fn did_you_mean(self, written: Spanned<&str>, name: &str) -> Self {
         let diagnostic = self.help(format!("did you mean `{name}`?"));
         if written.value.replace('_', "-") == name.replace('_', "-") {
             diagnostic.fix(written.span, name)
@@ -220,7 +222,7 @@ impl Diagnostic {
 
     /// Sets the error that causes it.
     #[must_use]
-    pub fn caused_by(mut self, rule: &'static Rule, span: Span) -> Self {
+    pub(crate) fn caused_by(mut self, rule: &'static Rule, span: Span) -> Self {
         self.cause = Some((rule, span));
         self
     }
@@ -231,11 +233,6 @@ impl Diagnostic {
             Location::Span(span) => Some(span),
             Location::Output { .. } | Location::Named(_) | Location::Server { .. } => None,
         }
-    }
-
-    /// The primary span, then the related ones.
-    pub fn spans(&self) -> impl Iterator<Item = Span> {
-        self.span().into_iter().chain(self.related.iter().map(|related| related.span))
     }
 }
 
@@ -249,7 +246,7 @@ impl Diagnostics {
         self.list.push(diagnostic);
     }
 
-    pub fn append(&mut self, mut other: Diagnostics) {
+    pub(crate) fn append(&mut self, mut other: Diagnostics) {
         self.list.append(&mut other.list);
     }
 
@@ -271,7 +268,7 @@ impl Diagnostics {
     }
 
     /// Keeps the findings for which `keep` returns true. It can also change them.
-    pub fn retain_mut(&mut self, keep: impl FnMut(&mut Diagnostic) -> bool) {
+    pub(crate) fn retain_mut(&mut self, keep: impl FnMut(&mut Diagnostic) -> bool) {
         self.list.retain_mut(keep);
     }
 

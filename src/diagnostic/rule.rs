@@ -61,7 +61,7 @@ impl Rule {
     }
 
     /// Whether `[lints]` may change its level.
-    pub fn is_lint(&self) -> bool {
+    pub(crate) fn is_lint(&self) -> bool {
         self.enabled != Enabled::Always
     }
 

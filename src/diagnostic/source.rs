@@ -25,18 +25,8 @@ impl Span {
 
     /// The empty span at its beginning.
     #[must_use]
-    pub fn start_only(self) -> Span {
+    pub(crate) fn start_only(self) -> Span {
         Span { end: self.start, ..self }
-    }
-
-    /// The smallest span that holds both; `self` when they are in different files.
-    #[must_use]
-    pub fn to(self, other: Span) -> Span {
-        if self.source == other.source {
-            Span { source: self.source, start: self.start.min(other.start), end: self.end.max(other.end) }
-        } else {
-            self
-        }
     }
 }
 
@@ -130,7 +120,7 @@ impl Source {
 
     /// The bytes of a line counted from 1, without its line break; empty at the end of the text for a
     /// line that is not there.
-    pub fn line_range(&self, line: usize) -> std::ops::Range<usize> {
+    pub(crate) fn line_range(&self, line: usize) -> std::ops::Range<usize> {
         let start_of = |line: usize| self.line_starts.get(line).map(|start| *start as usize);
         let Some(start) = line.checked_sub(1).and_then(start_of) else {
             return self.text.len()..self.text.len();
@@ -167,7 +157,7 @@ impl Sources {
 
     /// Sets the syntax of all files.
     #[must_use]
-    pub fn with_syntax(mut self, syntax: Syntax) -> Self {
+    pub(crate) fn with_syntax(mut self, syntax: Syntax) -> Self {
         for source in &mut self.sources {
             source.syntax = syntax;
         }
@@ -175,7 +165,7 @@ impl Sources {
     }
 
     /// The syntax of the file that contains `span`, or else of the first file.
-    pub fn syntax(&self, span: Option<Span>) -> Syntax {
+    pub(crate) fn syntax(&self, span: Option<Span>) -> Syntax {
         self.sources
             .get(usize::from(span.unwrap_or_default().source.0))
             .map_or(Syntax::Spec, |source| source.syntax)
@@ -207,7 +197,7 @@ impl Sources {
         self.sources.iter()
     }
 
-    pub fn with_ids(&self) -> impl Iterator<Item = (SourceId, &Source)> {
+    pub(crate) fn with_ids(&self) -> impl Iterator<Item = (SourceId, &Source)> {
         (0..).map(SourceId).zip(&self.sources)
     }
 }

@@ -50,7 +50,7 @@ impl ServerFiles {
     }
 
     /// Like [`Self::read`], but source IDs start at `first_source`, so that spans of several servers do not collide.
-    pub fn read_with_first_source(
+    pub(crate) fn read_with_first_source(
         first_source: usize,
         kind: ConfigKind,
         path: &Path,
@@ -190,7 +190,7 @@ impl ServerFiles {
     }
 
     /// The span and name of each repeated user declaration.
-    pub fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
+    pub(crate) fn users_declared_twice(&self) -> impl Iterator<Item = (Span, String)> {
         let lines = self.lines().filter(|(_, line)| self.kind != ConfigKind::Acl && line.is("user"));
         let in_conf =
             lines.filter_map(|(source, line)| Some((source, line.args.first()?.span, line.args[0].lossy())));
@@ -205,7 +205,7 @@ impl ServerFiles {
     }
 
     /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
-    pub fn declares_default_user(&self) -> bool {
+    pub(crate) fn declares_default_user(&self) -> bool {
         let is_default = |line: &ConfDirective| {
             line.is("user") && line.args.first().is_some_and(|name| name.value == b"default")
         };
@@ -218,7 +218,7 @@ impl ServerFiles {
     }
 
     /// The beginning of the main file.
-    pub fn start_span(&self) -> Span {
+    pub(crate) fn start_span(&self) -> Span {
         Span { source: self.docs[0].0, start: 0, end: 0 }
     }
 

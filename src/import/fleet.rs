@@ -18,7 +18,7 @@ const MAX_SENTINELS: i64 = 15;
 
 /// A spec without settings, and which file each of its nodes comes from.
 #[derive(Debug)]
-pub struct SpecDraft {
+pub(crate) struct SpecDraft {
     pub root: RawTable,
     /// Maps (root table, deployment, node) to the index of the instance. The root table is `redis`, `sentinels`, etc.
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
@@ -27,7 +27,7 @@ pub struct SpecDraft {
 }
 
 /// The hosts, deployments and sentinels of some servers, without settings.
-pub fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> SpecDraft {
+pub(crate) fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> SpecDraft {
     let mut builder = SkeletonBuilder {
         hosts: BTreeMap::new(),
         fleet: SpecDraft { root: RawTable::default(), nodes: BTreeMap::new(), comments: BTreeMap::new() },

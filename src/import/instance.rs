@@ -13,7 +13,7 @@ use crate::servers::catalog::Target;
 use crate::spec::raw::{RawTable, RawValue};
 
 #[derive(Debug)]
-pub struct ImportedInstance<'f> {
+pub(crate) struct ImportedInstance<'f> {
     pub files: &'f ServerFiles,
     pub target: Target,
     /// `None` if the files neither announce nor bind a specific address.
@@ -28,7 +28,7 @@ pub struct ImportedInstance<'f> {
 }
 
 /// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
-pub const LAYOUT_DIRECTIVES: [&str; 13] = [
+pub(crate) const LAYOUT_DIRECTIVES: [&str; 13] = [
     "port",
     "bind",
     "dir",
@@ -45,7 +45,7 @@ pub const LAYOUT_DIRECTIVES: [&str; 13] = [
 ];
 
 impl<'f> ImportedInstance<'f> {
-    pub fn read(files: &'f ServerFiles, target: Target, secrets: &mut ImportedSecrets) -> Self {
+    pub(crate) fn read(files: &'f ServerFiles, target: Target, secrets: &mut ImportedSecrets) -> Self {
         let lines: Vec<_> = files.lines().collect();
         let ServerTables { mut config, users } = if files.kind == ConfigKind::Memcached {
             let (config, _) = memcached::read_options(files.start_span().source, files.text());

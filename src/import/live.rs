@@ -15,7 +15,11 @@ use crate::servers::value::{Defaults, Value, option_value_from_stat, parse_confi
 use crate::spec::NoFiles;
 
 /// Fails if the server's settings could not be read. Source IDs start at `first_source`.
-pub fn from_state(first_source: usize, address: &Address, state: &NodeState) -> Result<ServerFiles, String> {
+pub(crate) fn from_state(
+    first_source: usize,
+    address: &Address,
+    state: &NodeState,
+) -> Result<ServerFiles, String> {
     let (kind, identity, text) = match state {
         NodeState::Server(state) => (ConfigKind::Server, &state.identity, server_conf(state)?),
         NodeState::Sentinel(state) => (ConfigKind::Sentinel, &state.identity, sentinel_conf(address, state)?),

@@ -47,7 +47,7 @@ impl ManifestServer {
 }
 
 /// Whether a text is a list of manifests, a compose file, a playbook or a unit.
-pub fn is_manifest(path: &Path, text: &str) -> bool {
+pub(crate) fn is_manifest(path: &Path, text: &str) -> bool {
     if path.extension().is_some_and(|extension| extension == "toml" || extension == "json") {
         return false;
     }

@@ -18,13 +18,14 @@ mod single;
 mod tables;
 
 pub use files::ServerFiles;
-pub use fleet::{SpecDraft, build_skeleton};
-pub use instance::{ImportedInstance, LAYOUT_DIRECTIVES};
+pub(crate) use fleet::{SpecDraft, build_skeleton};
+pub(crate) use instance::{ImportedInstance, LAYOUT_DIRECTIVES};
 pub use kind::ConfigKind;
-pub use live::{LiveServerInfo, ShardMembership, from_state};
-pub use manifests::{ManifestServer, is_manifest, servers_in_manifest};
-pub use secrets::ImportedSecrets;
-pub use single::{SpannedSyntaxError, single_server_spec};
+pub(crate) use live::from_state;
+pub(crate) use manifests::is_manifest;
+pub use manifests::servers_in_manifest;
+pub(crate) use secrets::ImportedSecrets;
+pub(crate) use single::single_server_spec;
 pub(crate) use tables::{as_text, set_path, set_path_with_span};
 
 use crate::diagnostic::{SourceId, Span};

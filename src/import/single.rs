@@ -15,10 +15,10 @@ use crate::spec::secrets::may_hold_secret;
 const HOST: &str = "server";
 
 /// A syntax error that the spec tables cannot represent.
-pub type SpannedSyntaxError = (Span, text::SyntaxErrorKind);
+pub(crate) type SpannedSyntaxError = (Span, text::SyntaxErrorKind);
 
 /// Builds the root table of the spec, and records the passwords in `secrets`.
-pub fn single_server_spec(
+pub(crate) fn single_server_spec(
     files: &ServerFiles,
     target: &Target,
     secrets: &mut ImportedSecrets,

@@ -8,7 +8,7 @@ use crate::escape::string_literal;
 use crate::servers::catalog::{FactChanges, LearnedFacts, minor};
 
 /// Identifies a generated file, which is safe to overwrite.
-pub const FACTS_FILE_HEADER: &str = "# Written by `cachewright learn`.";
+pub(crate) const FACTS_FILE_HEADER: &str = "# Written by `cachewright learn`.";
 
 /// Has one line for each setting and command that differs from the built-in catalog.
 pub fn facts_file(learned: &LearnedFacts) -> String {

@@ -20,7 +20,8 @@ use crate::live::redis::{Credentials, RedisClient};
 use crate::live::{Address, ClientError, Identity, Protocol};
 use crate::servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, supported_minors};
 
-pub use facts_file::{FACTS_FILE_HEADER, facts_file};
+pub(crate) use facts_file::FACTS_FILE_HEADER;
+pub use facts_file::facts_file;
 pub use report::{Aspect, CatalogComparison};
 pub use temp_server::TempServer;
 
@@ -49,7 +50,7 @@ pub fn learn_from_binary(
 
 /// Queries a running server with read-only commands. This finds new settings and commands, but only Valkey 9.2 and
 /// later also report which values a setting accepts.
-pub fn learn_from_server(
+pub(crate) fn learn_from_server(
     address: &Address,
     login: Option<&Credentials>,
 ) -> Result<LearnedFacts, ClientError> {

@@ -31,12 +31,12 @@ pub struct OpenSlot {
 }
 
 impl ClusterNode {
-    pub fn has_flag(&self, flag: &str) -> bool {
+    pub(crate) fn has_flag(&self, flag: &str) -> bool {
         self.flags.iter().any(|set| set == flag)
     }
 
     /// The ID of its shard's primary, which may be the node itself.
-    pub fn shard(&self) -> &str {
+    pub(crate) fn shard(&self) -> &str {
         self.primary_id.as_deref().unwrap_or(&self.id)
     }
 }

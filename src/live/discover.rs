@@ -15,7 +15,7 @@ use super::{
 use crate::model::hidden_directives;
 
 /// Detects the kind of server, then reads its full state.
-pub fn observe_unknown(
+pub(crate) fn observe_unknown(
     server: &ConnectOptions,
     without_napi_ids: bool,
     limits: Timeouts,
@@ -50,7 +50,7 @@ pub(super) async fn observe_unknown_sentinel(
 }
 
 /// Finds the sentinels that monitor a server. Empty if the user may not subscribe to their channel.
-pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
+pub(crate) fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
     // Sentinels announce themselves every two seconds (`SENTINEL_PUBLISH_PERIOD` in sentinel.c).
     const LISTEN_TIMEOUT: Duration = Duration::from_secs(4);
     let mut found: Vec<Address> = Vec::new();
@@ -81,7 +81,7 @@ pub fn discover_sentinels(server: &ConnectOptions) -> Vec<Address> {
 
 /// The peers that a server reports. The flag is true for peers of its own kind (server or sentinel), which share its
 /// login.
-pub fn reported_peers(state: &NodeState) -> Vec<(Address, bool)> {
+pub(crate) fn reported_peers(state: &NodeState) -> Vec<(Address, bool)> {
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
     let mut add = |host: &str, port: &str, shares_login: bool| {

@@ -90,7 +90,7 @@ impl Error {
     }
 
     /// A message suffix that points to the error's `explain` page; empty if it has none.
-    pub fn explain_hint(&self) -> String {
+    pub(crate) fn explain_hint(&self) -> String {
         self.code().map(errors::see_page).unwrap_or_default()
     }
 

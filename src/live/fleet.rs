@@ -42,7 +42,7 @@ impl NodeState {
         }
     }
 
-    pub fn certificate(&self) -> Option<&PeerCertificate> {
+    pub(crate) fn certificate(&self) -> Option<&PeerCertificate> {
         match self {
             NodeState::Server(state) => state.certificate.as_ref(),
             NodeState::Sentinel(state) => state.certificate.as_ref(),
@@ -105,7 +105,7 @@ pub fn observe<'m>(
 }
 
 /// How to connect to each node, or why that is not possible.
-pub fn connect_options(
+pub(crate) fn connect_options(
     model: &Model,
     nodes: &[AnyNode<'_>],
     access: &FleetAccess<'_>,
@@ -128,7 +128,7 @@ pub fn connect_options(
 }
 
 /// Runs `work` on every item with limited concurrency. Results are in input order.
-pub fn run_concurrently<I, T>(
+pub(crate) fn run_concurrently<I, T>(
     items: impl Iterator<Item = I>,
     at_once: usize,
     work: impl AsyncFn(I) -> Result<T, Error>,
@@ -184,7 +184,7 @@ fn require_ascii_protocol(node: &Node) -> Result<(), Error> {
 }
 
 /// A node's address according to the spec, with its TLS port if it has one.
-pub fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
+pub(crate) fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
     let host = model.host(node.host()).address.value.clone();
     let protocol = if matches!(node, AnyNode::Memcached(..)) { Protocol::Memcached } else { Protocol::Redis };
     Address { protocol, host, port: node.client_port() }
@@ -210,7 +210,7 @@ pub(super) fn tls_options(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Vec<S
 }
 
 /// Turns a `rename-command` setting into a map from lowercase original name to new name.
-pub fn renamed_commands(setting: Option<&Setting>) -> BTreeMap<String, String> {
+pub(crate) fn renamed_commands(setting: Option<&Setting>) -> BTreeMap<String, String> {
     let Some(setting) = setting else { return BTreeMap::new() };
     let values = match &setting.value {
         SettingValue::Values(values) => values.as_slice(),

@@ -107,7 +107,7 @@ fn display_name(name: &[u8]) -> String {
 }
 
 /// Makes the server track its busiest keys (Redis 8.6). It stops by itself, and refuses if it is tracking already.
-pub async fn start_hot_key_tracking(
+pub(crate) async fn start_hot_key_tracking(
     server: &ConnectOptions,
     time: Duration,
     limits: Timeouts,
@@ -117,7 +117,7 @@ pub async fn start_hot_key_tracking(
 }
 
 /// The busiest keys since [`start_hot_key_tracking`], each with its share of the time that commands took.
-pub async fn hot_keys(server: &ConnectOptions, limits: Timeouts) -> Result<Vec<(String, f64)>, Error> {
+pub(crate) async fn hot_keys(server: &ConnectOptions, limits: Timeouts) -> Result<Vec<(String, f64)>, Error> {
     let reply: Vec<Value> = Session::open(server, limits).await?.query_one("HOTKEYS GET").await?;
     let keys = reply.into_iter().next().and_then(|fields| {
         let mut fields: BTreeMap<String, Value> = from_redis_value(fields).ok()?;

@@ -26,25 +26,27 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
-pub use cluster_nodes::{ClusterNode, OpenSlot, cluster_nodes};
+pub use cluster_nodes::{ClusterNode, cluster_nodes};
 pub use connection::Timeouts;
-pub use discover::{discover_sentinels, observe_unknown, reported_peers};
+pub(crate) use discover::{discover_sentinels, observe_unknown, reported_peers};
 pub use error::{Error, ErrorKind};
-pub use fleet::{
-    FleetAccess, LoginOverride, NodeState, connect_options, declared_address, observe, renamed_commands,
-    run_concurrently,
-};
-pub use identity::Identity;
-pub use keys::{KeySample, SampledKey, hot_keys, sample, start_hot_key_tracking};
-pub use login::{LoginSource, PasswordSource};
-pub use memcached::{MemcachedState, observe_memcached};
-pub use query::{ConnectOptions, Credentials, RequestError};
+pub use fleet::{FleetAccess, LoginOverride, NodeState, observe};
+pub(crate) use fleet::{connect_options, declared_address, renamed_commands, run_concurrently};
+pub(crate) use identity::Identity;
+pub use keys::{KeySample, sample};
+pub(crate) use keys::{SampledKey, hot_keys, start_hot_key_tracking};
+pub(crate) use login::{LoginSource, PasswordSource};
+pub(crate) use memcached::{MemcachedState, observe_memcached};
+pub(crate) use query::RequestError;
+pub use query::{ConnectOptions, Credentials};
 pub use reading::{Reading, read};
 pub use request::Request;
 pub use route::Route;
-pub use sentinel::{PrimaryPeers, SentinelState, observe_sentinel};
-pub use server_state::{InfoFields, LiveSettings, ServerState, observe_server};
-pub use tls::{PeerCertificate, TlsClient, TlsSettings};
+pub(crate) use sentinel::{PrimaryPeers, SentinelState, observe_sentinel};
+pub(crate) use server_state::{InfoFields, LiveSettings};
+pub use server_state::{ServerState, observe_server};
+pub use tls::TlsSettings;
+pub(crate) use tls::{PeerCertificate, TlsClient};
 
 /// The connect and reply timeout of the synchronous clients.
 pub const TIMEOUT: Duration = Duration::from_secs(10);

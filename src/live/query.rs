@@ -44,7 +44,7 @@ pub enum RequestError {
 
 impl RequestError {
     /// Whether it is an error reply with this code, such as `NOQUORUM`.
-    pub fn has_code(&self, code: &str) -> bool {
+    pub(crate) fn has_code(&self, code: &str) -> bool {
         matches!(self, RequestError::ErrorReply(message) if message.split(' ').next() == Some(code))
     }
 }

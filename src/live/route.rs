@@ -25,7 +25,7 @@ impl Route {
     }
 
     /// The address to connect to. The protocol always comes from the spec.
-    pub fn connect_address(&self) -> Address {
+    pub(crate) fn connect_address(&self) -> Address {
         let address = self.via.as_ref().unwrap_or(&self.address);
         Address { protocol: self.address.protocol, ..address.clone() }
     }

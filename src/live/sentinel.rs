@@ -39,7 +39,7 @@ pub struct PrimaryPeers {
 }
 
 /// Reads the state that `drift` compares. `names` are the primaries that it should monitor.
-pub async fn observe_sentinel(
+pub(crate) async fn observe_sentinel(
     server: &ConnectOptions,
     names: &[String],
     limits: Timeouts,

@@ -11,7 +11,7 @@ use super::{Error, Identity};
 use crate::servers::text::acl::Sensitive;
 
 /// The lines of `INFO`, by name.
-pub type InfoFields = BTreeMap<String, String>;
+pub(crate) type InfoFields = BTreeMap<String, String>;
 
 /// What a Redis or Valkey server reports.
 #[derive(Debug, Clone)]

@@ -84,7 +84,7 @@ impl<'m> AnyNode<'m> {
     }
 
     /// The output directory of the node's group: the deployment's name, or `sentinels-NAME`.
-    pub fn group_dir(&self) -> String {
+    pub(crate) fn group_dir(&self) -> String {
         match self {
             AnyNode::Server(deployment, _) => deployment.name.value.clone(),
             AnyNode::Sentinel(set, _) => SentinelSet::dir_name(&set.name.value),
@@ -113,7 +113,7 @@ impl<'m> AnyNode<'m> {
     }
 
     /// The name of the deployment or sentinel set, with the span of its declaration.
-    pub fn group_name(&self) -> &'m Spanned<String> {
+    pub(crate) fn group_name(&self) -> &'m Spanned<String> {
         match self {
             AnyNode::Server(deployment, _) => &deployment.name,
             AnyNode::Sentinel(set, _) => &set.name,
@@ -131,7 +131,7 @@ impl<'m> AnyNode<'m> {
     }
 
     /// The port to connect to: the one for TLS, if it has one.
-    pub fn client_port(&self) -> u16 {
+    pub(crate) fn client_port(&self) -> u16 {
         self.tls().and(self.setting("tls-port")).and_then(Setting::port).unwrap_or(self.node().port)
     }
 

@@ -38,7 +38,7 @@ pub struct CustomArtifact {
 
 impl CustomArtifact {
     /// Whether the filters select this deployment or sentinel set.
-    pub fn applies_to(&self, engine: ArtifactEngine, deployment: &str) -> bool {
+    pub(crate) fn applies_to(&self, engine: ArtifactEngine, deployment: &str) -> bool {
         let named = match &self.deployments {
             None => true,
             Some(names) => engine != ArtifactEngine::Sentinel && names.iter().any(|name| name == deployment),

@@ -71,7 +71,7 @@ pub fn listed_config<'d>(
 }
 
 /// One row per directive that `CONFIG GET` can return, including those hidden from `CONFIG GET *`.
-pub fn readable_config<'d>(
+pub(crate) fn readable_config<'d>(
     deployment: &'d Deployment,
     node: &'d Node,
     version: Version,

@@ -9,13 +9,13 @@ use crate::spec::SecretRef;
 
 /// The value of one setting on one node, and where it came from.
 #[derive(Debug)]
-pub struct Explanation<'m> {
+pub(crate) struct Explanation<'m> {
     pub key: ExplainedKey<'m>,
     pub source: SettingSource<'m>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub enum ExplainedKey<'m> {
+pub(crate) enum ExplainedKey<'m> {
     /// A redis.conf directive or a memcached option.
     Plain(&'m str),
     /// `sentinel NAME`
@@ -25,7 +25,7 @@ pub enum ExplainedKey<'m> {
 }
 
 #[derive(Debug)]
-pub enum SettingSource<'m> {
+pub(crate) enum SettingSource<'m> {
     /// Set in the spec or derived from it.
     Set {
         setting: &'m Setting,
@@ -52,7 +52,7 @@ pub enum SettingSource<'m> {
 
 /// Why a name is not a setting of a node.
 #[derive(Debug, PartialEq, Eq)]
-pub enum NoSuchSetting {
+pub(crate) enum NoSuchSetting {
     /// No version of the engine has it.
     Unknown { engine: Engine, similar: Option<&'static str> },
     /// Only other versions have it.
@@ -61,7 +61,7 @@ pub enum NoSuchSetting {
 
 /// Explains the settings of one node.
 #[derive(Debug, Clone, Copy)]
-pub struct Explainer<'m> {
+pub(crate) struct Explainer<'m> {
     pub model: &'m Model,
     pub node: AnyNode<'m>,
     /// The spec's diagnostics. The model drops invalid values, so only these know their spans.
@@ -70,7 +70,7 @@ pub struct Explainer<'m> {
 
 impl<'m> Explainer<'m> {
     /// Every setting that is set in the spec or derived from it.
-    pub fn all(&self) -> Vec<Explanation<'m>> {
+    pub(crate) fn all(&self) -> Vec<Explanation<'m>> {
         let explain = |setting| self.set_value(setting);
         match self.node {
             AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
@@ -90,7 +90,7 @@ impl<'m> Explainer<'m> {
     ///
     /// # Errors
     /// If the node's version has no such setting.
-    pub fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
+    pub(crate) fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
         if let AnyNode::Sentinel(set, node) = self.node
             && let Some(explanations) = self.sentinel_directive(set, node, name)
         {

@@ -36,31 +36,31 @@ pub struct Tag {
 
 impl Tag {
     /// The suffix of the tag's version keys. It includes the name so that no other tag's pattern matches them.
-    pub fn suffix(&self) -> String {
+    pub(crate) fn suffix(&self) -> String {
         format!("#tag:{}", self.name)
     }
 }
 
 impl Keyspace {
     /// Whether the rendered client manages its entries.
-    pub fn is_cached(&self) -> bool {
+    pub(crate) fn is_cached(&self) -> bool {
         self.strategy.value != Strategy::None
     }
 
     /// Whether invalidations wait for a replica.
-    pub fn waits_for_replica(&self) -> bool {
+    pub(crate) fn waits_for_replica(&self) -> bool {
         self.spec.wait_for_replica.is_some_and(|waits| waits.value)
     }
 
     /// The key of the hash that queues write-behind updates.
-    pub fn queue_key(&self) -> Option<String> {
+    pub(crate) fn queue_key(&self) -> Option<String> {
         let key = self.key.fill(|_, _| "{");
         let prefix = key.split('{').next().unwrap_or_default();
         (self.strategy.value == Strategy::WriteBehind).then(|| format!("{prefix}#{}#queue", self.name.value))
     }
 
     /// The estimated memory in bytes, and the formula to show in messages.
-    pub fn estimated_memory(&self) -> Option<(u64, String)> {
+    pub(crate) fn estimated_memory(&self) -> Option<(u64, String)> {
         let entries = self.spec.entries?.value.unsigned_abs();
         Some(estimate_memory(&self.key, entries, self.spec.value_size?.value.0, self.is_cached()))
     }
@@ -68,7 +68,7 @@ impl Keyspace {
 
 /// Estimates memory in bytes, and returns the formula to show in messages. A cached entry has a second key for its
 /// version.
-pub fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_cached: bool) -> (u64, String) {
+pub(crate) fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_cached: bool) -> (u64, String) {
     let key = key.example().len() as u64;
     // Allocators round up to one of four sizes between two powers of two.
     let overhead = KEY_OVERHEAD + value / 8 + if is_cached { key + KEY_OVERHEAD + VERSION_BYTES } else { 0 };
@@ -78,7 +78,7 @@ pub fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_cached: b
 
 /// A user's access to a keyspace.
 #[derive(Debug, Clone, Copy)]
-pub struct Grant<'m> {
+pub(crate) struct Grant<'m> {
     pub keyspace: &'m Keyspace,
     pub writes: bool,
     /// The keyspace's name in the user's `keyspaces` or `reads`.
@@ -87,7 +87,7 @@ pub struct Grant<'m> {
 
 impl<'m> Grant<'m> {
     /// A user's grants in a deployment, one per keyspace. Write access wins over read access.
-    pub fn all(user: &UserSpec, deployment: &str, keyspaces: &'m [Keyspace]) -> Vec<Self> {
+    pub(crate) fn all(user: &UserSpec, deployment: &str, keyspaces: &'m [Keyspace]) -> Vec<Self> {
         let grant = |keyspace: &'m Keyspace| {
             [(&user.keyspaces, true), (&user.reads, false)].into_iter().find_map(|(names, writes)| {
                 let name = names.as_ref()?.iter().find(|name| name.value == keyspace.name.value)?;
@@ -104,7 +104,7 @@ impl<'m> Grant<'m> {
 
 /// A user with keyspaces, in one deployment.
 #[derive(Debug, Clone)]
-pub struct Application<'m> {
+pub(crate) struct Application<'m> {
     pub deployment: &'m Deployment,
     pub user: &'m User,
     pub spec: &'m UserSpec,
@@ -113,30 +113,30 @@ pub struct Application<'m> {
 
 impl UserSpec {
     /// The names of all its keyspaces.
-    pub fn keyspace_names(&self) -> impl Iterator<Item = &Spanned<String>> {
+    pub(crate) fn keyspace_names(&self) -> impl Iterator<Item = &Spanned<String>> {
         self.keyspaces.iter().chain(&self.reads).flat_map(|names| &names.value)
     }
 
     /// The maximum number of connections from one process to one server.
-    pub fn effective_pool_size(&self) -> i64 {
+    pub(crate) fn effective_pool_size(&self) -> i64 {
         self.pool_size.map_or(DEFAULT_POOL_SIZE, |size| size.value)
     }
 }
 
 impl Model {
-    pub fn keyspaces_in(&self, deployment: &str) -> impl Iterator<Item = &Keyspace> {
+    pub(crate) fn keyspaces_in(&self, deployment: &str) -> impl Iterator<Item = &Keyspace> {
         self.keyspaces.iter().filter(move |keyspace| keyspace.deployment.value == deployment)
     }
 
     /// Each keyspace on Redis or Valkey, with its deployment.
-    pub fn keyspaces_with_deployments(&self) -> impl Iterator<Item = (&Keyspace, &Deployment)> {
+    pub(crate) fn keyspaces_with_deployments(&self) -> impl Iterator<Item = (&Keyspace, &Deployment)> {
         self.deployments.iter().flat_map(|deployment| {
             self.keyspaces_in(&deployment.name).map(move |keyspace| (keyspace, deployment))
         })
     }
 
     /// The users with keyspaces, by name. Users of one name in several deployments share a client.
-    pub fn applications(&self) -> BTreeMap<&str, Vec<Application<'_>>> {
+    pub(crate) fn applications(&self) -> BTreeMap<&str, Vec<Application<'_>>> {
         let mut all: BTreeMap<&str, Vec<Application<'_>>> = BTreeMap::new();
         for deployment in &self.deployments {
             for (name, spec) in deployment.spec.users.iter() {
@@ -151,7 +151,7 @@ impl Model {
 }
 
 /// Converts a name to an identifier for generated clients: `user-profile` becomes `user_profile`.
-pub fn identifier(name: &str) -> String {
+pub(crate) fn identifier(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join("_").to_ascii_lowercase()
 }

@@ -9,25 +9,26 @@ mod explain;
 mod keyspace;
 mod lower;
 mod origin;
-pub mod placement;
+pub(crate) mod placement;
 mod service;
 mod settings;
 mod topology;
 pub mod users;
 
-pub use any_node::{AnyNode, NodeLookupError};
-pub use artifacts::{CustomArtifact, CustomTemplates};
+pub use any_node::AnyNode;
+pub(crate) use any_node::NodeLookupError;
+pub(crate) use artifacts::{CustomArtifact, CustomTemplates};
 pub(crate) use effective_config::{EffectiveConfig, NodeGroup, OUTPUT_LIMITS};
-pub use expected::{
-    ConfigRow, ExpectedValue, RuntimeFactor, hidden_directives, listed_config, readable_config,
-};
-pub use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
-pub use keyspace::{Application, Grant, Keyspace, Tag, estimate_memory, identifier};
+pub(crate) use expected::readable_config;
+pub use expected::{ConfigRow, ExpectedValue, RuntimeFactor, hidden_directives, listed_config};
+pub(crate) use explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
+pub(crate) use keyspace::{Application, Grant, Keyspace, Tag, estimate_memory, identifier};
 pub use lower::lower;
 pub use origin::{Derivation, Origin};
-pub use service::Service;
+pub(crate) use service::Service;
 pub use settings::{Setting, SettingValue, Settings};
 pub use topology::{
-    Deployment, Host, HostId, Login, Memcached, Model, Node, NodeId, Sentinel, SentinelSet, Shard, ShardId,
-    ShardMember, SlotRange, Slots, Tls, Topology, User, Watch,
+    Deployment, Memcached, Model, Node, NodeId, SentinelSet, Shard, ShardId, SlotRange, Slots, Tls, Topology,
+    User,
 };
+pub(crate) use topology::{Host, HostId, Login, Sentinel, ShardMember, Watch};

@@ -18,12 +18,12 @@ pub struct Service {
 impl Service {
     /// File descriptors that a server reserves besides those for clients (`CONFIG_MIN_RESERVED_FDS` in server.h; the
     /// same in Redis 6.0 to 8.0 and Valkey). If they are not available, it lowers `maxclients`.
-    pub const RESERVED_FILES: u64 = 32;
+    pub(crate) const RESERVED_FILES: u64 = 32;
     /// No unit gets fewer open files than systemd's own default.
-    pub const MIN_OPEN_FILES: u64 = 1024;
+    pub(crate) const MIN_OPEN_FILES: u64 = 1024;
 
     /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
-    pub fn package_defaults(engine: Engine, dir: &str) -> Self {
+    pub(crate) fn package_defaults(engine: Engine, dir: &str) -> Self {
         let (user, program) = match engine {
             Engine::Redis => ("redis", "/usr/bin/redis-server"),
             Engine::Valkey => ("valkey", "/usr/bin/valkey-server"),

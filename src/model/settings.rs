@@ -59,7 +59,7 @@ pub struct Setting {
 
 impl Setting {
     /// `origin`, followed by the origins that it overrides.
-    pub fn origins(&self) -> impl Iterator<Item = Origin> {
+    pub(crate) fn origins(&self) -> impl Iterator<Item = Origin> {
         std::iter::once(self.origin).chain(self.overridden.iter().copied())
     }
 
@@ -93,7 +93,7 @@ impl Setting {
     }
 
     /// Whether the value must never be shown.
-    pub fn is_secret(&self) -> bool {
+    pub(crate) fn is_secret(&self) -> bool {
         matches!(self.value, SettingValue::Secret(_))
             || self.directive.is_some_and(|directive| directive.secret)
     }
@@ -153,7 +153,7 @@ impl Settings {
     }
 
     /// Merges `overrides` over `self`, in name order.
-    pub fn with_overrides<'s>(&'s self, overrides: &'s Settings) -> impl Iterator<Item = &'s Setting> {
+    pub(crate) fn with_overrides<'s>(&'s self, overrides: &'s Settings) -> impl Iterator<Item = &'s Setting> {
         let inherited = self.list().filter(|setting| overrides.get(&setting.name).is_none());
         let mut all: Vec<&Setting> = inherited.chain(overrides.list()).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));

@@ -50,19 +50,19 @@ impl Model {
 
     /// Identifies a host's machine by its address: hosts with the same address are one machine. Different loopback
     /// addresses count as different machines, so that a deployment can be tried locally.
-    pub fn machine(&self, host: HostId) -> &str {
+    pub(crate) fn machine(&self, host: HostId) -> &str {
         match self.host(host).address.value.as_str() {
             "localhost" => "127.0.0.1",
             address => address,
         }
     }
 
-    pub fn clusters(&self) -> impl Iterator<Item = &Deployment> {
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = &Deployment> {
         self.deployments.iter().filter(|deployment| matches!(deployment.topology, Topology::Cluster { .. }))
     }
 
     /// The deployments that a sentinel set monitors, each with the index of its initial primary.
-    pub fn watches(&self, set: &SentinelSet) -> impl Iterator<Item = (&Deployment, usize, &Watch)> {
+    pub(crate) fn watches(&self, set: &SentinelSet) -> impl Iterator<Item = (&Deployment, usize, &Watch)> {
         self.deployments.iter().filter_map(|deployment| match &deployment.topology {
             Topology::Sentinel { primary, watch } if watch.set.value == set.name.value => {
                 Some((deployment, *primary, watch))
@@ -85,7 +85,7 @@ pub struct Host {
 }
 
 impl Host {
-    pub fn zone(&self) -> Option<&str> {
+    pub(crate) fn zone(&self) -> Option<&str> {
         self.spec.zone.as_ref().map(|zone| zone.value.as_str())
     }
 
@@ -164,7 +164,7 @@ impl Deployment {
     }
 
     /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the first version.
-    pub fn allows_all_channels_by_default(&self) -> bool {
+    pub(crate) fn allows_all_channels_by_default(&self) -> bool {
         let set = self.shared.get("acl-pubsub-default").map(|setting| &setting.value);
         if let Some(SettingValue::Value(Value::Word(word))) = set {
             return *word == "allchannels";
@@ -174,13 +174,13 @@ impl Deployment {
     }
 
     /// The port that replicas and sentinels connect to: the TLS port if replication uses TLS.
-    pub fn replication_port(&self, node: &Node) -> u16 {
+    pub(crate) fn replication_port(&self, node: &Node) -> u16 {
         let tls = self.tls.filter(|tls| tls.replication);
         tls.and_then(|_| self.setting(node, "tls-port")?.port()).unwrap_or(node.port)
     }
 
     /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.
-    pub fn cluster_members(&self) -> Vec<ShardMember<'_>> {
+    pub(crate) fn cluster_members(&self) -> Vec<ShardMember<'_>> {
         let Topology::Cluster { shards } = &self.topology else { return Vec::new() };
         let mut members = Vec::new();
         for shard in shards {
@@ -198,7 +198,7 @@ impl Deployment {
         members
     }
 
-    pub fn has_replicas(&self) -> bool {
+    pub(crate) fn has_replicas(&self) -> bool {
         match &self.topology {
             Topology::Standalone => false,
             Topology::Replicated { .. } | Topology::Sentinel { .. } => self.nodes.len() > 1,
@@ -207,14 +207,14 @@ impl Deployment {
     }
 
     /// How many bytes clients write to one primary per second, if declared. All primaries share the write rate.
-    pub fn write_rate(&self) -> Option<Spanned<u64>> {
+    pub(crate) fn write_rate(&self) -> Option<Spanned<u64>> {
         let rate = self.spec.write_rate?;
         Some(Spanned::new(rate.value.0 / self.primaries().max(1) as u64, rate.span))
     }
 
     /// The bus connections of a cluster node: one to and one from each other node (`clusterLink` in cluster.h). They
     /// count against `maxclients` (`acceptCommonHandler` in networking.c).
-    pub fn bus_links(&self) -> u64 {
+    pub(crate) fn bus_links(&self) -> u64 {
         match self.topology {
             Topology::Cluster { .. } => 2 * self.nodes.len().saturating_sub(1) as u64,
             _ => 0,
@@ -222,12 +222,12 @@ impl Deployment {
     }
 
     /// Whether it is declared with `purpose = "cache"`, so that its data can be recomputed.
-    pub fn is_cache(&self) -> bool {
+    pub(crate) fn is_cache(&self) -> bool {
         self.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache)
     }
 
     /// The number of primaries. Every standalone server counts as one.
-    pub fn primaries(&self) -> usize {
+    pub(crate) fn primaries(&self) -> usize {
         match &self.topology {
             Topology::Standalone => self.nodes.len(),
             Topology::Replicated { .. } | Topology::Sentinel { .. } => 1,
@@ -270,7 +270,7 @@ pub enum Topology {
 
 impl Topology {
     /// The initial primary of a node, which may be the node itself, and its shard.
-    pub fn primary_and_shard(&self, node: usize) -> (usize, Option<&Shard>) {
+    pub(crate) fn primary_and_shard(&self, node: usize) -> (usize, Option<&Shard>) {
         match self {
             Topology::Standalone => (node, None),
             Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => (*primary, None),
@@ -318,7 +318,7 @@ pub struct Shard {
 
 /// A node's position in its cluster when the cluster is created.
 #[derive(Debug, Clone, Copy)]
-pub struct ShardMember<'d> {
+pub(crate) struct ShardMember<'d> {
     pub node: &'d Node,
     pub shard: &'d Shard,
     pub role: PinRole,
@@ -389,7 +389,7 @@ impl User {
     }
 
     /// The first password that is not a hash, and can therefore be used to log in.
-    pub fn plain_password(&self) -> Option<&SecretRef> {
+    pub(crate) fn plain_password(&self) -> Option<&SecretRef> {
         self.passwords.iter().find(|password| !password.value.hashed).map(|password| &password.value.secret)
     }
 }
@@ -446,7 +446,7 @@ impl SentinelSet {
     }
 
     /// The global `sentinel` directives of one node, in name order.
-    pub fn globals(&self, sentinel: &Sentinel) -> Vec<&Setting> {
+    pub(crate) fn globals(&self, sentinel: &Sentinel) -> Vec<&Setting> {
         match self.global_overrides.get(&sentinel.id) {
             Some(own) => self.global.with_overrides(own).collect(),
             None => self.global.list().collect(),
@@ -465,7 +465,7 @@ impl SentinelSet {
 }
 
 /// A sentinel has the same fields as a server.
-pub type Sentinel = Node;
+pub(crate) type Sentinel = Node;
 
 /// A deployment of memcached.
 #[derive(Debug, Clone)]

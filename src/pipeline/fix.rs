@@ -17,7 +17,7 @@ const MAX_ROUNDS: usize = 100;
 
 /// Specs with their fixes applied.
 #[derive(Debug, Default)]
-pub struct FixOutcome {
+pub(crate) struct FixOutcome {
     /// The specs with the remaining findings.
     pub compiled: Vec<Compiled>,
     /// What was fixed, in that order.
@@ -34,14 +34,14 @@ impl FixOutcome {
 
 /// Fixed diagnostics, with the sources and secret spans from before the fix.
 #[derive(Debug)]
-pub struct FixedDiagnostics {
+pub(crate) struct FixedDiagnostics {
     pub diagnostics: Diagnostics,
     pub sources: Sources,
     pub secrets: Vec<Span>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EditedFile {
+pub(crate) struct EditedFile {
     /// Its name in messages.
     pub name: String,
     pub old: String,
@@ -49,7 +49,7 @@ pub struct EditedFile {
 }
 
 /// A reader that can tell when two paths refer to the same file.
-pub trait CanonicalReader: ReadText {
+pub(crate) trait CanonicalReader: ReadText {
     /// The canonical form of `path`.
     fn canonical_path(&self, path: &Path) -> PathBuf {
         path.to_owned()
@@ -57,7 +57,7 @@ pub trait CanonicalReader: ReadText {
 }
 
 /// Applies the fixes of all specs. They must have been compiled from the current files.
-pub fn apply_fixes(
+pub(crate) fn apply_fixes(
     specs: &[PathBuf],
     compiled: Vec<Compiled>,
     files: &dyn CanonicalReader,
@@ -67,7 +67,7 @@ pub fn apply_fixes(
 }
 
 #[derive(Debug)]
-pub struct EditedSpec {
+pub(crate) struct EditedSpec {
     pub old: Compiled,
     /// The edited spec, with safe fixes applied to the diagnostics that the edits caused.
     pub new: FixOutcome,
@@ -76,7 +76,7 @@ pub struct EditedSpec {
 }
 
 /// Returns `None` if an edit cannot be applied.
-pub fn edit_and_fix(
+pub(crate) fn edit_and_fix(
     spec: &Path,
     compiled: Compiled,
     edits: &[Edit],

@@ -5,7 +5,7 @@ mod format;
 mod lines;
 mod repair;
 
-pub use lines::{LineOutcome, LineReport};
+pub(crate) use lines::LineReport;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,23 +1,25 @@
 //! Each command's steps in order, starting with [`compile`]: load, decode, lower, check, apply lint levels. Nothing here
 //! parses arguments or prints.
 
+pub(crate) mod clock;
 pub(crate) mod compare;
 pub(crate) mod drift;
 pub mod example;
 pub mod existing;
-pub mod fix;
+pub(crate) mod fix;
 pub mod import;
 pub(crate) mod input;
 pub(crate) mod layers;
 pub(crate) mod live_import;
 pub(crate) mod measure;
-pub mod upgrade;
+pub(crate) mod upgrade;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::check::{self, Checked};
 use crate::diagnostic::{Diagnostic, Diagnostics, Location, Owner, Rule, Sources, Span, builtin};
+use crate::files::AccessPolicy;
 use crate::model::{self, Model};
 use crate::render::{self, RenderError};
 use crate::spec::{self, Date, Layers, ReadText, Spec, secrets};
@@ -51,7 +53,7 @@ impl Compiled {
     }
 
     /// Whether it is incomplete in a way that suggests that it is only a layer.
-    pub fn is_incomplete(&self) -> bool {
+    pub(crate) fn is_incomplete(&self) -> bool {
         let missing = [
             builtin::MISSING_KEY,
             builtin::UNSUPPORTED_FORMAT,
@@ -84,7 +86,7 @@ impl Compiled {
     }
 
     /// The same as [`Compiled::secrets`], with those from additional findings.
-    pub fn secrets_with(&self, extra: &Diagnostics) -> Vec<Span> {
+    pub(crate) fn secrets_with(&self, extra: &Diagnostics) -> Vec<Span> {
         if self.diagnostics.is_empty() && extra.is_empty() {
             return Vec::new();
         }
@@ -111,10 +113,21 @@ impl Compiled {
 }
 
 /// The findings for errors in custom templates and artifacts. Each cause appears once.
-pub fn template_diagnostics(errors: &[RenderError]) -> Diagnostics {
+pub(crate) fn template_diagnostics(errors: &[RenderError]) -> Diagnostics {
     let diagnostics =
         errors.iter().filter_map(|error| Some(error.diagnostic()?.clone().owned_by(&error.deployment)));
     merge_duplicates(diagnostics.collect())
+}
+
+/// Compiles the spec at `path` with its layers, facts and templates, as `cachewright check` does.
+///
+/// It reads only files in the spec's repository. Every problem, including an unreadable file, is in
+/// [`Compiled::diagnostics`]. Their text is not redacted: a message can quote a secret that was written into the spec.
+pub fn compile_file(path: impl AsRef<Path>) -> Compiled {
+    let input = input::Input::spec(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
+    let mut compiled = input.compile(clock::today());
+    compiled.try_templates();
+    compiled
 }
 
 /// Compiles the spec at `path`; `today` decides which lint levels have expired.
@@ -123,7 +136,7 @@ pub fn compile(path: &Path, reader: &dyn ReadText, today: Date) -> Compiled {
 }
 
 /// Compiles the spec at `path` with a change that is made after it was decoded.
-pub fn compile_modified(
+pub(crate) fn compile_modified(
     path: &Path,
     reader: &dyn ReadText,
     today: Date,

@@ -47,7 +47,7 @@ fn groups(model: &Model) -> Vec<VersionedGroup<'_>> {
 }
 
 /// The edits that upgrade the deployments in `names`, or all compatible ones if `names` is empty.
-pub fn upgrade_edits(
+pub(crate) fn upgrade_edits(
     compiled: &Compiled,
     (to, versions): (Option<Engine>, VersionRange),
     names: &[String],
@@ -136,7 +136,7 @@ fn has_sentinels(model: &Model, name: &str) -> bool {
 }
 
 /// The diagnostics that appear only after an upgrade, including those that it fixes.
-pub fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
+pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagnostics> {
     let known: BTreeSet<_> = old.iter().map(diagnostic_key).collect();
     let remaining = new.compiled.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secrets(), false));
     let fixed = new.fixed.iter().map(|spec| (&spec.diagnostics, &spec.sources, spec.secrets.clone(), true));
@@ -155,7 +155,7 @@ pub fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<UpgradeDiagno
 
 /// Drops the changes to what `import` added around the files (directories, placeholder servers), and converts advice to
 /// redis.conf syntax.
-pub fn restrict_to_config_files(diff: &mut Diff<'_>, files: &[ServerFiles]) {
+pub(crate) fn restrict_to_config_files(diff: &mut Diff<'_>, files: &[ServerFiles]) {
     let has_kind = |kind: ConfigKind| files.iter().any(|files| files.kind == kind);
     let (has_servers, only_users) =
         (!has_kind(ConfigKind::Sentinel) || has_kind(ConfigKind::Server), !has_kind(ConfigKind::Server));

@@ -25,7 +25,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
     for artifact in &model.templates.artifacts {
         match artifact.per {
             ArtifactScope::Architecture if is_wanted_global(artifact) => {
-                for_architecture(renderer, artifact, &architecture)
+                for_architecture(renderer, artifact, &architecture);
             }
             ArtifactScope::Architecture | ArtifactScope::User => {}
             ArtifactScope::Node | ArtifactScope::Deployment => {
@@ -87,7 +87,7 @@ fn add(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, location: FileLoc
     renderer.declare(renderer.path(location), artifact.path.span);
     match renderer.custom.render(&artifact.template, data) {
         Ok(text) => {
-            renderer.add(location, InstallPolicy::Replace, artifact.mode, text.into_bytes(), Vec::new())
+            renderer.add(location, InstallPolicy::Replace, artifact.mode, text.into_bytes(), Vec::new());
         }
         Err(problem) => renderer.fail(location, problem),
     }

@@ -40,14 +40,14 @@ fn add(
     let location = FileLocation { dir: &deployment.name, node: None, file };
     match text {
         Ok(text) => {
-            renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new())
+            renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());
         }
         Err(problem) => renderer.fail(location, problem),
     }
 }
 
 /// The client binary of an engine.
-pub const fn client_binary(engine: Engine) -> &'static str {
+pub(crate) const fn client_binary(engine: Engine) -> &'static str {
     match engine {
         Engine::Valkey => "valkey-cli",
         Engine::Redis | Engine::Memcached => "redis-cli",

@@ -1,6 +1,7 @@
 //! Tests for units, kernel settings and the host layout.
 
-use super::{Artifact, Layout, RenderErrorKind, RenderOptions, render_all, render_file};
+use super::error::RenderErrorKind;
+use super::{Artifact, Layout, RenderOptions, render_all, render_file};
 use crate::check::Checked;
 use crate::model::Model;
 use crate::pipeline::example::compile_example;

@@ -41,7 +41,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
         };
         match write_lines(&args) {
             Ok(text) => {
-                renderer.add(argv, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+                renderer.add(argv, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
             }
             Err(cause) => renderer.fail(argv, RenderErrorKind::unrepresentable("the arguments", cause)),
         }
@@ -57,7 +57,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
         });
         match text {
             Ok(text) => {
-                renderer.add(conf, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+                renderer.add(conf, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
             }
             Err(problem) => renderer.fail(conf, problem),
         }
@@ -70,7 +70,13 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
             let location = FileLocation { file, ..conf };
             match text {
                 Ok(text) => {
-                    renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+                    renderer.add(
+                        location,
+                        InstallPolicy::Replace,
+                        PUBLIC_MODE,
+                        text.into_bytes(),
+                        Vec::new(),
+                    );
                 }
                 Err(problem) => renderer.fail(location, problem),
             }

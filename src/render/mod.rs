@@ -38,12 +38,12 @@ mod unit;
 mod unit_dirs;
 mod users_acl;
 
-pub use artifact::{Artifact, InstallPolicy, SecretLocation, SecretSlot};
-pub use bootstrap::client_binary;
+pub use artifact::{Artifact, InstallPolicy};
+pub(crate) use bootstrap::client_binary;
 pub use bytes::{Bytes, sha256_hex};
-pub use data::{FieldDoc, RECORDS, RecordDoc};
+pub use data::{RECORDS, RecordDoc};
 pub(crate) use endpoint::{meet_address, port_setting, text_setting};
-pub use error::{RenderError, RenderErrorKind};
+pub use error::RenderError;
 pub(crate) use secret::password_hash;
 pub use secret::{Secret, SecretSource};
 pub(crate) use server_conf::conf_file;
@@ -141,6 +141,6 @@ fn render_selected<'a>(
 }
 
 /// Finds syntax errors, forbidden features and unused files in custom templates, without rendering them.
-pub fn check_templates(model: &Model) -> Diagnostics {
+pub(crate) fn check_templates(model: &Model) -> Diagnostics {
     templates::check(model)
 }

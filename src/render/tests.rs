@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::error::RenderErrorKind;
 use super::*;
 use crate::diagnostic::{Diagnostics, Span, Spanned};
 use crate::model::{

@@ -145,7 +145,7 @@ fn add(renderer: &mut Renderer<'_>, server: &UnitServer<'_>) {
     let location = FileLocation { dir: server.dir, node: Some(server.id), file: &server.unit };
     match render_unit(renderer, server) {
         Ok(text) => {
-            renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new())
+            renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
         }
         Err(problem) => renderer.fail(location, problem),
     }

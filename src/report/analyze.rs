@@ -22,7 +22,7 @@ pub struct AnalyzeReport<'a> {
 }
 
 /// Without `verbose`, the human format omits the predictions.
-pub fn emit(report: &AnalyzeReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
+pub(crate) fn emit(report: &AnalyzeReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
     match format {
         LiveFormat::Human => human::render(report, options),
         LiveFormat::Json => json::render(report),

@@ -41,7 +41,7 @@ pub struct DiffReport<'a> {
     pub sources: &'a Sources,
 }
 
-pub fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
+pub(crate) fn emit(report: &DiffReport<'_>, format: DiffFormat, color: bool) -> String {
     match format {
         DiffFormat::Human => human::render(report, color),
         DiffFormat::Markdown => markdown::render(report),

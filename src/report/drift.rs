@@ -17,7 +17,7 @@ use crate::live::Route;
 use crate::model::Model;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum LiveFormat {
+pub(crate) enum LiveFormat {
     /// For people
     Human,
     /// For programs: see docs/drift.md and docs/analyze.md
@@ -33,7 +33,7 @@ pub enum LiveFormat {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct DriftReport<'a> {
+pub(crate) struct DriftReport<'a> {
     pub model: &'a Model,
     pub sources: &'a Sources,
     /// The outcome for each node.
@@ -50,7 +50,7 @@ pub struct DriftReport<'a> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct AppliedBaseline<'a> {
+pub(crate) struct AppliedBaseline<'a> {
     /// The name of its file.
     pub name: &'a str,
     pub sources: &'a Sources,
@@ -60,7 +60,7 @@ pub struct AppliedBaseline<'a> {
 
 /// Options for terminal output.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct HumanOptions {
+pub(crate) struct HumanOptions {
     pub color: bool,
     /// The width of the terminal, if there is one.
     pub width: Option<usize>,
@@ -68,7 +68,7 @@ pub struct HumanOptions {
     pub verbose: bool,
 }
 
-pub fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
+pub(crate) fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions) -> String {
     match format {
         LiveFormat::Human => human::render(report, options),
         LiveFormat::Json => json::render(report),
@@ -80,7 +80,7 @@ pub fn emit(report: &DriftReport<'_>, format: LiveFormat, options: HumanOptions)
 }
 
 /// Lists only what could not be checked; empty if everything could.
-pub fn unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
+pub(crate) fn unchecked(report: &DriftReport<'_>, options: HumanOptions) -> String {
     human::unchecked_only(report, options)
 }
 
@@ -118,7 +118,7 @@ fn live(difference: &Change) -> String {
 }
 
 /// A line for each warning about the baseline or a server version.
-pub fn warnings(report: &DriftReport<'_>) -> String {
+pub(crate) fn warnings(report: &DriftReport<'_>) -> String {
     let baseline = report.baseline.iter().flat_map(|baseline| {
         baseline.diagnostics.iter().filter_map(|diagnostic| {
             let location = baseline.sources.locate(diagnostic.span()?);

@@ -13,7 +13,7 @@ use crate::model::{AnyNode, HostId, Model, Slots};
 use crate::render::environment;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum GraphFormat {
+pub(crate) enum GraphFormat {
     /// For a `mermaid` code block on GitHub or GitLab
     Mermaid,
     /// One file for light and dark pages
@@ -63,7 +63,7 @@ struct GraphNode {
 }
 
 /// Draws a model. `live` has the results for all its nodes, or is empty.
-pub fn draw(model: &Model, live: &[Analysis<'_>], format: GraphFormat) -> String {
+pub(crate) fn draw(model: &Model, live: &[Analysis<'_>], format: GraphFormat) -> String {
     let template = match format {
         GraphFormat::Mermaid => include_str!("../../templates/graph/mermaid.j2"),
         GraphFormat::Svg => include_str!("../../templates/graph/svg.j2"),

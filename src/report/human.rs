@@ -72,7 +72,7 @@ pub fn summary(diagnostics: &Diagnostics, sources: &Sources) -> String {
 }
 
 /// A line for each diagnostic that was fixed.
-pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
+pub(crate) fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
     let redaction = Redaction::new(sources, options.redact);
     let line = |diagnostic: &Diagnostic| {
         let location = diagnostic.span().map_or_else(String::new, |span| {
@@ -96,7 +96,7 @@ pub fn clean_line(name: &str, deployments: usize, nodes: usize) -> String {
 }
 
 /// The line for a file that is checked as a part of the specs that extend it.
-pub fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
+pub(crate) fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
     let specs = specs.join(", ");
     format!(
         "{}: only a layer, checked as part of {}\n",
@@ -106,7 +106,7 @@ pub fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
 }
 
 /// The line below the reports of several specs. A finding in a layer that they share counts once.
-pub fn total_line(reports: &[CheckReport<'_>]) -> String {
+pub(crate) fn total_line(reports: &[CheckReport<'_>]) -> String {
     let messages = messages::unique(reports.iter().flat_map(messages::resolve));
     let errors = messages.iter().filter(|message| message.level == Level::Error).count();
     let counts = LevelCounts { errors, warnings: messages.len() - errors };

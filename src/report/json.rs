@@ -10,9 +10,9 @@ use crate::diagnostic::{
 use crate::spec::edits::{self, TextEdit};
 
 /// The name of the format, in the field `format`.
-pub const FORMAT: &str = "cachewright.findings";
+pub(crate) const FORMAT: &str = "cachewright.findings";
 /// The version of the format, in the field `version`.
-pub const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 1;
 
 /// The diagnostics of one spec, with what is needed to print them.
 #[derive(Debug, Clone, Copy)]

@@ -19,7 +19,7 @@ const MAX_PATHS_PER_CHANGE: usize = 5;
 const MAX_SUGGESTED_PATHS: usize = 20;
 
 /// What `render` would change in `dir`.
-pub fn pending_changes(
+pub(crate) fn pending_changes(
     dir: &Path,
     comparison: &OutputComparison<'_>,
     changes: &[(FileChange, Vec<&str>)],
@@ -128,7 +128,7 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
     out
 }
 
-pub fn hazard_warnings(dir: &Path, comparison: &OutputComparison<'_>) -> String {
+pub(crate) fn hazard_warnings(dir: &Path, comparison: &OutputComparison<'_>) -> String {
     let mut out = String::new();
     for (hazard, paths) in data_hazards(comparison) {
         let paths = dir.join(join_first(&paths, 1));
@@ -146,7 +146,7 @@ fn version_change(VersionChange { deployment, old, new }: &VersionChange) -> Str
 }
 
 /// The error message for a path that is not among the rendered files.
-pub fn unknown_file(path: &str, files: &[Artifact]) -> String {
+pub(crate) fn unknown_file(path: &str, files: &[Artifact]) -> String {
     let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
     let hint = match closest_match(path, paths.iter().copied()) {
         Some(similar) => format!("did you mean `{similar}`?"),

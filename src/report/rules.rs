@@ -27,7 +27,7 @@ pub fn level_label(rule: &Rule) -> &'static str {
 }
 
 /// A table of all rules.
-pub fn rule_table() -> TextTable {
+pub(crate) fn rule_table() -> TextTable {
     let mut table = TextTable::with_header(["RULE", "GROUP", "LEVEL", "WHAT IT FINDS"]);
     for group in RuleGroup::iter() {
         for rule in Rule::all().filter(|rule| rule.group == group) {

@@ -11,7 +11,7 @@ const MIN_LAST_COLUMN_WIDTH: usize = 20;
 
 /// What to do with a last cell that is too wide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Overflow {
+pub(crate) enum Overflow {
     /// Continue it on the next line, in the same column.
     #[default]
     Wrap,
@@ -21,19 +21,19 @@ pub enum Overflow {
 
 /// A table of text. Only the last column adapts to the width; the others are as wide as their widest cell.
 #[derive(Debug, Clone, Default)]
-pub struct TextTable {
+pub(crate) struct TextTable {
     rows: Vec<Vec<String>>,
     overflow: Overflow,
 }
 
 impl TextTable {
     /// An empty table without a header.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         TextTable::default()
     }
 
     /// An empty table below a header: the names of the columns.
-    pub fn with_header<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> Self {
+    pub(crate) fn with_header<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> Self {
         let mut table = TextTable::new();
         table.row(names);
         table
@@ -41,18 +41,18 @@ impl TextTable {
 
     /// Sets what to do with last cells that are too wide.
     #[must_use]
-    pub fn overflow(mut self, overflow: Overflow) -> Self {
+    pub(crate) fn overflow(mut self, overflow: Overflow) -> Self {
         self.overflow = overflow;
         self
     }
 
     /// Adds a row, which may have fewer cells than others. Only the last column keeps line breaks.
-    pub fn row<S: AsRef<str>>(&mut self, cells: impl IntoIterator<Item = S>) {
+    pub(crate) fn row<S: AsRef<str>>(&mut self, cells: impl IntoIterator<Item = S>) {
         self.rows.push(cells.into_iter().map(|cell| cell.as_ref().to_owned()).collect());
     }
 
     /// Writes the table for a terminal of `width` columns, or without a limit.
-    pub fn render(&self, width: Option<usize>) -> String {
+    pub(crate) fn render(&self, width: Option<usize>) -> String {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
         let Some(last) = columns.checked_sub(1) else {
             return String::new();
@@ -98,7 +98,7 @@ impl TextTable {
 }
 
 /// Cuts a text to a width, and ends it with `…` if something is missing.
-pub fn truncate(text: &str, width: usize) -> String {
+pub(crate) fn truncate(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }

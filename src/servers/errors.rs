@@ -5,20 +5,20 @@ macro_rules! pages {
 }
 
 /// The name and the page of each error.
-pub const PAGES: &[(&str, &str)] = pages! {
+pub(crate) const PAGES: &[(&str, &str)] = pages! {
     "ASK" "BUSY" "CLUSTERDOWN" "CROSSSLOT" "LOADING" "MASTERDOWN" "MISCONF" "MOVED" "NOAUTH" "NOPERM" "NOREPLICAS"
     "OOM" "READONLY" "TRYAGAIN" "WRONGPASS" "max-clients"
 };
 
 /// The error with this name, or the one in a message from a server or a log.
-pub fn find(text: &str) -> Option<(&'static str, &'static str)> {
+pub(crate) fn find(text: &str) -> Option<(&'static str, &'static str)> {
     let text = if text.contains("max number of clients") { "max-clients" } else { text };
     let has = |name: &str| text.split(|c: char| !c.is_ascii_alphabetic()).any(|word| word == name);
     PAGES.iter().copied().find(|(name, _)| text.eq_ignore_ascii_case(name) || has(name))
 }
 
 /// A message suffix that points to the error's page.
-pub fn see_page(name: &str) -> String {
+pub(crate) fn see_page(name: &str) -> String {
     format!("; see `cachewright explain {name}`")
 }
 

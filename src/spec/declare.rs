@@ -22,6 +22,7 @@ macro_rules! record {
     ) => {
         $(#[doc = $doc])+
         #[derive(Debug, Clone, PartialEq, validator::Validate)]
+        #[allow(unreachable_pub, reason = "only some records are exported")]
         pub struct $name {
             $(
                 $(#[doc = $field_doc])+
@@ -36,6 +37,7 @@ macro_rules! record {
 
         impl $name {
             /// The fields of the record, as data.
+            #[allow(unreachable_pub)]
             pub const RECORD: &'static $crate::spec::shape::Record = &$crate::spec::shape::Record {
                 what: $what,
                 doc: concat!($($doc, "\n"),+),

@@ -15,14 +15,14 @@ use crate::servers::catalog::{self, Engine, SettingOwner};
 
 /// The state shared by all decoding functions.
 #[derive(Debug)]
-pub struct Decoder<'a> {
+pub(crate) struct Decoder<'a> {
     pub diagnostics: &'a mut Diagnostics,
     /// A layer could not be read, so missing keys are not reported.
     pub is_partial: bool,
 }
 
 /// A type that can be decoded from a value of the tree.
-pub trait Decode: Sized {
+pub(crate) trait Decode: Sized {
     /// Completes "expected …" in messages: `a string`, `a port`.
     const EXPECTED: &'static str;
 
@@ -75,7 +75,7 @@ impl<T> Default for Named<T> {
 
 impl<T> Named<T> {
     /// Whether the name was declared, even if its record could not be decoded.
-    pub fn declares(&self, name: &str) -> bool {
+    pub(crate) fn declares(&self, name: &str) -> bool {
         self.entries.contains_key(name)
     }
 

@@ -13,7 +13,7 @@ use crate::diagnostic::{Edit, SourceId, Sources};
 
 /// Replacement text for a byte range of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TextEdit {
+pub(crate) struct TextEdit {
     pub source: SourceId,
     pub range: Range<usize>,
     pub text: String,
@@ -21,7 +21,7 @@ pub struct TextEdit {
 
 /// Returns `None` if an insertion or removal points at neither a key-value pair nor an array item. In a JSON layer, the
 /// only possible edit is to replace one JSON value with another.
-pub fn resolve(edit: &Edit, sources: &Sources) -> Option<TextEdit> {
+pub(crate) fn resolve(edit: &Edit, sources: &Sources) -> Option<TextEdit> {
     let span = edit.span();
     let source = sources.get(span.source);
     let is_json_value = |text: &str| serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();

@@ -8,7 +8,12 @@ use super::records::{FactsSpec, Spec};
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 
 /// Reads the fact files into the layers. Paths are relative to the layer that names them.
-pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, diagnostics: &mut Diagnostics) {
+pub(crate) fn read_facts(
+    spec: &Spec,
+    layers: &mut Layers,
+    reader: &dyn ReadText,
+    diagnostics: &mut Diagnostics,
+) {
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
         let path = normalize(&layer.join(&name.value));
@@ -23,7 +28,7 @@ pub fn read_facts(spec: &Spec, layers: &mut Layers, reader: &dyn ReadText, diagn
                 );
             }
             Ok(id) => {
-                layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, diagnostics))
+                layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, diagnostics));
             }
         }
         layers.has_invalid_facts |= diagnostics.len() > before;

@@ -31,7 +31,7 @@ pub enum KeyPart {
 
 impl KeyTemplate {
     /// The name of each parameter, and whether it is a whole number.
-    pub fn parameters(&self) -> impl Iterator<Item = (&str, bool)> {
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = (&str, bool)> {
         self.0.iter().filter_map(|part| match part {
             KeyPart::Parameter { name, is_int } => Some((name.as_str(), *is_int)),
             KeyPart::Text(_) => None,
@@ -53,23 +53,23 @@ impl KeyTemplate {
     }
 
     /// The pattern for ACL rules. `*` matches separators too, so a number keeps its last digit.
-    pub fn pattern(&self) -> String {
+    pub(crate) fn pattern(&self) -> String {
         self.fill(|_, is_int| if is_int { "*[0-9]" } else { "*" })
     }
 
     /// The part of the key that determines its cluster slot. `None` if the whole key does.
-    pub fn hash_tag(&self) -> Option<String> {
+    pub(crate) fn hash_tag(&self) -> Option<String> {
         let key = self.fill(|name, _| format!("<{name}>"));
         Some(key.split_once('{')?.1.split_once('}')?.0.to_owned())
     }
 
     /// The shortest key that both templates can make, if there is one.
-    pub fn common_key(&self, other: &KeyTemplate) -> Option<String> {
+    pub(crate) fn common_key(&self, other: &KeyTemplate) -> Option<String> {
         Self::shortest_common_match(&self.char_classes(), &other.char_classes())
     }
 
     /// A key of another template that this one's pattern matches.
-    pub fn key_matching_pattern(&self, other: &KeyTemplate) -> Option<String> {
+    pub(crate) fn key_matching_pattern(&self, other: &KeyTemplate) -> Option<String> {
         let pattern = self.char_classes().into_iter().flat_map(|class| match class {
             CharClass::Word => vec![CharClass::Any],
             CharClass::Digits => vec![CharClass::Any, CharClass::Digits],

@@ -3,7 +3,7 @@
 
 mod declare;
 mod decode;
-pub mod edits;
+pub(crate) mod edits;
 mod facts;
 mod host_paths;
 mod key_template;
@@ -12,7 +12,7 @@ mod memory_files;
 mod merge;
 mod names;
 pub(crate) mod parse;
-pub mod raw;
+pub(crate) mod raw;
 mod records;
 mod scalars;
 mod secret_file;
@@ -20,22 +20,20 @@ pub(crate) mod secrets;
 pub mod shape;
 mod templates;
 
-pub use decode::{Decode, Decoder, Named, NamedEntry};
-pub use facts::read_facts;
-pub use host_paths::{DataDir, HostPath};
-pub use key_template::{KeyPart, KeyTemplate};
-pub use load::{EXTENDS, Layers, NoFiles, ReadText, load};
+pub(crate) use decode::{Decode, Decoder, Named};
+pub(crate) use facts::read_facts;
+pub(crate) use host_paths::{DataDir, HostPath};
+pub(crate) use key_template::{KeyPart, KeyTemplate};
+pub(crate) use load::Layers;
+pub use load::{EXTENDS, NoFiles, ReadText, load};
 pub(crate) use memory_files::MemoryFiles;
 pub use merge::UNSET;
-pub(crate) use names::is_env_var;
-pub use names::{Account, NAME_PATTERN, Name};
+pub(crate) use names::{Account, NAME_PATTERN, is_env_var};
 pub use records::*;
-pub use scalars::{
-    ArtifactPath, ByteSize, Date, FileMode, FormatVersion, OneOrMany, Port, SecretRef, SecretTable,
-    UserPassword, UserPasswordTable, literal_secret,
-};
+pub use scalars::{Date, Port, SecretRef, SecretTable};
+pub(crate) use scalars::{UserPassword, literal_secret};
 pub(crate) use secrets::literal_secrets;
-pub use templates::{TemplateDir, TemplateFile, read_templates};
+pub(crate) use templates::{TemplateDir, TemplateFile, read_templates};
 
 use crate::diagnostic::{Diagnostics, SourceId, Sources};
 use raw::{RawNode, RawValue};
@@ -51,7 +49,7 @@ pub fn decode(layers: &Layers, diagnostics: &mut Diagnostics) -> Option<Spec> {
 }
 
 /// Decodes a baseline: a single TOML text without layers.
-pub fn read_baseline(id: SourceId, text: &str, diagnostics: &mut Diagnostics) -> Option<BaselineSpec> {
+pub(crate) fn read_baseline(id: SourceId, text: &str, diagnostics: &mut Diagnostics) -> Option<BaselineSpec> {
     decode_file(id, text, diagnostics)
 }
 

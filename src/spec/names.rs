@@ -43,7 +43,7 @@ name_validator! {
 }
 
 /// The pattern and length of a [`Name`] in one expression, for the JSON Schema.
-pub const NAME_PATTERN: &str = "^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$";
+pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$";
 
 /// The name of a spec, host, deployment, user, etc. Names end up in paths, unit names, comments and Sentinel's
 /// configuration, where they cannot always be quoted.

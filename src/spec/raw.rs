@@ -41,7 +41,7 @@ impl fmt::Debug for RawValue {
 
 impl RawValue {
     /// Its type with an article, for messages.
-    pub fn type_name(&self) -> &'static str {
+    pub(crate) fn type_name(&self) -> &'static str {
         match self {
             RawValue::Null => "null",
             RawValue::Bool(_) => "a boolean",
@@ -74,7 +74,7 @@ impl RawTable {
         self.set_with_key_span(key, span, value, span);
     }
 
-    pub fn set_with_key_span(&mut self, key: &str, key_span: Span, value: RawValue, span: Span) {
+    pub(crate) fn set_with_key_span(&mut self, key: &str, key_span: Span, value: RawValue, span: Span) {
         let entry = RawEntry { key_span, value: RawNode { value, span }, overrode: Vec::new() };
         self.entries.insert(key.to_owned(), Box::new(entry));
     }

@@ -257,7 +257,7 @@ impl fmt::Debug for SecretRef {
 
 impl SecretRef {
     /// Whether a directive's value is meant as a reference: secret directives accept no other table.
-    pub fn is_reference(node: &RawNode, directive_is_secret: bool) -> bool {
+    pub(crate) fn is_reference(node: &RawNode, directive_is_secret: bool) -> bool {
         matches!(&node.value, RawValue::Table(table)
             if directive_is_secret || table.entries.keys().any(|key| key == "env" || key == "file"))
     }
@@ -393,7 +393,7 @@ fn is_reserved_variable(name: &str) -> bool {
 }
 
 /// The finding for a secret written into the spec.
-pub fn literal_secret(what: Spanned<&str>) -> Diagnostic {
+pub(crate) fn literal_secret(what: Spanned<&str>) -> Diagnostic {
     let title = format!("{} is written in the spec", what.value);
     Diagnostic::new(builtin::LITERAL_SECRET, what.span, title)
         .help("name its source: `{ env = \"NAME\" }` or `{ file = \"/path\" }`")

@@ -46,7 +46,7 @@ impl TemplateDir {
 
 /// Reads the template directory into the layers, if the spec has one: all `.j2` files.
 /// The path is relative to the layer that sets it.
-pub fn read_templates(
+pub(crate) fn read_templates(
     spec: &Spec,
     layers: &mut Layers,
     reader: &dyn ReadText,

@@ -26,13 +26,13 @@ const BASE: &str = "[hosts]\ncache-a1 = { address = \"10.0.1.11\" }\n";
 
 struct Case {
     sources: Sources,
-    findings: Diagnostics,
+    diagnostics: Diagnostics,
     redact: Vec<Span>,
 }
 
 impl Case {
     fn new() -> Self {
-        Case { sources: Sources::default(), findings: Diagnostics::default(), redact: Vec::new() }
+        Case { sources: Sources::default(), diagnostics: Diagnostics::default(), redact: Vec::new() }
     }
 
     fn shop() -> (Self, SourceId) {
@@ -172,29 +172,29 @@ fn no_span() {
 fn a_fix() {
     let (mut case, shop) = Case::shop();
     let value = case.at(shop, "\"volatile-lur\"");
-    let finding =
+    let diagnostic =
         Diagnostic::new(builtin::INVALID_VALUE, value, "`maxmemory-policy` has no choice `volatile-lur`");
-    case.diagnostics.push(finding.clone().fix(value, "\"volatile-lru\""));
-    case.diagnostics.push(finding.clone().fix(case.at(shop, "maxmemory-policy"), "policy"));
-    case.diagnostics.push(finding.clone().fix(case.at(shop, "maxmemory-clients = \"10%\"\n"), ""));
-    case.diagnostics.push(finding.clone().fix(Sources::span(shop, 0..0), "# checked\n"));
-    case.diagnostics.push(finding.fix(value, "[\n  \"a\",\n  \"b\",\n]"));
+    case.diagnostics.push(diagnostic.clone().fix(value, "\"volatile-lru\""));
+    case.diagnostics.push(diagnostic.clone().fix(case.at(shop, "maxmemory-policy"), "policy"));
+    case.diagnostics.push(diagnostic.clone().fix(case.at(shop, "maxmemory-clients = \"10%\"\n"), ""));
+    case.diagnostics.push(diagnostic.clone().fix(Sources::span(shop, 0..0), "# checked\n"));
+    case.diagnostics.push(diagnostic.fix(value, "[\n  \"a\",\n  \"b\",\n]"));
     insta::assert_snapshot!(case.snapshot());
 }
 
 #[test]
 fn many_helps() {
     let (mut case, shop) = Case::shop();
-    let mut finding = Diagnostic::new(
+    let mut diagnostic = Diagnostic::new(
         builtin::DOES_NOT_SURVIVE,
         case.at(shop, "standalone"),
         "`sessions` dies with its host",
     );
     for help in ["run a replica", "run a cluster", "say `survives = \"nothing\"`:\nthen nobody is surprised"]
     {
-        finding = finding.help(help);
+        diagnostic = diagnostic.help(help);
     }
-    case.diagnostics.push(finding.note("one host, one zone").note("measured on 6.2.14"));
+    case.diagnostics.push(diagnostic.note("one host, one zone").note("measured on 6.2.14"));
     insta::assert_snapshot!(case.snapshot());
 }
 
@@ -483,24 +483,24 @@ mod any_span {
             let a = sources.add("a.toml", first);
             let b = sources.add("b.toml", second);
             let redact = [Sources::span(a, at..at + SECRET.len()), Sources::span(b, other_at..other_at + SECRET.len())];
-            let mut finding = Diagnostic::new(builtin::SYNTAX, place, "title").label("label").fix(fix, "new");
+            let mut diagnostic = Diagnostic::new(builtin::SYNTAX, place, "title").label("label").fix(fix, "new");
             for span in related {
-                finding = finding.related(span, "related");
+                diagnostic = diagnostic.related(span, "related");
             }
-            let findings: Diagnostics = [finding].into_iter().collect();
+            let diagnostics: Diagnostics = [diagnostic].into_iter().collect();
             let options = PrintOptions { color, redact: &redact };
-            let human = human::render(&findings, &sources, &options);
+            let human = human::render(&diagnostics, &sources, &options);
             prop_assert!(human.contains("title"));
             for start in 0..SECRET.len() - 4 {
                 prop_assert!(!human.contains(&SECRET[start..start + 4]), "{}", human);
             }
             // Colours are escapes around the same text, so width and safety are the same as without them.
-            let plain = human::render(&findings, &sources, &PrintOptions { color: false, ..options });
+            let plain = human::render(&diagnostics, &sources, &PrintOptions { color: false, ..options });
             prop_assert_eq!(anstream::adapter::strip_str(&human).to_string(), plain.as_str());
             prop_assert!(!plain.contains(['\u{1b}', '\u{1}', '\u{2}', '\0', '\r']), "{:?}", plain);
             let excerpts = plain.lines().filter(|line| line.contains("| "));
             prop_assert!(excerpts.map(|line| line.chars().count()).all(|width| width < 260), "{}", plain);
-            let json = report::json::render(&findings, &sources, &options);
+            let json = report::json::render(&diagnostics, &sources, &options);
             prop_assert!(serde_json::from_str::<serde_json::Value>(&json).is_ok());
             prop_assert!(!json.contains(SECRET));
         }

@@ -58,12 +58,12 @@ macro_rules! rule {
 use rule;
 
 /// A rule's `category` in the JSON report.
-pub fn category(rule: &Rule) -> Option<&'static str> {
+pub(crate) fn category(rule: &Rule) -> Option<&'static str> {
     inventory::iter::<NodeCheck>().find(|check| check.rule == rule).map(|check| check.category)
 }
 
 /// Whether a diagnostic fails the run. All others are recommendations.
-pub fn is_problem(rule: &Rule, level: Level) -> bool {
+pub(crate) fn is_problem(rule: &Rule, level: Level) -> bool {
     level == Level::Error || (level == Level::Warning && rule.group == RuleGroup::Health)
 }
 

@@ -11,7 +11,7 @@ use crate::model::{AnyNode, Model};
 use crate::spec::{AcceptSpec, BaselineSpec, Date, read_baseline};
 
 #[derive(Debug)]
-pub struct Baseline {
+pub(crate) struct Baseline {
     pub sources: Sources,
     entries: Vec<BaselineEntry>,
 }
@@ -37,7 +37,7 @@ pub struct AcceptedChange {
 
 impl Baseline {
     /// Parses a baseline, or returns all errors in it.
-    pub fn read(name: &str, text: &str) -> Result<Self, (Sources, Diagnostics)> {
+    pub(crate) fn read(name: &str, text: &str) -> Result<Self, (Sources, Diagnostics)> {
         let (mut sources, mut diagnostics) = (Sources::default(), Diagnostics::default());
         let id = sources.add(name, text);
         let spec = read_baseline(id, text, &mut diagnostics);
@@ -52,7 +52,12 @@ impl Baseline {
 
     /// Moves accepted differences out of the drift, and returns problems with entries. Entries of nodes that could not be
     /// checked are not reported.
-    pub fn apply(&self, model: &Model, reports: &mut [NodeReport<'_>], today: Date) -> Vec<Diagnostic> {
+    pub(crate) fn apply(
+        &self,
+        model: &Model,
+        reports: &mut [NodeReport<'_>],
+        today: Date,
+    ) -> Vec<Diagnostic> {
         let mut entries_by_node: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (index, entry) in self.entries.iter().enumerate() {
             entry.nodes.iter().for_each(|(node, _)| entries_by_node.entry(node).or_default().push(index));

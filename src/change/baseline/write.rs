@@ -18,14 +18,14 @@ const HEADER_REST: &str = "; written by `--write-baseline`, which keeps the\n\
 
 impl Baseline {
     /// Whether `drift --write-baseline` wrote a text.
-    pub fn is_generated(text: &[u8]) -> bool {
+    pub(crate) fn is_generated(text: &[u8]) -> bool {
         text.starts_with(HEADER_PREFIX.as_bytes())
     }
 
     /// The text of a baseline that accepts all current drift, and the number of differences in it. Differences that
     /// `previous` accepted keep their reasons and dates, the others get an empty reason and the date `until`. Entries in
     /// `previous` for nodes that could not be checked are kept.
-    pub fn generate(
+    pub(crate) fn generate(
         previous: Option<&Baseline>,
         model: &Model,
         reports: &[NodeReport<'_>],

@@ -3,13 +3,13 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::super::clock::in_days;
 use super::super::exit::Exit;
 use super::super::output::Output;
 use super::DriftArgs;
 use crate::change::Baseline;
 use crate::diagnostic::pluralize;
 use crate::files::{read_argument, write_atomic};
+use crate::pipeline::clock::in_days;
 use crate::report::drift::DriftReport;
 use crate::report::{self, PrintOptions};
 use crate::spec::secrets;

@@ -33,10 +33,10 @@ use crate::diagnostic::Spanned;
 use crate::spec::{Named, PinRole, PinSpec};
 
 use super::topology::{HostId, Slots};
-pub use pins::Pin;
-pub use problem::PlacementProblem;
-pub use repin::repin;
-pub use slots::{InvalidSlots, even_slots};
+pub(crate) use pins::Pin;
+pub(crate) use problem::PlacementProblem;
+pub(crate) use repin::repin;
+pub(crate) use slots::InvalidSlots;
 
 use hosts::Sites;
 use unpinned::place_unpinned;
@@ -48,7 +48,7 @@ pub(super) const MAX_SHARDS: u16 = 1000;
 
 /// A host that a deployment lists. It may be listed several times.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlacementHost<'a> {
+pub(crate) struct PlacementHost<'a> {
     pub id: HostId,
     pub name: &'a str,
     /// The address; hosts with one address are one machine.
@@ -59,7 +59,7 @@ pub struct PlacementHost<'a> {
 
 /// A cluster to place.
 #[derive(Debug, Clone)]
-pub struct PlacementRequest<'a> {
+pub(crate) struct PlacementRequest<'a> {
     /// The hosts in the order of the spec, with repetitions.
     pub hosts: &'a [PlacementHost<'a>],
     /// The number of shards, 1 to 1000.
@@ -73,7 +73,7 @@ pub struct PlacementRequest<'a> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlacedNode {
+pub(crate) struct PlacedNode {
     /// The name: the pin's, or `HOST-PORT`.
     pub name: String,
     pub host: HostId,
@@ -88,7 +88,7 @@ pub struct PlacedNode {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlacedShard {
+pub(crate) struct PlacedShard {
     /// The number, counted from 1.
     pub number: u16,
     /// The nodes as indexes in [`Placement::nodes`], the initial primary first. Empty if there are no hosts.
@@ -98,7 +98,7 @@ pub struct PlacedShard {
 
 /// A placed cluster. It may be incomplete if there are problems.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Placement {
+pub(crate) struct Placement {
     /// The nodes, by shard, with the primary first.
     pub nodes: Vec<PlacedNode>,
     /// The shards by number.
@@ -115,7 +115,7 @@ struct SitedNode {
 }
 
 /// Places a cluster. Without hosts the result has no nodes.
-pub fn place(request: &PlacementRequest<'_>) -> Placement {
+pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
     let sites = Sites::new(request.hosts);
     let mut problems = Vec::new();
     let pins = pins::valid_pins(request, &sites, &mut problems);

@@ -11,7 +11,7 @@ use crate::spec::{PinRole, PinSpec};
 
 /// A valid pin.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pin {
+pub(crate) struct Pin {
     /// The node's name.
     pub name: Spanned<String>,
     pub port: u16,

@@ -7,7 +7,7 @@ use crate::model::Slots;
 
 /// A problem with a placement. In a conflict between two pins, `pin` is the later one and `other` the earlier one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PlacementProblem {
+pub(crate) enum PlacementProblem {
     /// A pin on a host that the deployment does not list.
     UnknownHost { pin: Spanned<String>, host: Spanned<String> },
     /// A pin to a shard beyond the last one.
@@ -81,7 +81,7 @@ pub enum PlacementProblem {
 impl PlacementProblem {
     /// Converts the problem to a diagnostic. `span` (the deployment's host list) is used if no pin is at fault.
     /// Returns `None` for a cluster on a single machine, which is clearly intended.
-    pub fn diagnostic(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
+    pub(crate) fn diagnostic(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
         let diagnostic = self
             .pin_diagnostic(hosts)
             .or_else(|| self.slot_diagnostic(span))

@@ -86,7 +86,7 @@ impl Slots {
     }
 
     /// The slots that none of the shards has.
-    pub fn uncovered<'s>(all: impl Iterator<Item = &'s Slots>) -> Slots {
+    pub(crate) fn uncovered<'s>(all: impl Iterator<Item = &'s Slots>) -> Slots {
         let mut ranges: Vec<SlotRange> = all.flat_map(|slots| slots.0.iter().copied()).collect();
         ranges.sort_unstable();
         let mut gaps = Vec::new();
@@ -136,7 +136,7 @@ impl Slots {
 
 /// The split of `redis-cli --cluster create`, with the same single-precision arithmetic
 /// (`clusterManagerCommandCreate`, redis-cli.c of 7.0.15), so that both give the same result.
-pub fn even_slots(shards: u16) -> Vec<Slots> {
+pub(crate) fn even_slots(shards: u16) -> Vec<Slots> {
     let per_shard = f32::from(SLOT_COUNT) / f32::from(shards.max(1));
     let (mut first, mut cursor) = (0, 0.0_f32);
     (1..=shards)

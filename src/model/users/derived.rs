@@ -47,7 +47,7 @@ pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
 
 /// The rules for the queries of `drift`: identity, role, all settings and users, and the nodes and state of a
 /// cluster. No channels, and keys only for `analyze`. 6.x treats the subcommands as first arguments.
-pub fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) -> Vec<AclRule> {
+pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if has_channels(version) {
         rules.push(AclRule::ResetChannels);
@@ -70,7 +70,7 @@ pub fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) ->
 /// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on. No rule can allow `SENTINEL CONFIG GET`
 /// without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15: "Allowing first-arg of a
 /// subcommand is not supported").
-pub fn sentinel_observer_rules() -> Vec<AclRule> {
+pub(crate) fn sentinel_observer_rules() -> Vec<AclRule> {
     let mut rules = vec![AclRule::ResetChannels, allow("info", None), allow("acl", Some("list"))];
     let subs = ["ckquorum", "config", "masters", "sentinels", "slaves"];
     rules.extend(subs.map(|sub| allow("sentinel", Some(sub))));

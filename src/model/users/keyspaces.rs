@@ -25,7 +25,7 @@ static COMMANDS_BY_TYPE: LazyLock<BTreeMap<String, TypeCommands>> = LazyLock::ne
 
 /// The permissions that a user needs for a keyspace.
 #[derive(Debug)]
-pub struct RequiredPermissions {
+pub(crate) struct RequiredPermissions {
     /// Commands, with their subcommands.
     pub commands: Vec<(&'static str, Option<&'static str>)>,
     /// Key patterns, each with an example key.
@@ -34,7 +34,7 @@ pub struct RequiredPermissions {
 
 impl RequiredPermissions {
     /// Computes the requirements on the oldest target version.
-    pub fn new(Grant { keyspace, writes, .. }: Grant<'_>, target: &Target, in_cluster: bool) -> Self {
+    pub(crate) fn new(Grant { keyspace, writes, .. }: Grant<'_>, target: &Target, in_cluster: bool) -> Self {
         let pattern_and_example =
             |key: &KeyTemplate, suffix: &str| (key.pattern() + suffix, key.example() + suffix);
         let mut keys = vec![pattern_and_example(&keyspace.key, "")];

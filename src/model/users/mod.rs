@@ -19,11 +19,14 @@ use crate::spec::{Named, SecretRef, UserPassword, UserSpec};
 use super::keyspace::{Grant, Keyspace};
 use super::origin::Derivation;
 use super::topology::{Login, User};
-pub use derived::{observer_rules, replication_rules, sentinel_observer_rules, sentinel_rules};
-pub use keyspaces::RequiredPermissions;
-pub use permissions::{AclSelector, Permissions, evaluate_rules};
-pub use problem::AclRuleError;
-pub use validate::{RejectedRule, password_hash, validate_rules};
+pub(crate) use derived::{observer_rules, sentinel_observer_rules};
+pub use derived::{replication_rules, sentinel_rules};
+pub(crate) use keyspaces::RequiredPermissions;
+pub(crate) use permissions::AclSelector;
+pub use permissions::{Permissions, evaluate_rules};
+pub(crate) use problem::AclRuleError;
+pub(crate) use validate::password_hash;
+pub use validate::validate_rules;
 
 /// The user of connections without a login.
 const DEFAULT_USER: &str = "default";
@@ -121,7 +124,7 @@ fn disabled_default_user(span: Span) -> User {
 }
 
 /// The users of sentinels: the observer, and the default user as it is without an ACL file.
-pub fn sentinel_users(
+pub(crate) fn sentinel_users(
     observer: &Login,
     target: &Target,
     requirepass: Option<&Spanned<SecretRef>>,

@@ -25,7 +25,7 @@ pub struct Permissions {
 
 impl Permissions {
     /// The root selector, followed by the others.
-    pub fn all_selectors(&self) -> impl Iterator<Item = &AclSelector> {
+    pub(crate) fn all_selectors(&self) -> impl Iterator<Item = &AclSelector> {
         std::iter::once(&self.root).chain(&self.selectors)
     }
 
@@ -91,7 +91,7 @@ pub fn evaluate_rules<'r>(
             AclRule::NoPass => (rights.nopass, rights.has_password) = (true, false),
             AclRule::ResetPass => (rights.nopass, rights.has_password) = (false, false),
             AclRule::AddHash(_) | AclRule::AddPassword(_) => {
-                (rights.nopass, rights.has_password) = (false, true)
+                (rights.nopass, rights.has_password) = (false, true);
             }
             AclRule::Reset => rights = new_user(),
             AclRule::ClearSelectors => rights.selectors.clear(),
@@ -145,7 +145,7 @@ impl AclSelector {
     }
 
     /// Whether its patterns allow reading a key, or writing it.
-    pub fn allows_key(&self, key: &str, to_write: bool) -> bool {
+    pub(crate) fn allows_key(&self, key: &str, to_write: bool) -> bool {
         let matches = |pattern: &[u8]| {
             glob::Pattern::new(&String::from_utf8_lossy(pattern).replace("[^", "[!"))
                 .is_ok_and(|pattern| pattern.matches(key))
@@ -157,27 +157,30 @@ impl AclSelector {
                 .any(|(read, write, pattern)| *(if to_write { write } else { read }) && matches(pattern))
     }
 
-    pub fn has_all_commands(&self) -> bool {
+    pub(crate) fn has_all_commands(&self) -> bool {
         self.commands.is_superset(&self.context.commands.all)
     }
 
     /// Whether no command is allowed, not even with a certain first argument.
-    pub fn has_no_commands(&self) -> bool {
+    pub(crate) fn has_no_commands(&self) -> bool {
         self.commands.is_empty() && self.first_arguments.is_empty()
     }
 
     /// Whether both allow the same, however it is written.
-    pub fn is_equivalent(&self, other: &AclSelector) -> bool {
+    pub(crate) fn is_equivalent(&self, other: &AclSelector) -> bool {
         self.normalized_scope() == other.normalized_scope() && self.commands.is_same(&other.commands)
     }
 
     /// Whether this allows all commands of `other`, on the same keys and channels.
-    pub fn includes(&self, other: &AclSelector) -> bool {
+    pub(crate) fn includes(&self, other: &AclSelector) -> bool {
         self.normalized_scope() == other.normalized_scope() && self.missing_commands(other).next().is_none()
     }
 
     /// The names of commands that the other allows and this one does not.
-    pub fn missing_commands<'a>(&'a self, other: &'a AclSelector) -> impl Iterator<Item = String> + 'a {
+    pub(crate) fn missing_commands<'a>(
+        &'a self,
+        other: &'a AclSelector,
+    ) -> impl Iterator<Item = String> + 'a {
         let whole = other.commands().filter(|command| {
             let (name, sub) =
                 command.name.split_once('|').map_or((command.name, None), |(n, s)| (n, Some(s)));

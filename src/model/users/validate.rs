@@ -92,7 +92,7 @@ fn apply_password_rule(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<R
 }
 
 /// The hash of a password as `ACL LIST` prints it, without `#`.
-pub fn password_hash(password: &[u8]) -> String {
+pub(crate) fn password_hash(password: &[u8]) -> String {
     Sha256::digest(password).iter().fold(String::new(), |mut text, byte| {
         // Writing to a String cannot fail.
         let _ = write!(text, "{byte:02x}");

@@ -42,7 +42,7 @@ pub enum LineOutcome {
 
 impl LineOutcome {
     /// Whether the spec lacks something that the line asked for.
-    pub const fn is_lost(self) -> bool {
+    pub(crate) const fn is_lost(self) -> bool {
         matches!(
             self,
             LineOutcome::Unknown

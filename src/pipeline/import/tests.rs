@@ -2,6 +2,7 @@ use std::path::Path;
 
 use proptest::prelude::*;
 
+use super::lines::LineOutcome;
 use super::*;
 use crate::spec::NoFiles;
 

@@ -10,8 +10,9 @@ mod records;
 
 pub(super) use build::{Architecture, GroupData, engine_of};
 pub(super) use client::PerUser;
+pub(crate) use kind::FieldDoc;
+pub use kind::RecordDoc;
 pub(super) use kind::{DocumentedType, SharedValue, record};
-pub use kind::{FieldDoc, RecordDoc};
 pub(super) use records::{
     DeploymentData, HostData, NodeData, PerArchitecture, PerDeployment, PerNode, TlsData, WatchData,
 };

@@ -96,7 +96,11 @@ fn check_files<'m>(
         } else {
             match environment.add_template(&file.name, &file.text) {
                 Ok(()) => {
-                    diagnostics.extend(unknown_filters(&environment, &file_uses, mentions_secret(&file.text)))
+                    diagnostics.extend(unknown_filters(
+                        &environment,
+                        &file_uses,
+                        mentions_secret(&file.text),
+                    ));
                 }
                 Err(error) => diagnostics.extend(failure::diagnostic(dir, &error, None)),
             }

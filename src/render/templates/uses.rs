@@ -49,7 +49,7 @@ impl<'t> TemplateUses<'t> {
                 uses.tags.push(Spanned::new(keyword, *span));
                 match (*keyword, arguments) {
                     ("filter", [(Token::Ident(name), span), ..]) => {
-                        uses.filters.push(Spanned::new(name, *span))
+                        uses.filters.push(Spanned::new(name, *span));
                     }
                     ("include" | "extends" | "import" | "from", _) => uses.add_templates(arguments),
                     _ => {}

@@ -66,7 +66,7 @@ pub struct VersionChange {
 
 impl OutputComparison<'_> {
     /// The paths of the changed files that exist with this origin.
-    pub fn overwritten(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
+    pub(crate) fn overwritten(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
         self.changed
             .iter()
             .filter(move |file| file.old.as_ref().is_some_and(|old| old.origin == origin))
@@ -112,7 +112,7 @@ pub(super) fn compare_dir<'a>(
                 comparison.obsolete.insert(path.to_owned());
             }
             Ok(Some(_)) | Err(OutputError::WrongFileType { .. }) => {
-                comparison.abandoned.push(path.to_owned())
+                comparison.abandoned.push(path.to_owned());
             }
             Err(error) => return Err(error),
         }
@@ -127,7 +127,7 @@ pub(super) fn compare_dir<'a>(
         };
         match old {
             old if new.path == MANIFEST => {
-                comparison.new_manifest = old.is_none_or(|(bytes, _)| bytes != new.bytes)
+                comparison.new_manifest = old.is_none_or(|(bytes, _)| bytes != new.bytes);
             }
             Some((bytes, mode)) if bytes != new.bytes => {
                 let origin = previous.origin(&new.path, &bytes);

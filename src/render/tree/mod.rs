@@ -9,8 +9,9 @@ mod error;
 mod previous;
 mod write;
 
-pub use compare::{ChangedFile, ExistingFile, FileOrigin, OutputComparison, VersionChange, compare};
-pub use error::OutputError;
+pub use compare::compare;
+pub(crate) use compare::{ExistingFile, FileOrigin, OutputComparison, VersionChange};
+pub(crate) use error::OutputError;
 pub use write::write;
 
 /// Holds staged files and pending manifests. It is inside the output directory, so that renames are atomic.

@@ -11,7 +11,11 @@ use crate::servers::catalog::{
 };
 
 /// The page of a directive, wrapped to `width` columns.
-pub fn directive_page(directive: &'static Directive, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn directive_page(
+    directive: &'static Directive,
+    scope: VersionScope,
+    width: Option<usize>,
+) -> String {
     let facts: Vec<&'static DirectiveFacts> = directive.within(scope.versions).collect();
     let mut page = Page::new(directive, scope);
     page.row("exists in", exists(directive, scope));

@@ -10,7 +10,7 @@ use crate::servers::catalog::sentinel::SentinelDirective;
 use crate::servers::catalog::{Directive, DirectiveFacts, SettingOwner, ValueKind};
 
 /// A directive of redis.conf or valkey.conf.
-pub fn directive_hover(directive: &'static Directive, scope: VersionScope) -> String {
+pub(crate) fn directive_hover(directive: &'static Directive, scope: VersionScope) -> String {
     let text_if = |text: String, condition: bool| if condition { text } else { String::new() };
     let availability = exists(directive, scope);
     paragraph([
@@ -52,7 +52,7 @@ fn owner_note(owner: SettingOwner, from: Option<&str>) -> String {
 }
 
 /// A directive of sentinel.conf, in the engines that have it.
-pub fn sentinel_hover(in_engines: &[(&'static SentinelDirective, VersionScope)]) -> String {
+pub(crate) fn sentinel_hover(in_engines: &[(&'static SentinelDirective, VersionScope)]) -> String {
     let Some((first, _)) = in_engines.first() else { return String::new() };
     let newest =
         |directive: &'static SentinelDirective, scope: VersionScope| directive.within(scope.versions).last();
@@ -70,7 +70,7 @@ pub fn sentinel_hover(in_engines: &[(&'static SentinelDirective, VersionScope)])
 }
 
 /// An option of memcached.
-pub fn option_hover(option: &'static MemcachedOption, scope: VersionScope) -> String {
+pub(crate) fn option_hover(option: &'static MemcachedOption, scope: VersionScope) -> String {
     let when = availability(option, scope);
     paragraph([
         ("", option.about.to_owned()),

@@ -13,7 +13,7 @@ use crate::servers::catalog::{
 const MAX_CELL_WIDTH: usize = 20;
 
 /// Everything that these versions have, in the order of the configuration file.
-pub fn listing(scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn listing(scope: VersionScope, width: Option<usize>) -> String {
     let mut table =
         TextTable::with_header(["NAME", "VALUE", "DEFAULT", "RUNTIME", "ABOUT"]).overflow(Overflow::Truncate);
     if scope.engine == Engine::Memcached {
@@ -111,7 +111,7 @@ fn list_options(scope: VersionScope, table: &mut TextTable) {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SearchMatch {
+pub(crate) struct SearchMatch {
     /// Its name, as `catalog NAME` takes it.
     pub name: String,
     /// For example `directive`, `sentinel`, `option` or `command`.
@@ -121,7 +121,7 @@ pub struct SearchMatch {
     pub about: String,
 }
 
-pub fn matches(found: &[SearchMatch], width: Option<usize>) -> String {
+pub(crate) fn matches(found: &[SearchMatch], width: Option<usize>) -> String {
     let mut table = TextTable::with_header(["NAME", "WHAT", "WHERE", "ABOUT"]).overflow(Overflow::Truncate);
     for SearchMatch { name, kind, engines, about } in found {
         table.row([name.as_str(), *kind, engines, about]);

@@ -9,7 +9,11 @@ use crate::servers::catalog::memcached::{
     MemcachedOption, OptionFacts, OptionSyntax, OptionValue, StatFormat,
 };
 
-pub fn option_page(option: &'static MemcachedOption, scope: VersionScope, width: Option<usize>) -> String {
+pub(crate) fn option_page(
+    option: &'static MemcachedOption,
+    scope: VersionScope,
+    width: Option<usize>,
+) -> String {
     let code_list =
         |names: &[&str]| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let mut page = Page::new(option, scope);

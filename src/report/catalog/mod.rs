@@ -12,12 +12,12 @@ mod sentinel;
 
 use crate::servers::catalog::{Catalog, Engine, Version, VersionRange, supported_minors};
 
-pub use acl::{category_page, command_page, rule_page};
-pub use directive::directive_page;
-pub use hover::{directive_hover, option_hover, sentinel_hover};
-pub use list::{SearchMatch, listing, matches};
-pub use memcached::option_page;
-pub use sentinel::sentinel_page;
+pub(crate) use acl::{category_page, command_page, rule_page};
+pub(crate) use directive::directive_page;
+pub(crate) use hover::{directive_hover, option_hover, sentinel_hover};
+pub(crate) use list::{SearchMatch, listing, matches};
+pub(crate) use memcached::option_page;
+pub(crate) use sentinel::sentinel_page;
 
 /// Which versions of an engine a page or table is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

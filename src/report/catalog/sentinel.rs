@@ -10,7 +10,7 @@ use crate::servers::catalog::sentinel::{
     SentinelRewrite, SentinelScope,
 };
 
-pub fn sentinel_page(
+pub(crate) fn sentinel_page(
     directive: &'static SentinelDirective,
     scope: VersionScope,
     width: Option<usize>,

@@ -6,4 +6,5 @@ mod schema;
 mod settings;
 mod value_hint;
 
-pub use schema::{is_schema, schema};
+pub(crate) use schema::is_schema;
+pub use schema::schema;

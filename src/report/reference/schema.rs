@@ -59,7 +59,7 @@ fn value_definitions() -> [(String, Value); 2] {
 }
 
 /// Whether a string is a schema from any version of cachewright.
-pub fn is_schema(text: &[u8]) -> bool {
+pub(crate) fn is_schema(text: &[u8]) -> bool {
     serde_json::from_slice::<Value>(text).is_ok_and(|schema| schema["title"] == TITLE)
 }
 

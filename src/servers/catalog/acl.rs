@@ -132,7 +132,7 @@ pub fn categories(catalog: impl Into<Catalog>) -> &'static [AclCategory] {
 }
 
 /// Looks up a category, including `all`, by its case-insensitive name without `@`.
-pub fn category(catalog: impl Into<Catalog>, name: &str) -> Option<AclCategory> {
+pub(crate) fn category(catalog: impl Into<Catalog>, name: &str) -> Option<AclCategory> {
     let all = AclCategory { name: "all", since: Version::default() };
     let mut known = categories(catalog).iter().copied().chain([all]);
     known.find(|category| category.name.eq_ignore_ascii_case(name))
@@ -154,7 +154,11 @@ pub fn command(
 }
 
 /// The index of a command or subcommand in [`commands`].
-pub fn command_index(catalog: impl Into<Catalog>, name: &str, subcommand: Option<&str>) -> Option<usize> {
+pub(crate) fn command_index(
+    catalog: impl Into<Catalog>,
+    name: &str,
+    subcommand: Option<&str>,
+) -> Option<usize> {
     let commands = commands(catalog);
     // Names are nearly always in lower case, and comparing them directly is much faster.
     let exact = |name: &str| commands.binary_search_by(|command| command.name.cmp(name)).ok();

@@ -8,28 +8,28 @@ use super::{Catalog, Version};
 
 /// A set of commands and subcommands, identified by their index in [`acl::commands`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CommandSet(Vec<u64>);
+pub(crate) struct CommandSet(Vec<u64>);
 
 impl CommandSet {
-    pub fn insert(&mut self, index: usize) {
+    pub(crate) fn insert(&mut self, index: usize) {
         if self.0.len() <= index / 64 {
             self.0.resize(index / 64 + 1, 0);
         }
         self.0[index / 64] |= 1 << (index % 64);
     }
 
-    pub fn remove(&mut self, index: usize) {
+    pub(crate) fn remove(&mut self, index: usize) {
         if let Some(word) = self.0.get_mut(index / 64) {
             *word &= !(1 << (index % 64));
         }
     }
 
-    pub fn contains(&self, index: usize) -> bool {
+    pub(crate) fn contains(&self, index: usize) -> bool {
         self.0.get(index / 64).is_some_and(|word| word >> (index % 64) & 1 == 1)
     }
 
     /// Adds or removes all commands of another set.
-    pub fn set_all(&mut self, other: &CommandSet, present: bool) {
+    pub(crate) fn set_all(&mut self, other: &CommandSet, present: bool) {
         if present && self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);
         }
@@ -38,21 +38,21 @@ impl CommandSet {
         }
     }
 
-    pub fn is_superset(&self, other: &CommandSet) -> bool {
+    pub(crate) fn is_superset(&self, other: &CommandSet) -> bool {
         other.0.iter().enumerate().all(|(index, word)| word & !self.0.get(index).unwrap_or(&0) == 0)
     }
 
     /// Unlike `==`, this ignores trailing zero words.
-    pub fn is_same(&self, other: &CommandSet) -> bool {
+    pub(crate) fn is_same(&self, other: &CommandSet) -> bool {
         self.is_superset(other) && other.is_superset(self)
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.iter().all(|word| *word == 0)
     }
 
     /// The indexes of its commands, in ascending order.
-    pub fn indexes(&self) -> impl Iterator<Item = usize> + '_ {
+    pub(crate) fn indexes(&self) -> impl Iterator<Item = usize> + '_ {
         let bits = |(index, word): (usize, &u64)| {
             let word = *word;
             (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| index * 64 + bit)
@@ -63,7 +63,7 @@ impl CommandSet {
 
 /// The commands of one version of an engine, as its ACL rules name them.
 #[derive(Debug)]
-pub struct VersionCommands {
+pub(crate) struct VersionCommands {
     /// Every command of the version, and every subcommand that it has.
     pub all: CommandSet,
     /// The commands that a category rule applies to, including their subcommands if the version has any.
@@ -76,7 +76,7 @@ type CommandCache = HashMap<(Catalog, Version), Arc<VersionCommands>>;
 
 impl VersionCommands {
     /// Cached for the lifetime of the process.
-    pub fn for_version(catalog: Catalog, version: Version) -> Arc<Self> {
+    pub(crate) fn for_version(catalog: Catalog, version: Version) -> Arc<Self> {
         static CACHE: LazyLock<Mutex<CommandCache>> = LazyLock::new(Mutex::default);
         // The map is valid even if another thread panicked.
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);

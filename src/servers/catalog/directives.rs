@@ -27,7 +27,7 @@ pub fn directive(catalog: impl Into<Catalog>, name: &str) -> Option<&'static Dir
 }
 
 /// Like [`directive`], together with the matching name in lower case.
-pub fn directive_and_spelling(
+pub(crate) fn directive_and_spelling(
     catalog: impl Into<Catalog>,
     name: &str,
 ) -> Option<(&'static Directive, &'static str)> {
@@ -39,7 +39,7 @@ pub fn directive_and_spelling(
 }
 
 /// The directives of one section of the configuration file, sorted by name.
-pub fn in_group(
+pub(crate) fn in_group(
     catalog: impl Into<Catalog>,
     group: DirectiveGroup,
 ) -> impl Iterator<Item = &'static Directive> {

@@ -52,7 +52,7 @@ impl CatalogItem {
     }
 
     /// Whether some version of the range has it.
-    pub fn exists_in(&self, versions: VersionRange) -> bool {
+    pub(crate) fn exists_in(&self, versions: VersionRange) -> bool {
         match self {
             CatalogItem::Directive(directive) => directive.within(versions).next().is_some(),
             CatalogItem::Sentinel(directive) => directive.within(versions).next().is_some(),
@@ -66,7 +66,7 @@ impl CatalogItem {
 
 /// Finds items by name, alias or old name, ignoring case. Also accepts `sentinel NAME`, `--option` and
 /// `command|subcommand`.
-pub fn exact(engine: Engine, name: &str) -> Vec<CatalogItem> {
+pub(crate) fn exact(engine: Engine, name: &str) -> Vec<CatalogItem> {
     let mut found = Vec::new();
     found.extend(super::directive(engine, name).map(CatalogItem::Directive));
     let bare = name
@@ -107,7 +107,7 @@ fn option(name: &str) -> Option<&'static MemcachedOption> {
 }
 
 /// Finds items whose name contains `part`.
-pub fn containing(engine: Engine, part: &str) -> Vec<CatalogItem> {
+pub(crate) fn containing(engine: Engine, part: &str) -> Vec<CatalogItem> {
     let part = part.to_ascii_lowercase();
     let matches = |name: &str| name.contains(&part);
     let mut found = Vec::new();
@@ -143,7 +143,7 @@ pub fn containing(engine: Engine, part: &str) -> Vec<CatalogItem> {
 }
 
 /// Suggestions for a misspelled name.
-pub fn similar_names(engines: &[Engine], name: &str) -> Vec<&'static str> {
+pub(crate) fn similar_names(engines: &[Engine], name: &str) -> Vec<&'static str> {
     let mut names = BTreeSet::new();
     for engine in engines {
         names.extend(directives(*engine).iter().flat_map(Directive::names));

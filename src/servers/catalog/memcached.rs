@@ -81,7 +81,7 @@ pub struct OptionProperties {
 
 impl OptionFacts {
     /// Whether the option has a value. It is optional if [`OptionProperties::without_value`] is set.
-    pub fn takes_value(&self) -> bool {
+    pub(crate) fn takes_value(&self) -> bool {
         match self.value {
             OptionValue::Switch | OptionValue::Counter => false,
             OptionValue::Action { takes_value } | OptionValue::Ignored { takes_value } => takes_value,
@@ -177,7 +177,7 @@ pub enum MemcachedFeature {
 impl MemcachedFeature {
     /// Whether a build has it. Usual builds have SASL, storage on disk and socket cookies; only special ones have the
     /// others (`build = { modules = true }`).
-    pub const fn is_enabled_in(self, build: super::version::Build) -> bool {
+    pub(crate) const fn is_enabled_in(self, build: super::version::Build) -> bool {
         match self {
             MemcachedFeature::Tls => build.tls,
             MemcachedFeature::Sasl | MemcachedFeature::Extstore | MemcachedFeature::SockCookie => true,
@@ -252,7 +252,7 @@ pub struct OptionLimits {
 
 impl OptionLimits {
     /// The size of the table of item locks, as a power of two; `hashpower` must be greater.
-    pub fn item_lock_power(&self, threads: u32) -> Option<u8> {
+    pub(crate) fn item_lock_power(&self, threads: u32) -> Option<u8> {
         self.item_lock_powers.iter().find(|(max_threads, _)| threads <= *max_threads).map(|(_, power)| *power)
     }
 }
@@ -274,7 +274,7 @@ fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
 }
 
 /// Conditions for combinations of options, the same in every supported version.
-pub fn limits() -> &'static OptionLimits {
+pub(crate) fn limits() -> &'static OptionLimits {
     &BUILT_IN.0
 }
 
@@ -289,21 +289,21 @@ pub fn option(name: &str) -> Option<&'static MemcachedOption> {
 }
 
 /// The option with this letter on the command line.
-pub fn flag(letter: char) -> Option<&'static MemcachedOption> {
+pub(crate) fn flag(letter: char) -> Option<&'static MemcachedOption> {
     options()
         .iter()
         .find(|option| matches!(option.spelling, OptionSyntax::Flag { short, .. } if short == letter))
 }
 
 /// The option for this row of `stats settings`; if there are several, the one that is not a negation.
-pub fn by_stat(row: &str) -> Option<&'static MemcachedOption> {
+pub(crate) fn by_stat(row: &str) -> Option<&'static MemcachedOption> {
     let prints =
         |facts: &OptionFacts| facts.stat.is_some_and(|stat| stat.name == row) && facts.negates.is_none();
     options().iter().find(|option| option.revisions.iter().any(prints) && !option.name.starts_with("no_"))
 }
 
 /// Options of these versions with names similar to `name`, best match first.
-pub fn suggest(versions: VersionRange, name: &str) -> Vec<&'static str> {
+pub(crate) fn suggest(versions: VersionRange, name: &str) -> Vec<&'static str> {
     let is_setting = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
     let known = options().iter().filter(|option| option.within(versions).any(is_setting));
     super::closest(name, known.map(|option| option.name))

@@ -7,7 +7,7 @@ mod directive;
 mod directives;
 mod handle;
 mod learned;
-pub mod lookup;
+pub(crate) mod lookup;
 pub mod memcached;
 mod minor;
 mod reader;
@@ -16,24 +16,26 @@ mod suggest;
 mod tables;
 mod version;
 mod versioned;
-pub mod vulnerability;
+pub(crate) mod vulnerability;
 
 #[cfg(test)]
 mod tests;
 
-pub use command_set::{CommandSet, VersionCommands};
+pub(crate) use command_set::{CommandSet, VersionCommands};
 pub use directive::{
-    Directive, DirectiveFacts, DirectiveGroup, EnumWord, NumericRange, Repeat, SettingOwner, SpecialSyntax,
-    TextRule, ValueKind, ValueUnit, Visibility, WithoutFeature,
+    Directive, DirectiveFacts, DirectiveGroup, EnumWord, NumericRange, SettingOwner, SpecialSyntax,
+    ValueKind, Visibility, WithoutFeature,
 };
-pub use directives::{directive, directive_and_spelling, directives, in_group, minor, supported_minors};
+pub(crate) use directive::{Repeat, TextRule, ValueUnit};
+pub use directives::{directive, directives, minor, supported_minors};
+pub(crate) use directives::{directive_and_spelling, in_group};
 pub use handle::Catalog;
 pub use learned::{FactChanges, LearnedFacts};
-pub use minor::{MinorVersion, UnknownDirectives};
-pub use reader::{CatalogError, FactTable};
-pub use suggest::{closest, suggest};
-pub use tables::secret_setting_names;
-pub use version::{
-    Build, Engine, Feature, Modules, ParseVersionError, Release, Target, Version, VersionRange,
-};
-pub use versioned::{Revision, Versioned};
+pub use minor::MinorVersion;
+pub(crate) use minor::UnknownDirectives;
+pub(crate) use reader::FactTable;
+pub(crate) use suggest::{closest, suggest};
+pub(crate) use tables::secret_setting_names;
+pub(crate) use version::Feature;
+pub use version::{Build, Engine, Modules, Release, Target, Version, VersionRange};
+pub(crate) use versioned::{Revision, Versioned};

@@ -12,7 +12,7 @@ use super::version::{Engine, Version};
 use super::versioned::{Revision, Versioned};
 
 /// An untyped table from a data file: a whole entry, or the fields that a version changes.
-pub type FactTable = Map<String, Value>;
+pub(crate) type FactTable = Map<String, Value>;
 
 /// Borrowed for `'static`, so that typed facts can borrow their strings.
 type RawFields = BTreeMap<&'static str, &'static Value>;

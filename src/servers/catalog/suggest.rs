@@ -15,7 +15,7 @@ const MIN_PARTIAL_MATCH_LEN: usize = 6;
 /// Directives of these versions with names similar to `name`, best match first.
 ///
 /// Names are compared without case and separators, so that `maxmemory_policy` and `max-memory` are exact.
-pub fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name: &str) -> Vec<&'static str> {
+pub(crate) fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name: &str) -> Vec<&'static str> {
     let known = directives(catalog).iter().flat_map(|directive| {
         directive.within(versions).filter(|facts| is_suggestible(facts)).flat_map(DirectiveFacts::names)
     });
@@ -23,7 +23,7 @@ pub fn suggest(catalog: impl Into<Catalog>, versions: VersionRange, name: &str) 
 }
 
 /// The candidates similar to `name`, best match first, without duplicates.
-pub fn closest(name: &str, candidates: impl Iterator<Item = &'static str>) -> Vec<&'static str> {
+pub(crate) fn closest(name: &str, candidates: impl Iterator<Item = &'static str>) -> Vec<&'static str> {
     let wanted = normalize(name);
     if wanted.is_empty() {
         return Vec::new();

@@ -134,7 +134,7 @@ impl Tables {
 
 /// The names of all settings that hold secrets, in any version of any engine. Reads only the names, because every spec
 /// is searched for secrets, but few have settings of all engines.
-pub fn secret_setting_names() -> impl Iterator<Item = &'static str> {
+pub(crate) fn secret_setting_names() -> impl Iterator<Item = &'static str> {
     let entries = [&DIRECTIVES, &SENTINEL].into_iter().flat_map(|file| file.iter());
     entries.filter(|(_, entry)| entry["secret"] == true).flat_map(|(name, entry)| {
         let changes = entry["from"].as_object().into_iter().flat_map(FactTable::values);

@@ -163,7 +163,7 @@ impl fmt::Display for Release {
 
 impl Release {
     /// Reads the version, and the engine if it is named.
-    pub fn parse_parts(text: &str) -> Result<(Option<Engine>, VersionRange), ParseVersionError> {
+    pub(crate) fn parse_parts(text: &str) -> Result<(Option<Engine>, VersionRange), ParseVersionError> {
         let named = |engine: &Engine| text.strip_prefix(engine.name())?.strip_prefix(['-', ' ', ':']);
         let named = Engine::ALL.iter().find_map(|engine| Some((*engine, named(engine)?)));
         let (engine, version) = named.map_or((None, text), |(engine, version)| (Some(engine), version));
@@ -202,10 +202,10 @@ impl Modules {
     pub const ANY: Self = Modules(u8::MAX);
 
     /// Only unknown modules.
-    pub const UNKNOWN: Self = Modules(1 << 7);
+    pub(crate) const UNKNOWN: Self = Modules(1 << 7);
 
     /// Whether there may be unknown modules.
-    pub const fn has_unknown(self) -> bool {
+    pub(crate) const fn has_unknown(self) -> bool {
         self.0 & Self::UNKNOWN.0 != 0
     }
 
@@ -241,7 +241,7 @@ pub enum Feature {
 
 impl Feature {
     /// The line that enables it in a spec's `build` table.
-    pub const fn declaration(self) -> &'static str {
+    pub(crate) const fn declaration(self) -> &'static str {
         match self {
             Feature::Tls => "tls = true",
             Feature::Defrag => "defrag = true",
@@ -281,13 +281,13 @@ impl Target {
     }
 
     /// The facts about a running server, whose engine may differ from the declared one.
-    pub fn catalog_for(&self, engine: Engine) -> Catalog {
+    pub(crate) fn catalog_for(&self, engine: Engine) -> Catalog {
         if engine == self.engine { self.catalog } else { engine.into() }
     }
 
     /// Whether it is newer than all known versions. The facts about the newest one are then used, and unknown names
     /// may be new.
-    pub fn is_unknown(&self) -> bool {
+    pub(crate) fn is_unknown(&self) -> bool {
         let newest = supported_minors(self).last();
         newest.is_some_and(|newest| newest.range.last < self.versions.first)
     }

@@ -244,7 +244,7 @@ pub fn read_sub_options(value: &[u8]) -> Vec<SubOption> {
 ///
 /// # Errors
 /// A NUL byte, which no argument can contain.
-pub fn write_option(name: &str, value: Option<&str>) -> Result<String, Unrepresentable> {
+pub(crate) fn write_option(name: &str, value: Option<&str>) -> Result<String, Unrepresentable> {
     let text = value.map_or_else(|| format!("--{name}"), |value| format!("--{name}={value}"));
     match text.find('\0') {
         Some(_) => Err(Unrepresentable::new(TextFormat::Argv, "a value", "contains a NUL byte")),
@@ -256,7 +256,7 @@ pub fn write_option(name: &str, value: Option<&str>) -> Result<String, Unreprese
 ///
 /// # Errors
 /// A line break or NUL byte in an argument.
-pub fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable> {
+pub(crate) fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable> {
     let mut text = String::new();
     for arg in args {
         let arg = arg.as_ref();
@@ -275,7 +275,7 @@ pub fn write_lines<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable>
 ///
 /// # Errors
 /// A comma in a value, or a NUL byte; a name that is empty or contains a comma or `=`.
-pub fn write_sub_options(options: &[(&str, Option<&str>)]) -> Result<String, Unrepresentable> {
+pub(crate) fn write_sub_options(options: &[(&str, Option<&str>)]) -> Result<String, Unrepresentable> {
     let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::Argv, what, reason);
     let mut parts = Vec::new();
     for (name, value) in options {

@@ -183,7 +183,7 @@ fn is_name(name: &[u8]) -> bool {
 /// # Errors
 /// A name with characters other than letters, digits and `_`, or a value with control characters other than tabs.
 /// Line breaks would be possible, but line-based tools would cut the value.
-pub fn write_variable(name: &str, value: &str) -> Result<String, Unrepresentable> {
+pub(crate) fn write_variable(name: &str, value: &str) -> Result<String, Unrepresentable> {
     let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::EnvironmentFile, what, reason);
     if !is_name(name.as_bytes()) {
         return Err(unrepresentable(
@@ -212,7 +212,7 @@ pub fn write_variable(name: &str, value: &str) -> Result<String, Unrepresentable
 ///
 /// # Errors
 /// Anything that [`write_variable`] rejects.
-pub fn write_split_variable<A: AsRef<str>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
+pub(crate) fn write_split_variable<A: AsRef<str>>(name: &str, args: &[A]) -> Result<String, Unrepresentable> {
     let words: Vec<String> = args.iter().map(|arg| quote_word(arg.as_ref())).collect();
     write_variable(name, &words.join(" "))
 }

@@ -225,7 +225,7 @@ impl ShellWords<'_> {
 /// # Errors
 /// A first argument that does not start with `-`, or with `-d` or `-h`, because the script drops such lines; a line
 /// break or a NUL byte.
-pub fn write_line<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable> {
+pub(crate) fn write_line<A: AsRef<str>>(args: &[A]) -> Result<String, Unrepresentable> {
     let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::MemcachedConf, what, reason);
     match args.first().map(AsRef::as_ref) {
         Some(first) if first.starts_with("-d") || first.starts_with("-h") => {

@@ -15,10 +15,11 @@ mod lines;
 mod mapped;
 pub mod memcached_conf;
 pub mod sentinel;
-pub mod shell;
+pub(crate) mod shell;
 mod span;
-pub mod sysctl;
-pub mod systemd;
+pub(crate) mod sysctl;
+pub(crate) mod systemd;
 
-pub use error::{SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable};
-pub use span::{ByteRange, Word};
+pub use error::SyntaxErrorKind;
+pub(crate) use error::{SyntaxError, TextFormat, Unrepresentable};
+pub(crate) use span::{ByteRange, Word};

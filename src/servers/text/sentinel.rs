@@ -11,7 +11,7 @@ use super::{TextFormat, Unrepresentable};
 ///
 /// # Errors
 /// An argument that is empty, or that `sdssplitargs` would split or change because of whitespace, quotes or NUL bytes.
-pub fn survives_rewrite(arg: &[u8]) -> Result<(), Unrepresentable> {
+pub(crate) fn survives_rewrite(arg: &[u8]) -> Result<(), Unrepresentable> {
     let unrepresentable = |reason| Unrepresentable::new(TextFormat::SentinelRewrite, "a value", reason);
     if arg.is_empty() {
         return Err(unrepresentable("is empty and would disappear"));

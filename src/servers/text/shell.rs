@@ -9,7 +9,7 @@ use super::{TextFormat, Unrepresentable};
 ///
 /// # Errors
 /// A NUL byte, which no variable, argument or file name can contain.
-pub fn quote(word: &str) -> Result<Cow<'_, str>, Unrepresentable> {
+pub(crate) fn quote(word: &str) -> Result<Cow<'_, str>, Unrepresentable> {
     if let Some(nul) = word.find('\0') {
         return Err(Unrepresentable::new(TextFormat::Shell, "a word", "contains a NUL byte").at(nul));
     }

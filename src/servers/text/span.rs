@@ -18,13 +18,13 @@ impl ByteRange {
 
     /// The same span in a string that contains this one at `offset`.
     #[must_use]
-    pub fn shifted(self, offset: u32) -> Self {
+    pub(crate) fn shifted(self, offset: u32) -> Self {
         Self { start: self.start.saturating_add(offset), end: self.end.saturating_add(offset) }
     }
 
     /// The smallest span that covers both.
     #[must_use]
-    pub fn to(self, other: Self) -> Self {
+    pub(crate) fn to(self, other: Self) -> Self {
         Self { start: self.start.min(other.start), end: self.end.max(other.end) }
     }
 

@@ -7,7 +7,7 @@ use super::{TextFormat, Unrepresentable};
 /// # Errors
 /// An invalid name of a kernel setting, or a value that is empty, has control characters, or begins or ends with a
 /// blank.
-pub fn write_setting(name: &str, value: &str) -> Result<String, Unrepresentable> {
+pub(crate) fn write_setting(name: &str, value: &str) -> Result<String, Unrepresentable> {
     let unrepresentable = |what, reason| Unrepresentable::new(TextFormat::Sysctl, what, reason);
     // A leading `-` would ignore errors, and `*` would match several settings.
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:".contains(&byte);
@@ -30,7 +30,7 @@ pub fn write_setting(name: &str, value: &str) -> Result<String, Unrepresentable>
 
 /// The name with dots between its parts: `net/core/somaxconn` is `net.core.somaxconn`. The first separator decides
 /// what the others mean.
-pub fn dotted(name: &str) -> String {
+pub(crate) fn dotted(name: &str) -> String {
     let slashed = name.find(['.', '/']).is_some_and(|offset| name[offset..].starts_with('/'));
     let swap = |c| match c {
         '/' => '.',

@@ -11,7 +11,7 @@ use super::{TextFormat, Unrepresentable, Word};
 ///
 /// # Errors
 /// A NUL byte.
-pub fn quote_exec(word: &str) -> Result<String, Unrepresentable> {
+pub(crate) fn quote_exec(word: &str) -> Result<String, Unrepresentable> {
     if let Some(nul) = word.find('\0') {
         return Err(Unrepresentable::new(TextFormat::SystemdExec, "a word", "contains a NUL byte").at(nul));
     }
@@ -45,7 +45,7 @@ pub fn quote_exec(word: &str) -> Result<String, Unrepresentable> {
 /// # Errors
 /// A NUL byte, a line break, surrounding whitespace (systemd trims it), or a backslash at the end, which would
 /// continue the line.
-pub fn escape_value(value: &str) -> Result<String, Unrepresentable> {
+pub(crate) fn escape_value(value: &str) -> Result<String, Unrepresentable> {
     let unrepresentable = |reason| Unrepresentable::new(TextFormat::SystemdValue, "a value", reason);
     if let Some(offset) = value.find(['\0', '\n', '\r']) {
         return Err(unrepresentable("contains a NUL byte or a line break").at(offset));
@@ -61,7 +61,7 @@ pub fn escape_value(value: &str) -> Result<String, Unrepresentable> {
 ///
 /// # Errors
 /// A quote, a backslash, or a control character.
-pub fn write_path_list<P: AsRef<str>>(paths: &[P]) -> Result<String, Unrepresentable> {
+pub(crate) fn write_path_list<P: AsRef<str>>(paths: &[P]) -> Result<String, Unrepresentable> {
     let mut list = String::new();
     for path in paths {
         let path = path.as_ref();

@@ -9,7 +9,7 @@ use crate::servers::catalog::{Catalog, Directive, VersionRange, directives};
 
 /// The defaults of the possible versions of a deployment, each read on first use.
 #[derive(Debug)]
-pub struct Defaults {
+pub(crate) struct Defaults {
     catalog: Catalog,
     versions: VersionRange,
     values: Vec<OnceLock<Option<Value>>>,
@@ -18,7 +18,7 @@ pub struct Defaults {
 impl Defaults {
     /// The defaults of some versions. They are cached while the program runs, because many deployments have the same
     /// versions.
-    pub fn for_versions(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
+    pub(crate) fn for_versions(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
         static CACHE: LazyLock<Mutex<HashMap<(Catalog, VersionRange), &'static Defaults>>> =
             LazyLock::new(Mutex::default);
         let catalog = catalog.into();
@@ -31,7 +31,7 @@ impl Defaults {
     }
 
     /// The default of one of the engine's directives. `None` if there is none, or if it differs between the versions.
-    pub fn get(&self, directive: &Directive) -> Option<&Value> {
+    pub(crate) fn get(&self, directive: &Directive) -> Option<&Value> {
         self.values[usize::from(directive.index)].get_or_init(|| self.read(directive)).as_ref()
     }
 

@@ -62,7 +62,7 @@ const CHECKED_DIRECTIVES: [&str; 15] = [
 ];
 
 /// Whether [`file_rules`] use a directive. Others can be left out of [`FileSettings`].
-pub fn used_by_file_rules(name: &str) -> bool {
+pub(crate) fn used_by_file_rules(name: &str) -> bool {
     CHECKED_DIRECTIVES.contains(&name)
 }
 
@@ -133,7 +133,7 @@ pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupErr
 }
 
 /// The first thing that is missing for TLS, in the order of the server's checks. Part of [`file_rules`].
-pub fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
+pub(crate) fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
     let peers = settings.is_on("tls-replication") || settings.is_on("tls-cluster");
     if !peers && settings.port("tls-port", 0) == 0 {
         return None;
@@ -160,7 +160,7 @@ fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> 
         let explicit_bus_port = settings.port("cluster-port", 0);
         match client_port.checked_add(BUS_OFFSET) {
             _ if explicit_bus_port != 0 && target.versions.first >= Version::new(7, 0, 0) => {
-                bus = explicit_bus_port
+                bus = explicit_bus_port;
             }
             Some(default_bus_port) => bus = default_bus_port,
             None => {

@@ -69,7 +69,7 @@ fn classify_error(unit: ValueUnit, arg: &[u8]) -> IntegerError {
 }
 
 /// Converts a duration or size with a unit to the directive's unit.
-pub fn convert_to_unit(unit: ValueUnit, text: &str) -> Option<i128> {
+pub(crate) fn convert_to_unit(unit: ValueUnit, text: &str) -> Option<i128> {
     if text.ends_with(|c: char| c.is_ascii_digit()) {
         return None;
     }

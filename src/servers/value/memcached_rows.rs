@@ -28,7 +28,7 @@ pub fn printed_option(facts: &OptionFacts, value: Option<&str>) -> Option<String
 }
 
 /// Turns the value of a row back into the value of the option, if possible.
-pub fn option_value_from_stat(facts: &OptionFacts, row: &str) -> String {
+pub(crate) fn option_value_from_stat(facts: &OptionFacts, row: &str) -> String {
     let converted = facts.stat.and_then(|stat| match stat.format {
         StatFormat::Multiplied(factor) => {
             let number = row.parse::<u64>().ok().filter(|number| number % factor == 0)?;

@@ -11,7 +11,7 @@ use super::memcached::{CHECKS_STORAGE_SINCE, storage_bytes};
 const SLAB_PAGE_BYTES: i64 = 1024 * 1024;
 
 /// The prefix of an address in `listen` that turns TLS off there (`server_sockets`).
-pub const NO_TLS_PREFIX: &str = "notls:";
+pub(crate) const NO_TLS_PREFIX: &str = "notls:";
 
 /// The first version that no longer reads `worker_logbuf_size` as `slab_sizes` too.
 const LOGBUF_FIXED_SINCE: Version = Version::new(1, 6, 40);

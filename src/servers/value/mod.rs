@@ -43,28 +43,27 @@ mod written;
 #[cfg(test)]
 mod tests;
 
-pub use defaults::Defaults;
-pub use file_rules::{
-    FileSettings, FileValues, StartupError, file_rules, runtime_value, tls_problem, used_by_file_rules,
-};
-pub use integer::convert_to_unit;
-pub use lines::{FoldedLines, fold_lines};
+pub(crate) use defaults::Defaults;
+pub use file_rules::{FileSettings, StartupError, file_rules, runtime_value};
+pub(crate) use file_rules::{FileValues, tls_problem, used_by_file_rules};
+pub(crate) use integer::convert_to_unit;
+pub use lines::fold_lines;
 pub use memcached::validate_option;
-pub use memcached_rows::{option_value_from_stat, printed_option};
-pub use memcached_rules::{NO_TLS_PREFIX, OptionConflict, option_conflicts};
-pub use notify::KeyspaceEvents;
+pub(crate) use memcached_rows::option_value_from_stat;
+pub use memcached_rows::printed_option;
+pub(crate) use memcached_rules::NO_TLS_PREFIX;
+pub use memcached_rules::option_conflicts;
 pub use observed::parse_config_get;
-pub use output_limits::{BufferLimit, OutputLimits};
-pub use percentiles::Percentile;
-pub use reason::{FailureStage, IntegerError, Misread, ValueError};
-pub use renames::{CommandRenames, RenameError};
-pub use save::SavePoint;
-pub use sentinel::{HostNames, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel};
-pub use units::{
-    ParseDurationError, ParseSizeError, format_size, format_size_rounded, normalize_size, parse_duration,
-    parse_size,
-};
+pub(crate) use output_limits::{BufferLimit, OutputLimits};
+pub use reason::{FailureStage, ValueError};
+pub(crate) use reason::{IntegerError, Misread};
+pub(crate) use renames::{CommandRenames, RenameError};
+pub(crate) use save::SavePoint;
+pub(crate) use sentinel::to_sentinel_lines;
+pub use sentinel::{HostNames, check_sentinel_rewrite, validate_sentinel};
+pub(crate) use units::{format_size, format_size_rounded, normalize_size, parse_duration, parse_size};
 pub use unknown::{UnknownDirectiveOutcome, unknown_directive};
 pub use validate::{Validation, Verdict, validate_directive};
-pub use value::{PrimaryAddress, Value};
-pub use written::{ShapeError, SpecValue, line_text, takes_list, to_conf_lines};
+pub use value::Value;
+pub(crate) use written::{ShapeError, line_text, takes_list};
+pub use written::{SpecValue, to_conf_lines};

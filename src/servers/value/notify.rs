@@ -26,7 +26,7 @@ impl KeyspaceEvents {
     }
 
     /// Every class by its own letter, in the servers' order. Servers that support the classes accept this.
-    pub fn letters(self) -> String {
+    pub(crate) fn letters(self) -> String {
         LETTERS
             .iter()
             .filter(|letter| self.has(KeyspaceEvents::from_letters(&[**letter])))

@@ -15,14 +15,14 @@ pub enum RenameError {
 
 /// Tracks the command names that `rename-command` lines have added and removed.
 #[derive(Debug, Clone, Default)]
-pub struct CommandRenames {
+pub(crate) struct CommandRenames {
     /// Whether each affected lowercase name now exists.
     changed: BTreeMap<String, bool>,
 }
 
 impl CommandRenames {
     /// Applies the next line: a command and its new name (case-insensitive). An empty name removes the command.
-    pub fn rename(&mut self, from: &str, to: &str, target: &Target) -> Result<(), RenameError> {
+    pub(crate) fn rename(&mut self, from: &str, to: &str, target: &Target) -> Result<(), RenameError> {
         let (from, to) = (from.to_ascii_lowercase(), to.to_ascii_lowercase());
         if !self.has(&from, target) {
             return Err(RenameError::NoSuchCommand);

@@ -239,7 +239,7 @@ fn survives_quotes(arg: &[u8], target: &Target) -> Result<(), Unrepresentable> {
 ///
 /// # Errors
 /// A list where a single value is expected, a nested list, or a string with an open quote.
-pub fn to_sentinel_lines(
+pub(crate) fn to_sentinel_lines(
     facts: &SentinelFacts,
     value: &SpecValue<'_>,
 ) -> Result<Vec<Vec<Vec<u8>>>, ShapeError> {

@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 
+use super::value::PrimaryAddress;
 use super::*;
 use crate::servers::catalog::{
     Build, Directive, Engine, Modules, Target, Version, VersionRange, directive, directives, supported_minors,

@@ -17,14 +17,14 @@ const DURATION_UNITS: [(&str, u64); 7] = [
 
 /// A number of bytes in the largest unit that gives a whole number, readable for every server version: `4gb`,
 /// `1536mb`, `100`.
-pub fn format_size(bytes: u64) -> String {
+pub(crate) fn format_size(bytes: u64) -> String {
     let units = [(1 << 30, "gb"), (1 << 20, "mb"), (1 << 10, "kb")];
     let unit = units.iter().find(|(factor, _)| bytes >= *factor && bytes.is_multiple_of(*factor));
     unit.map_or_else(|| bytes.to_string(), |(factor, unit)| format!("{}{unit}", bytes / factor))
 }
 
 /// A readable size: exact if it is a whole number of a unit, otherwise with one decimal.
-pub fn format_size_rounded(bytes: u64) -> String {
+pub(crate) fn format_size_rounded(bytes: u64) -> String {
     let exact = format_size(bytes);
     if exact.len() <= "1023mb".len() {
         return exact;
@@ -36,7 +36,7 @@ pub fn format_size_rounded(bytes: u64) -> String {
 
 /// Converts common size notations to the servers' syntax: `4 GB`, `4GiB` and `4G` all become `4gb`, because users
 /// rarely mean powers of 1000.
-pub fn normalize_size(text: &str) -> Option<String> {
+pub(crate) fn normalize_size(text: &str) -> Option<String> {
     let text = text.trim();
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
@@ -54,7 +54,7 @@ pub fn normalize_size(text: &str) -> Option<String> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum ParseSizeError {
+pub(crate) enum ParseSizeError {
     #[error("a size is a whole number with a unit, such as `64mb` or `32gb`")]
     NoNumber,
     #[error("a size is a whole number: write `1536mb` in place of `1.5gb`")]
@@ -66,7 +66,7 @@ pub enum ParseSizeError {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum ParseDurationError {
+pub(crate) enum ParseDurationError {
     #[error("a duration is a whole number with a unit, such as `500ms` or `1h`")]
     NoNumber,
     #[error("a duration is a whole number: write `90m` in place of `1.5h`")]
@@ -80,7 +80,7 @@ pub enum ParseDurationError {
 }
 
 /// Reads a size in bytes, with Redis's units (case-insensitive): `64mb`, `1k` (1000), `1kb` (1024), `512`.
-pub fn parse_size(text: &str) -> Result<u64, ParseSizeError> {
+pub(crate) fn parse_size(text: &str) -> Result<u64, ParseSizeError> {
     let (number, unit) = number_and_unit(text);
     if number.is_empty() {
         return Err(ParseSizeError::NoNumber);
@@ -95,7 +95,7 @@ pub fn parse_size(text: &str) -> Result<u64, ParseSizeError> {
 }
 
 /// Reads a duration: `250us`, `500ms`, `5s`, `10m`, `1h`, `2d`, `1w`.
-pub fn parse_duration(text: &str) -> Result<Duration, ParseDurationError> {
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, ParseDurationError> {
     let (number, unit) = number_and_unit(text);
     if number.is_empty() {
         return Err(ParseDurationError::NoNumber);

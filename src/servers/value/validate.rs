@@ -86,7 +86,7 @@ impl Validation {
     }
 
     /// How a version misreads the value: the first case, if there is any.
-    pub fn misread(&self) -> Option<Misread> {
+    pub(crate) fn misread(&self) -> Option<Misread> {
         let misread = self.outcomes.iter().find_map(|part| part.misread);
         let mut values = self.outcomes.iter().filter_map(|part| part.outcome.as_ref().ok());
         let first = values.next();

@@ -61,7 +61,7 @@ pub struct PrimaryAddress {
 
 impl Value {
     /// A number, or a number of bytes.
-    pub fn as_number(&self) -> Option<i128> {
+    pub(crate) fn as_number(&self) -> Option<i128> {
         match self {
             Value::Integer(number) => Some(*number),
             Value::Bytes(bytes) => Some((*bytes).into()),
@@ -76,14 +76,14 @@ impl Value {
         }
     }
 
-    pub fn as_word(&self) -> Option<&'static str> {
+    pub(crate) fn as_word(&self) -> Option<&'static str> {
         match self {
             Value::Word(word) => Some(word),
             _ => None,
         }
     }
 
-    pub fn as_bool(&self) -> Option<bool> {
+    pub(crate) fn as_bool(&self) -> Option<bool> {
         match self {
             Value::Bool(on) => Some(*on),
             _ => None,
@@ -119,7 +119,7 @@ impl Value {
 
     /// The arguments of every line that sets the value, on any version: several lines for save points,
     /// limits per class and lists of commands.
-    pub fn to_lines(&self) -> Vec<Vec<Vec<u8>>> {
+    pub(crate) fn to_lines(&self) -> Vec<Vec<Vec<u8>>> {
         match self {
             Value::Bool(yes) => one_argument(yes_or_no(*yes).to_vec()),
             Value::Word(word) => one_argument(word.as_bytes().to_vec()),
@@ -145,7 +145,7 @@ impl Value {
     }
 
     /// The arguments of [`Value::to_lines`], for values that need one line; otherwise, of the first line.
-    pub fn to_args(&self) -> Vec<Vec<u8>> {
+    pub(crate) fn to_args(&self) -> Vec<Vec<u8>> {
         self.to_lines().into_iter().next().unwrap_or_default()
     }
 }

@@ -76,13 +76,13 @@ pub fn to_conf_lines(
 }
 
 /// Whether a value may be a list.
-pub fn takes_list(facts: &DirectiveFacts) -> bool {
+pub(crate) fn takes_list(facts: &DirectiveFacts) -> bool {
     layout(facts) != ArgLayout::Single
 }
 
 /// The arguments of a line as one string, which [`to_conf_lines`] splits into them again. Bytes that are not UTF-8 are
 /// escaped if the directive splits its value, else replaced.
-pub fn line_text(facts: &DirectiveFacts, args: &[&[u8]]) -> String {
+pub(crate) fn line_text(facts: &DirectiveFacts, args: &[&[u8]]) -> String {
     match (layout(facts), args) {
         (ArgLayout::Single | ArgLayout::SingleArgLines, [only]) => String::from_utf8_lossy(only).into_owned(),
         (_, [[]]) => String::new(),

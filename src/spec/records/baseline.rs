@@ -36,7 +36,7 @@ record! {
 
 /// Why a difference is accepted. New baselines leave it empty for people to fill in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AcceptReason(pub String);
+pub(crate) struct AcceptReason(pub String);
 
 impl Decode for AcceptReason {
     const EXPECTED: &'static str = "a reason, in quotes";

@@ -174,7 +174,7 @@ choice! {
 }
 
 impl Module {
-    pub const fn feature(self) -> Feature {
+    pub(crate) const fn feature(self) -> Feature {
         match self {
             Module::Search => Feature::Search,
             Module::Json => Feature::Json,
@@ -360,7 +360,7 @@ pub struct Lint(pub LintSpec);
 
 impl Lint {
     /// Whether its last day is before `today`.
-    pub fn is_expired(&self, today: Date) -> bool {
+    pub(crate) fn is_expired(&self, today: Date) -> bool {
         self.until.is_some_and(|until| until.value < today)
     }
 }

@@ -13,20 +13,19 @@ mod root;
 mod sentinels;
 mod service;
 
-pub use artifact::{ArtifactEngine, ArtifactScope, ArtifactSpec};
-pub use baseline::{AcceptReason, AcceptSpec, BaselineSpec};
-pub use common::{
-    AuthClients, BuildSpec, ConfigEntry, ConfigTable, CredentialsSpec, Disk, HostSpec, HugePages, Lint,
-    LintLevel, LintSpec, LoadedModules, Module, NodeSpec, ObserverSpec, ProfileSpec, Purpose, Survives,
-    Sysctl, TlsSpec,
+pub(crate) use artifact::{ArtifactEngine, ArtifactScope, ArtifactSpec};
+pub(crate) use baseline::{AcceptSpec, BaselineSpec};
+pub(crate) use common::{
+    AuthClients, ConfigEntry, ConfigTable, Disk, HugePages, Lint, LintLevel, LoadedModules, ObserverSpec,
+    Purpose, Survives,
 };
-pub use deployment::{
-    PinRole, PinSpec, RedisSpec, Replicas, SentinelTable, TopologyKind, UserSpec, WatchSpec,
-};
-pub use facts::FactsSpec;
-pub use integrations::{IntegrationsSpec, McpSpec};
-pub use keyspace::{DataType, KeyspaceSpec, Strategy, Ttl};
+pub use common::{BuildSpec, CredentialsSpec, HostSpec, LintSpec, NodeSpec, ProfileSpec, TlsSpec};
+pub(crate) use deployment::{PinRole, Replicas, TopologyKind};
+pub use deployment::{PinSpec, RedisSpec, UserSpec, WatchSpec};
+pub(crate) use facts::FactsSpec;
+pub(crate) use integrations::McpSpec;
+pub(crate) use keyspace::{DataType, KeyspaceSpec, Strategy};
 pub use memcached::MemcachedSpec;
 pub use root::Spec;
-pub use sentinels::{SentinelEngine, SentinelsSpec};
-pub use service::ServiceSpec;
+pub use sentinels::SentinelsSpec;
+pub(crate) use service::ServiceSpec;

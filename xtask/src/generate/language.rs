@@ -101,7 +101,7 @@ impl Outline {
             Shape::Record(record) => self.record(record, SectionKind::Plain, path),
             Shape::OneKey(record) => self.record(record, SectionKind::OneKey, path),
             Shape::WithSentinelSettings(record) => {
-                self.record(record, SectionKind::WithSentinelSettings, path)
+                self.record(record, SectionKind::WithSentinelSettings, path);
             }
             Shape::List(item) => self.shape(item, path),
             Shape::Names(item) => self.shape(item, &format!("{path}.NAME")),

@@ -132,7 +132,7 @@ fn trim_word(text: &[u8], word: &Word) -> Word {
 ///
 /// # Errors
 /// No name, or one with whitespace. Errors in the rules are part of the result.
-pub fn read_conf_user(line: &ConfDirective) -> Result<AclUser, SyntaxError> {
+pub(crate) fn read_conf_user(line: &ConfDirective) -> Result<AclUser, SyntaxError> {
     let word = |arg: &crate::servers::text::conf::Arg| Word { value: arg.value.clone(), span: arg.span };
     let Some((name, rules)) = line.args.split_first().filter(|_| line.is("user")) else {
         return Err(SyntaxError::new(line.span(), SyntaxErrorKind::AclNotUser));

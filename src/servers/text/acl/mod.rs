@@ -10,7 +10,9 @@ mod read;
 mod rule;
 mod write;
 
-pub use file::{AclFile, AclLine, AclLineKind, AclUser, read_conf_user};
-pub use read::{ParsedAclRules, SpannedRule, read_rules, read_words};
+pub use file::{AclFile, AclLineKind};
+pub(crate) use file::{AclUser, read_conf_user};
+pub use read::read_rules;
+pub(crate) use read::{SpannedRule, read_words};
 pub use rule::{AclRule, Sensitive};
 pub use write::{write_acl_line, write_rule};

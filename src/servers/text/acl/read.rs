@@ -46,7 +46,7 @@ pub fn read_rules(text: &str) -> ParsedAclRules {
 /// Empty words are ignored. A word that starts with `(` but does not end with `)` is joined with the words after it,
 /// up to one that ends with `)`. A second `(` inside is an error: 7.2 reads it as a rule and rejects it, 7.0 starts
 /// again and forgets the words before it (tested on 7.0.15).
-pub fn read_words(words: &[Word]) -> ParsedAclRules {
+pub(crate) fn read_words(words: &[Word]) -> ParsedAclRules {
     let mut parsed = ParsedAclRules::default();
     let mut rest = words.iter();
     while let Some(word) = rest.next() {

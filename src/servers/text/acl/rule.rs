@@ -86,7 +86,7 @@ pub enum AclRule {
 
 impl AclRule {
     /// Whether the rule is allowed in a selector; the others are only for users.
-    pub fn is_allowed_in_selector(&self) -> bool {
+    pub(crate) fn is_allowed_in_selector(&self) -> bool {
         matches!(
             self,
             Self::KeyPattern { .. }

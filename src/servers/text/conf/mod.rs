@@ -10,6 +10,9 @@ mod doc;
 mod quote;
 mod split;
 
-pub use doc::{ConfDirective, ConfDoc, ConfLine, ConfLineKind};
-pub use quote::{force_quote, push_directive, quote_conf, survives_unescaped, write_directive};
-pub use split::{Arg, Quote, split_args};
+pub(crate) use doc::ConfDirective;
+pub use doc::{ConfDoc, ConfLineKind};
+pub use quote::write_directive;
+pub(crate) use quote::{force_quote, push_directive, quote_conf, survives_unescaped};
+pub(crate) use split::Arg;
+pub use split::split_args;

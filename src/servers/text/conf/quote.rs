@@ -12,7 +12,7 @@ use crate::servers::text::{TextFormat, Unrepresentable};
 /// # Errors
 /// A NUL byte. The escape `\x00` exists, but servers store most settings as C strings and would silently cut the
 /// value there.
-pub fn quote_conf(arg: &[u8]) -> Result<Cow<'_, str>, Unrepresentable> {
+pub(crate) fn quote_conf(arg: &[u8]) -> Result<Cow<'_, str>, Unrepresentable> {
     match std::str::from_utf8(arg) {
         Ok(text) if !text.is_empty() && text.chars().all(is_bare) => Ok(Cow::Borrowed(text)),
         _ => force_quote(arg).map(Cow::Owned),
@@ -23,7 +23,7 @@ pub fn quote_conf(arg: &[u8]) -> Result<Cow<'_, str>, Unrepresentable> {
 ///
 /// # Errors
 /// A NUL byte, as for [`quote_conf`].
-pub fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
+pub(crate) fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
     if let Some(nul) = arg.iter().position(|&byte| byte == 0) {
         let reason = "contains a NUL byte, where servers cut most settings";
         return Err(Unrepresentable::new(TextFormat::RedisConf, "a value", reason).at(nul));
@@ -43,7 +43,7 @@ pub fn force_quote(arg: &[u8]) -> Result<String, Unrepresentable> {
 ///
 /// # Errors
 /// A double quote, a backslash, or a character that needs an escape.
-pub fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
+pub(crate) fn survives_unescaped(arg: &[u8]) -> Result<(), Unrepresentable> {
     let needs_escape = |byte: &u8| matches!(byte, b'"' | b'\\' | b'\n' | b'\r' | 0);
     match arg.iter().position(needs_escape) {
         None => Ok(()),
@@ -69,7 +69,7 @@ pub fn write_directive<A: AsRef<[u8]>>(name: &str, args: &[A]) -> Result<String,
 ///
 /// # Errors
 /// As for [`write_directive`]. The text may then contain part of the line.
-pub fn push_directive<A: AsRef<[u8]>>(
+pub(crate) fn push_directive<A: AsRef<[u8]>>(
     text: &mut String,
     name: &str,
     args: &[A],
