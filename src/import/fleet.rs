@@ -306,7 +306,11 @@ impl SkeletonBuilder<'_, '_> {
             let id = if nodes_on_host(&hosts) == 1 { host.clone() } else { format!("{host}-{derived_port}") };
             let port = instances[*index].port;
             if port != derived_port {
-                set_path(&mut table, &["nodes", &id], single_entry_table("port", Raw::Integer(port.into())));
+                set_path(
+                    &mut table,
+                    &["nodes", &id],
+                    single_entry_table("port", RawValue::Integer(port.into())),
+                );
             }
             self.fleet.nodes.insert(("sentinels", "main".to_owned(), id), *index);
         }

@@ -35,7 +35,7 @@ fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
         return None;
     }
     let known = Rule::all().find(|rule| rule.name == name.value);
-    match known.map(crate::diagnostic::rule::Rule::is_lint) {
+    match known.map(Rule::is_lint) {
         Some(true) => None,
         Some(false) if known.is_some_and(|rule| rule.needs == Needs::Measurements) => {
             let title = format!("`[lints]` cannot change the level of `{}`", name.value);
@@ -53,7 +53,7 @@ fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
         None => {
             let title = format!("there is no rule `{}`", name.value);
             let lints = Rule::all().filter(|rule| rule.is_lint()).map(|rule| rule.name);
-            let lints = lints.chain(RuleGroup::iter().map(crate::diagnostic::rule::RuleGroup::name));
+            let lints = lints.chain(RuleGroup::iter().map(RuleGroup::name));
             let diagnostic = Diagnostic::new(RULE, name.span, title);
             Some(match closest_match(name, lints) {
                 Some(suggestion) => {
