@@ -36,9 +36,9 @@ pub struct ServerFiles {
     pub unreadable_includes: Vec<(Span, String)>,
 }
 
-/// How deep files can include each other.
+/// Maximum `include` nesting, which also ends cycles.
 const MAX_DEPTH: usize = 16;
-/// How many files a server can include. A file that includes itself twice would double them at each depth.
+/// Maximum number of included files. A file that includes itself twice would double the count at each level.
 const MAX_FILES: usize = 500;
 /// Keeps derived names below the length limit for names in a spec.
 const MAX_NAME_LENGTH: usize = 100;
@@ -248,18 +248,18 @@ pub(super) fn collapse_placeholders(text: String) -> String {
         return text;
     }
     let mut parts = text.split("{{");
-    let mut short = parts.next().unwrap_or_default().to_owned();
+    let mut collapsed = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        short.push_str("{{");
+        collapsed.push_str("{{");
         match part.split_once("}}").filter(|(inner, _)| !inner.contains('\n')) {
             Some((inner, rest)) => {
                 let name = inner.split('|').next().unwrap_or_default();
-                short.extend([name.trim().replace([' ', '"', '\''], "").as_str(), "}}", rest]);
+                collapsed.extend([name.trim().replace([' ', '"', '\''], "").as_str(), "}}", rest]);
             }
-            None => short.push_str(part),
+            None => collapsed.push_str(part),
         }
     }
-    short
+    collapsed
 }
 
 /// Expands `*`, `?` and `[…]` in the last path component. Sorted like glob(3).

@@ -16,6 +16,9 @@ use crate::spec::raw::{RawTable, RawValue};
 /// Limits how many placeholder sentinels are added to reach a quorum. A higher quorum is a typo.
 const MAX_SENTINELS: i64 = 15;
 
+/// Three shards with one replica each. Smaller clusters are assumed to have no replicas.
+const MIN_NODES_WITH_REPLICAS: usize = 6;
+
 /// A spec without settings, and which file each of its nodes comes from.
 #[derive(Debug)]
 pub(crate) struct SpecDraft {
@@ -26,15 +29,15 @@ pub(crate) struct SpecDraft {
     pub comments: BTreeMap<String, String>,
 }
 
-/// The hosts, deployments and sentinels of some servers, without settings.
+/// Derives hosts, deployments and the sentinel set from the imported servers.
 pub(crate) fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> SpecDraft {
     let mut builder = SkeletonBuilder {
         hosts: BTreeMap::new(),
-        fleet: SpecDraft { root: RawTable::default(), nodes: BTreeMap::new(), comments: BTreeMap::new() },
+        draft: SpecDraft { root: RawTable::default(), nodes: BTreeMap::new(), comments: BTreeMap::new() },
         instances,
     };
-    builder.fleet.root.set("format", RawValue::Integer(1), Span::default());
-    builder.fleet.root.set("name", RawValue::Text(sanitize_name(name)), Span::default());
+    builder.draft.root.set("format", RawValue::Integer(1), Span::default());
+    builder.draft.root.set("name", RawValue::Text(sanitize_name(name)), Span::default());
     for group in group_servers(instances) {
         builder.add_deployment(&group);
     }
@@ -46,7 +49,7 @@ pub(crate) fn build_skeleton(name: &str, instances: &[ImportedInstance<'_>]) -> 
 struct SkeletonBuilder<'i, 'f> {
     /// The names of hosts by address.
     hosts: BTreeMap<String, String>,
-    fleet: SpecDraft,
+    draft: SpecDraft,
     instances: &'i [ImportedInstance<'f>],
 }
 
@@ -85,7 +88,7 @@ impl SkeletonBuilder<'_, '_> {
             .map(|name| name.to_string_lossy().into_owned());
         match &instance.address {
             Some(address) => self.add_host(address, &name_from_path(instance.files, "cache-1")),
-            // Several servers with one port cannot be on one machine.
+            // Servers that use the same port must be on different hosts.
             None => {
                 // A directory named after a known host holds that host's files.
                 let is_known = |dir: &&String| self.hosts.values().any(|name| name == *dir);
@@ -111,7 +114,7 @@ impl SkeletonBuilder<'_, '_> {
                     name
                 };
                 let host = self.add_host(&name, &name);
-                self.fleet.comments.insert(
+                self.draft.comments.insert(
                     format!("hosts.{host}"),
                     "its files do not have its address: set it here".to_owned(),
                 );
@@ -122,12 +125,12 @@ impl SkeletonBuilder<'_, '_> {
 
     fn add_deployment(&mut self, group: &ServerGroup) {
         let instances = self.instances;
-        let watching = instances.iter().filter(|instance| {
-            group.watched_as.as_ref().is_some_and(|name| instance.watched.contains_key(name))
+        let sentinels = instances.iter().filter(|instance| {
+            group.master_name.as_ref().is_some_and(|name| instance.monitored.contains_key(name))
         });
         let members = group.members.iter().map(|index| &instances[*index]);
         let Some(target) =
-            members.chain(watching).map(|instance| instance.target).min_by_key(|target| target.versions)
+            members.chain(sentinels).map(|instance| instance.target).min_by_key(|target| target.versions)
         else {
             return;
         };
@@ -144,7 +147,7 @@ impl SkeletonBuilder<'_, '_> {
             group.members.iter().map(|index| self.add_instance_host(*index)).collect();
         if let Some((host, port)) = &group.primary {
             hosts.insert(0, self.add_host(host, "primary"));
-            self.fleet.comments.insert(
+            self.draft.comments.insert(
                 format!("{engine}.{}", group.name),
                 format!("its primary {host}:{port} has no file here"),
             );
@@ -155,12 +158,12 @@ impl SkeletonBuilder<'_, '_> {
             set("port", RawValue::Integer(base_port.into()));
         }
         // Without files, the replicas are those that Sentinel found.
-        let watched = instances
+        let monitored = instances
             .iter()
-            .flat_map(|instance| &instance.watched)
-            .find(|(name, _)| Some(*name) == group.watched_as.as_ref());
-        if let Some((_, watched)) = watched.filter(|_| group.members.is_empty()) {
-            for (address, _) in watched.replicas.iter().filter(|(_, port)| *port == base_port) {
+            .flat_map(|instance| &instance.monitored)
+            .find(|(name, _)| Some(*name) == group.master_name.as_ref());
+        if let Some((_, monitored)) = monitored.filter(|_| group.members.is_empty()) {
+            for (address, _) in monitored.replicas.iter().filter(|(_, port)| *port == base_port) {
                 hosts.push(self.add_host(address, "replica"));
             }
         }
@@ -182,32 +185,32 @@ impl SkeletonBuilder<'_, '_> {
             if port != derived_port && !is_cluster {
                 nodes.set(&id, single_entry_table("port", RawValue::Integer(port.into())), span);
             }
-            self.fleet.nodes.insert((engine, group.name.clone(), id), *index);
+            self.draft.nodes.insert((engine, group.name.clone(), id), *index);
         }
         self.add_topology(group, engine, &hosts, &mut table);
         let mut set = |key: &str, value: RawValue| table.set(key, value, span);
-        if let Some(name) = &group.watched_as {
-            let watched = instances.iter().find_map(|instance| instance.watched.get(name));
-            let mut sentinel = watched.map(|watched| watched.settings.clone()).unwrap_or_default();
+        if let Some(name) = &group.master_name {
+            let monitored = instances.iter().find_map(|instance| instance.monitored.get(name));
+            let mut sentinel = monitored.map(|monitored| monitored.settings.clone()).unwrap_or_default();
             sentinel.entries.retain(|key, _| !key.starts_with("auth-"));
             sentinel.set("set", RawValue::Text("main".to_owned()), span);
-            let quorum = watched.and_then(|watched| watched.quorum).map_or(1, |quorum| quorum.value);
+            let quorum = monitored.and_then(|monitored| monitored.quorum).map_or(1, |quorum| quorum.value);
             sentinel.set("quorum", RawValue::Integer(quorum), span);
             set("sentinel", RawValue::Table(sentinel));
         }
         if let Some(tls) = group.members.first().and_then(|index| instances[*index].tls()) {
             set("tls", RawValue::Table(tls));
         }
-        let machines: BTreeSet<&String> = hosts.iter().collect();
-        if group.topology != TopologyKind::Standalone && machines.len() < hosts.len().max(2) {
-            // They share a machine, and fail with it.
+        let distinct_hosts: BTreeSet<&String> = hosts.iter().collect();
+        if group.topology != TopologyKind::Standalone && distinct_hosts.len() < hosts.len().max(2) {
+            // Nodes that share a host do not survive its failure.
             set("survives", RawValue::Text("nothing".to_owned()));
         }
         if group.topology == TopologyKind::Standalone
             && group.members.iter().any(|index| instances[*index].in_cluster)
         {
             let comment = "a node of a cluster: import the files of all its nodes together";
-            self.fleet.comments.insert(format!("{engine}.{}", group.name), comment.to_owned());
+            self.draft.comments.insert(format!("{engine}.{}", group.name), comment.to_owned());
             set(
                 "config",
                 single_entry_table("cluster-enabled", single_entry_table("override", RawValue::Bool(true))),
@@ -216,7 +219,7 @@ impl SkeletonBuilder<'_, '_> {
         if !nodes.entries.is_empty() {
             set("nodes", RawValue::Table(nodes));
         }
-        set_path(&mut self.fleet.root, &[engine, &group.name], RawValue::Table(table));
+        set_path(&mut self.draft.root, &[engine, &group.name], RawValue::Table(table));
     }
 
     /// Sets the keys that depend on the topology.
@@ -233,7 +236,7 @@ impl SkeletonBuilder<'_, '_> {
             }
             TopologyKind::Cluster => {
                 let count = hosts.len();
-                let replicas = usize::from(count >= 6 && count.is_multiple_of(2));
+                let replicas = usize::from(count >= MIN_NODES_WITH_REPLICAS && count.is_multiple_of(2));
                 let shards = count / (replicas + 1);
                 let mut distinct = hosts.to_vec();
                 distinct.dedup();
@@ -253,13 +256,13 @@ impl SkeletonBuilder<'_, '_> {
                 } else {
                     let comment =
                         "the files do not say how many shards there are: compare with CLUSTER SHARDS";
-                    self.fleet.comments.insert(format!("{engine}.{}.shards", group.name), comment.to_owned());
+                    self.draft.comments.insert(format!("{engine}.{}.shards", group.name), comment.to_owned());
                 }
             }
         }
     }
 
-    /// All sentinels are one set.
+    /// Puts all sentinels into one set, `main`.
     fn add_sentinels(&mut self) {
         let instances = self.instances;
         let members: Vec<usize> = (0..instances.len())
@@ -271,14 +274,14 @@ impl SkeletonBuilder<'_, '_> {
         // Add placeholder sentinels until there are enough for the quorum.
         let quorums = instances
             .iter()
-            .flat_map(|instance| instance.watched.values())
+            .flat_map(|instance| instance.monitored.values())
             .filter_map(|primary| primary.quorum);
         let max_quorum = quorums.map(|quorum| quorum.value).max().unwrap_or(0).min(MAX_SENTINELS);
         while i64::try_from(hosts.len()).is_ok_and(|count| count < max_quorum) {
             let name = format!("sentinel-{}", hosts.len() + 1);
             let host = self.add_host(&name, &name);
             let comment = "another sentinel, without a file here: set its address";
-            self.fleet.comments.insert(format!("hosts.{host}"), comment.to_owned());
+            self.draft.comments.insert(format!("hosts.{host}"), comment.to_owned());
             hosts.push(host);
         }
         let mut table = RawTable::default();
@@ -287,9 +290,9 @@ impl SkeletonBuilder<'_, '_> {
         if first.port != 26379 {
             table.set("port", RawValue::Integer(first.port.into()), span);
         }
-        let watched = instances.iter().flat_map(|instance| instance.watched.values());
+        let monitored = instances.iter().flat_map(|instance| instance.monitored.values());
         let login =
-            watched.map(|primary| &primary.settings).find(|settings| settings.get("auth-pass").is_some());
+            monitored.map(|primary| &primary.settings).find(|settings| settings.get("auth-pass").is_some());
         if let Some(login) = login {
             let mut auth = RawTable::default();
             for (key, name) in [("user", "auth-user"), ("password", "auth-pass")] {
@@ -312,12 +315,12 @@ impl SkeletonBuilder<'_, '_> {
                     single_entry_table("port", RawValue::Integer(port.into())),
                 );
             }
-            self.fleet.nodes.insert(("sentinels", "main".to_owned(), id), *index);
+            self.draft.nodes.insert(("sentinels", "main".to_owned(), id), *index);
         }
-        set_path(&mut self.fleet.root, &["sentinels", "main"], RawValue::Table(table));
+        set_path(&mut self.draft.root, &["sentinels", "main"], RawValue::Table(table));
     }
 
-    /// Servers of memcached with the same port are one deployment.
+    /// Creates one memcached deployment per port.
     fn add_memcached(&mut self) {
         let instances = self.instances;
         let mut by_port: BTreeMap<u16, Vec<usize>> = BTreeMap::new();
@@ -338,9 +341,9 @@ impl SkeletonBuilder<'_, '_> {
             if port != 11211 {
                 table.set("port", RawValue::Integer(port.into()), Span::default());
             }
-            set_path(&mut self.fleet.root, &["memcached", &name], RawValue::Table(table));
+            set_path(&mut self.draft.root, &["memcached", &name], RawValue::Table(table));
             for (host, index) in hosts.into_iter().zip(members) {
-                self.fleet.nodes.insert(("memcached", name.clone(), host), index);
+                self.draft.nodes.insert(("memcached", name.clone(), host), index);
             }
         }
     }
@@ -353,19 +356,19 @@ impl SkeletonBuilder<'_, '_> {
             let address = if is_address { address } else { name };
             if !is_address {
                 let comment = "a placeholder in its file: set the address here";
-                self.fleet.comments.insert(format!("hosts.{name}"), comment.to_owned());
+                self.draft.comments.insert(format!("hosts.{name}"), comment.to_owned());
             }
             set_path(
-                &mut self.fleet.root,
+                &mut self.draft.root,
                 &["hosts", name],
                 single_entry_table("address", RawValue::Text(address.clone())),
             );
         }
-        self.fleet
+        self.draft
     }
 }
 
-/// The shards and replicas of a running cluster, and a pin for each of its nodes.
+/// The shard count, replicas per shard and node pins of a running cluster. `None` if imported from files.
 fn observed_pins(
     group: &ServerGroup,
     instances: &[ImportedInstance<'_>],

@@ -17,7 +17,7 @@ pub(super) struct ServerGroup {
     /// Host and port of the primary, if its file was not imported.
     pub(super) primary: Option<(String, u16)>,
     /// Its master name in Sentinel.
-    pub(super) watched_as: Option<String>,
+    pub(super) master_name: Option<String>,
 }
 
 /// The smallest cluster that `redis-cli --cluster create` accepts.
@@ -40,7 +40,7 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
             members: cluster.clone(),
             topology: TopologyKind::Cluster,
             primary: None,
-            watched_as: None,
+            master_name: None,
         });
     }
     // Walks up a replication chain. `Err` holds the address of a primary whose file was not imported.
@@ -67,33 +67,33 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
             Ok(index) => (instances[*index].address.clone().unwrap_or_default(), instances[*index].port),
             Err(primary) => primary.clone(),
         };
-        let watches = instances.iter().flat_map(|instance| &instance.watched);
-        let watched_as = watches
-            .filter(|(_, watched)| {
-                watched.primary.as_ref().is_some_and(|(address, watched_port)| {
-                    *watched_port == port && (host.is_empty() || same_host(&address.value, &host))
+        let monitored_primaries = instances.iter().flat_map(|instance| &instance.monitored);
+        let master_name = monitored_primaries
+            .filter(|(_, monitored)| {
+                monitored.primary.as_ref().is_some_and(|(address, monitored_port)| {
+                    *monitored_port == port && (host.is_empty() || same_host(&address.value, &host))
                 })
             })
             .map(|(name, _)| name.clone())
             .next();
-        let topology = match (&watched_as, members.len() > 1 || primary.is_err()) {
+        let topology = match (&master_name, members.len() > 1 || primary.is_err()) {
             (Some(_), _) => TopologyKind::Sentinel,
             (None, true) => TopologyKind::Replicated,
             (None, false) => TopologyKind::Standalone,
         };
-        let name = watched_as.clone().unwrap_or_else(|| name_from_path(instances[members[0]].files, "main"));
-        groups.push(ServerGroup { name, members, topology, primary: primary.err(), watched_as });
+        let name = master_name.clone().unwrap_or_else(|| name_from_path(instances[members[0]].files, "main"));
+        groups.push(ServerGroup { name, members, topology, primary: primary.err(), master_name });
     }
     // Monitored primaries for which no server file was imported.
-    for (name, watched) in instances.iter().flat_map(|instance| &instance.watched) {
-        let known = groups.iter().any(|group| group.watched_as.as_ref() == Some(name));
-        if let Some((address, port)) = watched.primary.as_ref().filter(|_| !known) {
+    for (name, monitored) in instances.iter().flat_map(|instance| &instance.monitored) {
+        let known = groups.iter().any(|group| group.master_name.as_ref() == Some(name));
+        if let Some((address, port)) = monitored.primary.as_ref().filter(|_| !known) {
             groups.push(ServerGroup {
                 name: name.clone(),
                 members: Vec::new(),
                 topology: TopologyKind::Sentinel,
                 primary: Some((address.value.clone(), *port)),
-                watched_as: Some(name.clone()),
+                master_name: Some(name.clone()),
             });
         }
     }

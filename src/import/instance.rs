@@ -24,7 +24,7 @@ pub(crate) struct ImportedInstance<'f> {
     pub(super) in_cluster: bool,
     pub config: RawTable,
     pub users: RawTable,
-    pub(super) watched: BTreeMap<String, MonitoredPrimary>,
+    pub(super) monitored: BTreeMap<String, MonitoredPrimary>,
 }
 
 /// Directives that a spec expresses through hosts, ports, directories and topology instead of `config`.
@@ -53,7 +53,7 @@ impl<'f> ImportedInstance<'f> {
         } else {
             read_server(files, &target, secrets)
         };
-        let watched = match files.kind {
+        let monitored = match files.kind {
             ConfigKind::Sentinel => read_sentinel(&lines, &target, &mut config, secrets),
             _ => BTreeMap::new(),
         };
@@ -98,7 +98,7 @@ impl<'f> ImportedInstance<'f> {
             target,
             config,
             users,
-            watched,
+            monitored,
         }
     }
 

@@ -185,7 +185,7 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Str
                 add(&[key, name, value]);
             }
         }
-        let replicas = state.peers.get(name).and_then(|around| around.replicas.as_ref().ok());
+        let replicas = state.peers.get(name).and_then(|peers| peers.replicas.as_ref().ok());
         for replica in replicas.into_iter().flatten() {
             if let (Some(host), Some(port)) = (replica.get("ip"), replica.get("port")) {
                 add(&["known-replica", name, host, port]);

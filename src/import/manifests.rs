@@ -46,7 +46,7 @@ impl ManifestServer {
     }
 }
 
-/// Whether a text is a list of manifests, a compose file, a playbook or a unit.
+/// Whether the file looks like Kubernetes manifests, a compose file, an Ansible playbook or a systemd unit.
 pub(crate) fn is_manifest(path: &Path, text: &str) -> bool {
     if path.extension().is_some_and(|extension| extension == "toml" || extension == "json") {
         return false;
@@ -86,7 +86,7 @@ pub fn servers_in_manifest(
     Ok(servers)
 }
 
-/// A service of a compose file, or a container of a task. Its name is its address.
+/// The server in a compose service or an Ansible container task. `name` is also its DNS name.
 pub(super) fn server_in_service(
     name: &str,
     service: &Value,
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn services_have_files_and_options() {
+    fn compose_services_combine_mounted_files_and_options() {
         let text = "services:\n  cache:\n    image: redis:7.2-alpine\n    command: redis-server /etc/redis.conf --appendonly yes --save 60 1\n\
                     \x20   volumes: [\"./redis.conf:/etc/redis.conf\"]\n  web: { image: nginx }\n";
         let expected = "maxmemory 1gb\nappendonly yes\nsave 60 1\n".to_owned();
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tag_without_a_minor_is_the_newest_one() {
+    fn a_major_version_tag_selects_the_newest_minor() {
         let release = image_release(&serde_json::json!({ "image": "redis:7-alpine" }), Engine::Redis);
         assert_eq!(release.unwrap().to_string(), "Redis 7.4");
     }
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn images_of_bitnami_read_their_variables() {
+    fn bitnami_variables_become_directives() {
         let text = "services:\n  a:\n    image: bitnami/redis:7.2\n    environment: [REDIS_REPLICATION_MODE=replica, REDIS_MASTER_HOST=b,\n\
                     \x20     REDIS_PASSWORD=x, 'REDIS_EXTRA_FLAGS=--hz 20', 'REDIS_RDB_POLICY=900#1 60#9']\n\
                     \x20 s: { image: bitnami/valkey-sentinel, environment: { VALKEY_PRIMARY_HOST: b, VALKEY_SENTINEL_QUORUM: 3 } }\n\
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn tasks_and_units_start_servers() {
+    fn finds_servers_in_ansible_tasks_and_systemd_units() {
         let text = "- tasks:\n    - name: a\n      docker_container: { name: b, image: redis, command: 'redis-server --requirepass {{ x }}' }\n\
                     \x20   - { name: c, shell: redis-cli ping }\n    - { name: d, command: /usr/bin/memcached -m 64 }\n";
         let servers = read(text);

@@ -17,7 +17,7 @@ const VARIABLES: [(&str, &str); 4] =
 
 /// Returns the `config` table, and the arguments that memcached would reject.
 pub(super) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Span, SyntaxErrorKind)>) {
-    let (words, mut problems) = read_arguments(text);
+    let (words, mut errors) = read_arguments(text);
     let specs: Vec<OptionSpec<'_>> = memcached::options().iter().filter_map(option_spec).collect();
     let values: Vec<&[u8]> = words.iter().map(|word| word.value.as_slice()).collect();
     let span =
@@ -45,19 +45,19 @@ pub(super) fn read_options(source: SourceId, text: &[u8]) -> (RawTable, Vec<(Spa
                     source_span(source, span(location)),
                 );
             }
-            ArgvItem::Invalid { location, problem } => problems.push((span(location), problem)),
+            ArgvItem::Invalid { location, problem } => errors.push((span(location), problem)),
             ArgvItem::Operand(_) | ArgvItem::Terminator(_) => {}
         }
     }
-    (options, problems.into_iter().map(|(span, problem)| (source_span(source, span), problem)).collect())
+    (options, errors.into_iter().map(|(span, problem)| (source_span(source, span), problem)).collect())
 }
 
 fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(ByteRange, SyntaxErrorKind)>) {
     let file = EnvFile::parse(text);
     if file.get("CACHESIZE").is_none() && file.get("OPTIONS").is_none() {
         let conf = MemcachedConfFile::parse(text);
-        let problems = conf.errors().iter().map(|error| (error.span, error.kind)).collect();
-        return (conf.words().to_vec(), problems);
+        let errors = conf.errors().iter().map(|error| (error.span, error.kind)).collect();
+        return (conf.words().to_vec(), errors);
     }
     let mut words = Vec::new();
     for (variable, option) in VARIABLES {

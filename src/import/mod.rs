@@ -29,14 +29,14 @@ pub(crate) use single::single_server_spec;
 pub(crate) use tables::{as_text, set_path, set_path_with_span};
 
 use crate::diagnostic::{SourceId, Span};
+use crate::servers::text::ByteRange;
 use crate::servers::text::conf::{Arg, ConfDirective};
-use crate::servers::text::{self, ByteRange as TextSpan};
 
-fn source_span(source: SourceId, span: text::ByteRange) -> Span {
+fn source_span(source: SourceId, span: ByteRange) -> Span {
     Span { source, start: span.start, end: span.end }
 }
 
 /// The span of `args`, or of the directive name if `args` is empty.
 fn args_span(source: SourceId, args: &[Arg], line: &ConfDirective) -> Span {
-    source_span(source, args.iter().map(|arg| arg.span).reduce(TextSpan::to).unwrap_or(line.name.span))
+    source_span(source, args.iter().map(|arg| arg.span).reduce(ByteRange::to).unwrap_or(line.name.span))
 }

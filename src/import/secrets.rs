@@ -53,8 +53,8 @@ impl ImportedSecrets {
     }
 }
 
-/// The variable in `$NAME`, `${name}`, `${name:-default}`, `$(name)` or `{{host.name}}`. Without brackets, a name in lower case is more
-/// likely a part of the password.
+/// The variable in `$NAME`, `${name}`, `${name:-default}`, `$(name)` or `{{host.name}}`. Without brackets, a lowercase
+/// name is more likely a literal password.
 fn placeholder_name(password: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(password).ok()?;
     if let Some(inner) = text.strip_prefix("{{").and_then(|text| text.strip_suffix("}}")) {

@@ -31,7 +31,7 @@ pub(super) fn read_sentinel(
     config: &mut RawTable,
     secrets: &mut ImportedSecrets,
 ) -> BTreeMap<String, MonitoredPrimary> {
-    let mut watched: BTreeMap<String, MonitoredPrimary> = BTreeMap::new();
+    let mut primaries: BTreeMap<String, MonitoredPrimary> = BTreeMap::new();
     for (source, line) in lines.iter().filter(|(_, line)| line.is("sentinel")) {
         let Some((name, args)) = line.args.split_first() else { continue };
         let name = name.lossy().to_ascii_lowercase();
@@ -40,7 +40,7 @@ pub(super) fn read_sentinel(
             known.is_none_or(|known| known.scope == SentinelScope::Primary) && !args.is_empty();
         let (primary, args) = if is_per_primary { (Some(args[0].lossy()), &args[1..]) } else { (None, args) };
         let words: Vec<String> = args.iter().map(|arg| arg.lossy().into_owned()).collect();
-        let monitored = primary.map(|name| watched.entry(name.into_owned()).or_default());
+        let monitored = primary.map(|name| primaries.entry(name.into_owned()).or_default());
         if known.is_some_and(|known| known.secret) || may_hold_secret(&name) {
             secrets.spans.extend(args.iter().map(|arg| source_span(*source, arg.span)));
         }
@@ -80,7 +80,7 @@ pub(super) fn read_sentinel(
             }
         }
     }
-    watched
+    primaries
 }
 
 /// Repeated directives that accumulate become a list; otherwise the last one wins.

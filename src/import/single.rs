@@ -32,7 +32,7 @@ pub(crate) fn single_server_spec(
         named.set(name, RawValue::Table(table), start);
         RawValue::Table(named)
     };
-    let mut problems = Vec::new();
+    let mut errors = Vec::new();
     let mut root = RawTable::default();
     root.set("format", RawValue::Integer(1), start);
     root.set("name", text("existing"), start);
@@ -61,7 +61,7 @@ pub(crate) fn single_server_spec(
             // Since 8.8, an ACL file can have comments (8.6.2 refuses them, 8.10.2 does not).
             let allows_comments =
                 target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
-            problems.extend(files.acl_file.iter().flat_map(|(source, file)| {
+            errors.extend(files.acl_file.iter().flat_map(|(source, file)| {
                 let errors = file
                     .errors()
                     .filter(|error| !allows_comments || error.kind != text::SyntaxErrorKind::AclComment);
@@ -77,10 +77,12 @@ pub(crate) fn single_server_spec(
         ConfigKind::Sentinel => {
             let ServerTables { mut config, .. } = read_server(files, target, secrets);
             let mut deployments = RawTable::default();
-            for (name, watched) in read_sentinel(&lines, target, &mut config, secrets) {
-                let (Some((address, _)), Some(quorum)) = (watched.primary, watched.quorum) else { continue };
+            for (name, monitored) in read_sentinel(&lines, target, &mut config, secrets) {
+                let (Some((address, _)), Some(quorum)) = (monitored.primary, monitored.quorum) else {
+                    continue;
+                };
                 host(&name, &address.value, address.span);
-                let mut sentinel = watched.settings;
+                let mut sentinel = monitored.settings;
                 sentinel.set("set", text(&files.name()), start);
                 sentinel.set("quorum", RawValue::Integer(quorum.value), quorum.span);
                 let mut deployment = RawTable::default();
@@ -97,13 +99,13 @@ pub(crate) fn single_server_spec(
         }
         ConfigKind::Memcached => {
             let (options, rejected) = memcached::read_options(start.source, files.text());
-            problems.extend(rejected);
+            errors.extend(rejected);
             record.set("config", RawValue::Table(options), start);
             root.set("memcached", named(&files.name(), record), start);
         }
     }
     root.set("hosts", RawValue::Table(hosts), start);
-    (root, problems)
+    (root, errors)
 }
 
 /// Records every possible password, even on lines that the server rejects or that a later line overrides.

@@ -26,7 +26,7 @@ pub(super) fn detect_read_only(server: &mut RedisClient) -> Result<Build, Client
             _ => Modules::UNKNOWN,
         }),
         Err(ClientError::Rejected(_)) => Modules::NONE,
-        Err(failure) => return Err(failure),
+        Err(error) => return Err(error),
     };
     Ok(Build { tls, defrag: true, systemd: true, modules })
 }

@@ -12,16 +12,16 @@ const INVALID_LINES: &str = "rdbcompression ?\nno-such-setting ?\n";
 
 /// `value` is not quoted, so several words become several arguments.
 pub(super) fn probe(binary: &Path, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
-    let io_failure =
+    let io_error =
         |error: std::io::Error| ClientError::ConnectionLost(format!("{}: {error}", binary.display()));
     let mut command = Command::new(binary);
     command.arg("-").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().map_err(io_failure)?;
+    let mut child = command.spawn().map_err(io_error)?;
     if let Some(mut input) = child.stdin.take() {
         // If the server exits early, its standard error has the reason.
         let _ = input.write_all(format!("{name} {value}\n{INVALID_LINES}").as_bytes());
     }
-    let stderr = child.wait_with_output().map_err(io_failure)?.stderr;
+    let stderr = child.wait_with_output().map_err(io_error)?.stderr;
     let stderr = String::from_utf8_lossy(&stderr);
     match parse_fatal_error(&stderr) {
         Some((0, reason)) if reason.starts_with("Bad directive") => Ok(ProbeResult::Unknown),

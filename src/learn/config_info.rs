@@ -15,7 +15,7 @@ pub(super) fn query(server: &mut RedisClient) -> Result<BTreeMap<String, FactTab
     match server.command(&["CONFIG", "INFO", "*"]) {
         Ok(Value::Array(settings)) => Ok(settings.iter().filter_map(parse_setting).collect()),
         Ok(_) | Err(ClientError::Rejected(_)) => Ok(BTreeMap::new()),
-        Err(failure) => Err(failure),
+        Err(error) => Err(error),
     }
 }
 

@@ -40,7 +40,7 @@ impl<'a> ConfigSetProbe<'a> {
         match self.server.command(&["CONFIG", "SET", name, value, guard, "?"]) {
             Ok(_) => Err(ClientError::Malformed("CONFIG SET rdbcompression ?")),
             Err(ClientError::Rejected(message)) => Ok(classify_error(message, guard)),
-            Err(failure) => Err(failure),
+            Err(error) => Err(error),
         }
     }
 
@@ -59,7 +59,7 @@ impl<'a> ConfigSetProbe<'a> {
                 Ok(if previous.is_some() { ProbeResult::Immutable } else { ProbeResult::Unknown })
             }
             Err(ClientError::Rejected(message)) => Ok(ProbeResult::Rejected(message)),
-            Err(failure) => Err(failure),
+            Err(error) => Err(error),
         }
     }
 }

@@ -97,7 +97,7 @@ impl SettingsLearner<'_> {
         Ok(names)
     }
 
-    /// Every name that any version has.
+    /// All directive names and aliases, across all versions.
     fn spellings(&self) -> BTreeMap<&'static str, &'static DirectiveFacts> {
         directives(self.target).iter().flat_map(spellings).collect()
     }
@@ -239,13 +239,13 @@ impl ProbedSetting {
     }
 }
 
-/// Every name that some version has for a directive, with the newest facts that have it.
+/// Maps each name and alias of a directive to the newest revision that uses it.
 fn spellings(directive: &'static Directive) -> BTreeMap<&'static str, &'static DirectiveFacts> {
     let names = |facts: &'static DirectiveFacts| facts.names().map(move |name| (name, facts));
     directive.revisions.iter().flat_map(names).collect()
 }
 
-/// Whether it is a line that does something (`include`, `user`) instead of a setting. All versions have the same.
+/// Whether the directive is a statement (`include`, `user`) and not a setting. These are the same in all versions.
 fn is_statement(facts: &DirectiveFacts) -> bool {
     facts.shown == Visibility::Never && matches!(facts.kind, ValueKind::Special(_))
 }

@@ -17,7 +17,7 @@ use crate::live::{Address, ClientError, Protocol, TIMEOUT};
 use crate::render::sha256_hex;
 use crate::servers::text::acl::Sensitive;
 
-/// The settings that a Redis or Valkey is started with.
+/// Settings that [`TempServer`] overrides, so their defaults cannot be learned.
 pub(super) const STARTUP_SETTINGS: [&str; 3] = ["port", "bind", "requirepass"];
 
 /// Another process may take the free port before the server binds it.
@@ -35,13 +35,13 @@ pub struct TempServer {
 
 impl TempServer {
     pub fn new(binary: &Path, arguments: &[String], protocol: Protocol) -> Result<Self, ClientError> {
-        let io_failure = |error: std::io::Error| ClientError::ConnectionLost(error.to_string());
+        let io_error = |error: std::io::Error| ClientError::ConnectionLost(error.to_string());
         let try_start = || {
-            let mut server = TempServer::prepare(protocol).map_err(io_failure)?;
-            server.start(binary, arguments).map_err(io_failure)?;
+            let mut server = TempServer::prepare(protocol).map_err(io_error)?;
+            server.start(binary, arguments).map_err(io_error)?;
             server.wait_until_ready().map(|()| server)
         };
-        try_start().or_else(|failure| (0..START_RETRIES).find_map(|_| try_start().ok()).ok_or(failure))
+        try_start().or_else(|error| (0..START_RETRIES).find_map(|_| try_start().ok()).ok_or(error))
     }
 
     /// Creates a private directory and picks a free port and a password.
@@ -96,7 +96,7 @@ impl TempServer {
                     MemcachedClient::connect(&self.address).and_then(|mut server| server.identity())
                 }
             };
-            let Err(failure) = identity else { return Ok(()) };
+            let Err(error) = identity else { return Ok(()) };
             if self.server.as_mut().is_none_or(|server| !matches!(server.try_wait(), Ok(None))) {
                 let log = fs::read(self.log()).unwrap_or_default();
                 let log = String::from_utf8_lossy(&log);
@@ -104,7 +104,7 @@ impl TempServer {
                 return Err(ClientError::ConnectionLost(format!("it does not start: {}", last.trim())));
             }
             if start.elapsed() > TIMEOUT {
-                return Err(failure);
+                return Err(error);
             }
             thread::sleep(POLL_INTERVAL);
         }

@@ -13,7 +13,7 @@ use crate::servers::catalog::{DirectiveFacts, EnumWord, NumericRange, ValueKind,
 pub(super) enum ValueDomain {
     Bool,
     /// Enum values, and whether several can be combined.
-    Words(Vec<String>, bool),
+    Enum(Vec<String>, bool),
     /// Format, minimum and maximum.
     Range(NumberFormat, i128, i128),
     Text,
@@ -36,8 +36,8 @@ impl ValueDomain {
             |format, numeric: NumericRange| Some(ValueDomain::Range(format, numeric.min, numeric.max));
         match kind {
             ValueKind::Bool => Some(ValueDomain::Bool),
-            ValueKind::Enum(all) => Some(ValueDomain::Words(words(all), false)),
-            ValueKind::Flags(all) => Some(ValueDomain::Words(words(all), true)),
+            ValueKind::Enum(all) => Some(ValueDomain::Enum(words(all), false)),
+            ValueKind::Flags(all) => Some(ValueDomain::Enum(words(all), true)),
             ValueKind::Integer(numeric) => number(NumberFormat::Integer, numeric),
             ValueKind::Octal(numeric) => number(NumberFormat::Octal, numeric),
             ValueKind::Memory(numeric) => number(NumberFormat::Memory, numeric),
@@ -61,10 +61,10 @@ impl ValueDomain {
         if let Some((_, words)) = reason.split_once("must be one of the following: ") {
             let words: Vec<String> = words.trim().split(", ").map(str::to_owned).collect();
             let multiple = match known {
-                Some(ValueDomain::Words(_, multiple)) => *multiple,
+                Some(ValueDomain::Enum(_, multiple)) => *multiple,
                 _ => words.len() > 1 && error_for(&words[..2].join(" "))?.is_none(),
             };
-            return Ok(ValueDomain::Words(words, multiple));
+            return Ok(ValueDomain::Enum(words, multiple));
         }
         let number = match reason.as_str() {
             reason if reason.contains("must be 'yes' or 'no'") => return Ok(ValueDomain::Bool),
@@ -109,7 +109,7 @@ impl ValueDomain {
     pub(super) const fn aspect(&self) -> Aspect {
         match self {
             ValueDomain::Bool | ValueDomain::Text => Aspect::Kinds,
-            ValueDomain::Words(..) => Aspect::Enums,
+            ValueDomain::Enum(..) => Aspect::Enums,
             ValueDomain::Range(..) => Aspect::Ranges,
         }
     }
@@ -119,7 +119,7 @@ impl ValueDomain {
         match self {
             ValueDomain::Bool => json!("bool"),
             ValueDomain::Text => json!({ "text": {} }),
-            ValueDomain::Words(words, multiple) => {
+            ValueDomain::Enum(words, multiple) => {
                 let known_words = match known.map(|facts| facts.kind) {
                     Some(ValueKind::Enum(words) | ValueKind::Flags(words)) => words,
                     _ => &[],
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_show_bounds_and_words() {
+    fn infers_ranges_and_enums_from_errors() {
         let (integer, octal) =
             ("argument couldn't be parsed into an integer", "argument couldn't be parsed as an octal number");
         let max = i64::MAX.to_string();
@@ -225,7 +225,7 @@ mod tests {
         let between = [("?", octal), ("0", "argument must be between 1 and 1411 inclusive")];
         assert_eq!(infer_from(&between), ValueDomain::Range(NumberFormat::Octal, 1, 0o1411));
         let words = [("?", "argument(s) must be one of the following: no, yes"), ("no yes", "no")];
-        assert_eq!(infer_from(&words), ValueDomain::Words(vec!["no".to_owned(), "yes".to_owned()], false));
+        assert_eq!(infer_from(&words), ValueDomain::Enum(vec!["no".to_owned(), "yes".to_owned()], false));
         let percent = [
             ("?", "argument must be a memory or percent value"),
             ("101%", "percentage argument must be less or equal to 90"),

@@ -21,10 +21,10 @@ pub(super) struct BlockingConnection {
 
 impl BlockingConnection {
     pub(super) fn open(server: &ConnectOptions) -> Result<Self, ClientError> {
-        let limits = Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 };
+        let timeouts = Timeouts { connect: TIMEOUT, reply: TIMEOUT, retries: 0 };
         let runtime =
             runtime().map_err(|error| ClientError::ConnectionLost(crate::diagnostic::io_message(&error)))?;
-        let connection = runtime.block_on(Connection::open(server, limits))?;
+        let connection = runtime.block_on(Connection::open(server, timeouts))?;
         Ok(BlockingConnection { runtime, connection })
     }
 

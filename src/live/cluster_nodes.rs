@@ -53,15 +53,15 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
     let address = words.next()?.split(',').next()?;
     let (host, port) = address.split('@').next()?.rsplit_once(':')?;
     let flags: Vec<String> = words.next()?.split(',').map(str::to_owned).collect();
-    let follows = words.next()?;
+    let primary_id = words.next()?;
     // Ping, pong, epoch and state of the link.
     for _ in 0..4 {
         words.next()?;
     }
-    let (mut slots, mut open) = (Vec::new(), Vec::new());
+    let (mut slots, mut open_slots) = (Vec::new(), Vec::new());
     for word in words {
         match word.strip_prefix('[') {
-            Some(moving) => open.push(parse_migration(moving.trim_end_matches(']'))?),
+            Some(migration) => open_slots.push(parse_migration(migration.trim_end_matches(']'))?),
             None => slots.push(parse_range(word)?),
         }
     }
@@ -70,9 +70,9 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
         host: host.trim_matches(['[', ']']).to_owned(),
         port: port.parse().ok()?,
         flags,
-        primary_id: (follows != "-").then(|| follows.to_owned()),
+        primary_id: (primary_id != "-").then(|| primary_id.to_owned()),
         slots,
-        open_slots: open,
+        open_slots,
     })
 }
 
@@ -83,9 +83,9 @@ fn parse_range(word: &str) -> Option<SlotRange> {
 
 /// `SLOT->-ID` is migrating, `SLOT-<-ID` is importing.
 fn parse_migration(text: &str) -> Option<OpenSlot> {
-    let leaves = text.contains("->-");
-    let (slot, other) = text.split_once(if leaves { "->-" } else { "-<-" })?;
-    Some(OpenSlot { slot: slot.parse().ok()?, is_migrating: leaves, peer_id: other.to_owned() })
+    let is_migrating = text.contains("->-");
+    let (slot, peer_id) = text.split_once(if is_migrating { "->-" } else { "-<-" })?;
+    Some(OpenSlot { slot: slot.parse().ok()?, is_migrating, peer_id: peer_id.to_owned() })
 }
 
 #[cfg(test)]

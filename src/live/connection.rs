@@ -58,9 +58,9 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Sends nothing but the TLS handshake, and fails if the certificate is not trusted.
-    pub(super) async fn open(server: &ConnectOptions, limits: Timeouts) -> Result<Self, Error> {
-        let deadline = Instant::now() + limits.connect;
-        let mut retries = limits.retries;
+    pub(super) async fn open(server: &ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
+        let deadline = Instant::now() + timeouts.connect;
+        let mut retries = timeouts.retries;
         let tcp = loop {
             match connect(&server.address, deadline).await {
                 Ok(stream) => break stream,
@@ -73,13 +73,14 @@ impl Connection {
         };
         // Requests are written in one piece, so Nagle's algorithm would only add delay.
         let _ = tcp.set_nodelay(true);
-        let (stream, served): (Stream, _) = match &server.tls {
+        let (stream, certificate): (Stream, _) = match &server.tls {
             None => (Box::new(tcp), None),
             Some(client) => {
                 let handshake = handshake(client, &server.address, tcp);
                 let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
-                let served = stream.get_ref().1.peer_certificates().and_then(PeerCertificate::from_chain);
-                (Box::new(stream), served)
+                let certificate =
+                    stream.get_ref().1.peer_certificates().and_then(PeerCertificate::from_chain);
+                (Box::new(stream), certificate)
             }
         };
         let (reader, writer) = split(stream);
@@ -87,9 +88,9 @@ impl Connection {
         Ok(Connection {
             reader: BufReader::new(reader.take(MAX_REPLY_BYTES)),
             writer,
-            reply_timeout: limits.reply,
+            reply_timeout: timeouts.reply,
             password: password.unwrap_or_default().into_owned(),
-            certificate: served,
+            certificate,
         })
     }
 

@@ -18,21 +18,21 @@ use crate::model::hidden_directives;
 pub(crate) fn observe_unknown(
     server: &ConnectOptions,
     without_napi_ids: bool,
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
     let runtime = runtime().map_err(|error| Error::NoConnection(crate::diagnostic::io_message(&error)))?;
     let state = runtime.block_on(async {
         if server.address.protocol == Protocol::Memcached {
-            let state = observe_memcached(server, without_napi_ids, limits).await?;
+            let state = observe_memcached(server, without_napi_ids, timeouts).await?;
             return Ok(NodeState::Memcached(Box::new(state)));
         }
-        let first = observe_server(server, &[], false, limits).await?;
+        let first = observe_server(server, &[], false, timeouts).await?;
         if first.identity.sentinel {
-            return observe_unknown_sentinel(server, limits).await;
+            return observe_unknown_sentinel(server, timeouts).await;
         }
         let hidden = hidden_directives(&first.identity.target());
         let in_cluster = first.info.get("cluster_enabled").is_some_and(|enabled| enabled == "1");
-        Ok(NodeState::Server(Box::new(observe_server(server, &hidden, in_cluster, limits).await?)))
+        Ok(NodeState::Server(Box::new(observe_server(server, &hidden, in_cluster, timeouts).await?)))
     });
     // Dropping the runtime would block on pending DNS lookups.
     runtime.shutdown_background();
@@ -42,11 +42,11 @@ pub(crate) fn observe_unknown(
 /// Reads a sentinel's state for all primaries that it monitors.
 pub(super) async fn observe_unknown_sentinel(
     server: &ConnectOptions,
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
-    let watched = observe_sentinel(server, &[], limits).await?.watched.unwrap_or_default();
+    let watched = observe_sentinel(server, &[], timeouts).await?.watched.unwrap_or_default();
     let names: Vec<String> = watched.into_keys().collect();
-    Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, limits).await?)))
+    Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
 }
 
 /// Finds the sentinels that monitor a server. Empty if the user may not subscribe to their channel.

@@ -130,14 +130,14 @@ pub(crate) fn connect_options(
 /// Runs `work` on every item with limited concurrency. Results are in input order.
 pub(crate) fn run_concurrently<I, T>(
     items: impl Iterator<Item = I>,
-    at_once: usize,
+    concurrency: usize,
     work: impl AsyncFn(I) -> Result<T, Error>,
 ) -> Vec<Result<T, Error>> {
     let runtime = match runtime() {
         Ok(runtime) => runtime,
         Err(error) => return items.map(|_| Err(Error::NoConnection(error.to_string()))).collect(),
     };
-    let permits = Semaphore::new(at_once);
+    let permits = Semaphore::new(concurrency);
     let results = runtime.block_on(join_all(items.map(async |item| {
         let _permit = permits.acquire().await;
         work(item).await
@@ -153,21 +153,21 @@ async fn observe_node(
     server: &ConnectOptions,
     access: &FleetAccess<'_>,
 ) -> Result<NodeState, Error> {
-    let limits = access.limits;
+    let timeouts = access.limits;
     match node {
         AnyNode::Server(deployment, _) => {
             let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
             let state =
-                observe_server(server, &hidden_directives(&deployment.target), in_cluster, limits).await?;
+                observe_server(server, &hidden_directives(&deployment.target), in_cluster, timeouts).await?;
             Ok(NodeState::Server(Box::new(state)))
         }
         AnyNode::Sentinel(set, _) => {
             let names: Vec<String> =
                 model.watches(set).map(|(_, _, watch)| watch.master_name.clone()).collect();
-            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, limits).await?)))
+            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
         }
         AnyNode::Memcached(..) => {
-            let state = observe_memcached(server, access.without_napi_ids, limits).await?;
+            let state = observe_memcached(server, access.without_napi_ids, timeouts).await?;
             Ok(NodeState::Memcached(Box::new(state)))
         }
     }
@@ -193,10 +193,10 @@ pub(crate) fn declared_address(model: &Model, node: &AnyNode<'_>) -> Address {
 /// The options that make redis-cli and valkey-cli connect to a node as we do.
 pub(super) fn tls_options(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Vec<String> {
     let Some(files) = declared_tls(node) else { return Vec::new() };
-    let given = &access.tls_options;
+    let from_cli = &access.tls_options;
     let mut options = vec!["--tls".to_owned()];
-    options.extend(given.iter().cloned());
-    let is_given = |option: &str| given.iter().any(|arg| arg == option);
+    options.extend(from_cli.iter().cloned());
+    let is_given = |option: &str| from_cli.iter().any(|arg| arg == option);
     let use_server_certificate = !is_given("--cert");
     for (option, path, is_wanted) in [
         ("--cacert", files.authorities, !is_given("--cacert")),
@@ -287,14 +287,14 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<DeclaredTls<'m>> {
 
 /// Command-line settings take precedence; the rest come from the spec's files, if they exist locally.
 fn merged_tls_settings(spec: DeclaredTls<'_>, access: &FleetAccess<'_>) -> TlsSettings {
-    let given = &access.tls;
+    let from_cli = &access.tls;
     let read = |path: Option<&str>| path.and_then(|path| (access.read)(Path::new(path)));
-    let use_server_certificate = given.certificate.is_none();
+    let use_server_certificate = from_cli.certificate.is_none();
     TlsSettings {
-        authorities: given.authorities.clone().or_else(|| read(spec.authorities)),
-        certificate: given.certificate.clone().or_else(|| read(spec.certificate)),
-        key: if use_server_certificate { read(spec.key) } else { given.key.clone() },
-        name: given.name.clone().or_else(|| spec.server_name.map(str::to_owned)),
-        ..given.clone()
+        authorities: from_cli.authorities.clone().or_else(|| read(spec.authorities)),
+        certificate: from_cli.certificate.clone().or_else(|| read(spec.certificate)),
+        key: if use_server_certificate { read(spec.key) } else { from_cli.key.clone() },
+        name: from_cli.name.clone().or_else(|| spec.server_name.map(str::to_owned)),
+        ..from_cli.clone()
     }
 }

@@ -1,5 +1,5 @@
-//! Samples of a server's keys: their sizes, ages and TTLs, never their values. None of these commands counts as a use of
-//! a key for eviction.
+//! Samples of a server's keys: their sizes, ages and TTLs, never their values. None of these commands
+//! updates a key's LRU or LFU state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -12,11 +12,16 @@ use super::query::{ConnectOptions, RequestError, classify_reply, log_in_and_quer
 use super::{Error, ServerState, Timeouts};
 use crate::servers::catalog::Version;
 
+/// The first scan stops after this many keys, which bounds the load on the server.
 const SAMPLE_SIZE: usize = 10_000;
-/// How many keys of the first sample get their type and encoding.
+/// How many keys of the first sample are also queried for their type and encoding.
 const KEYS_WITH_ENCODING: usize = 1000;
 /// Keys per pipeline. Kept small because other clients wait while the server processes it.
 const BATCH_SIZE: usize = 100;
+/// The SCAN count near the end of a repeated scan, to avoid overshooting the first one.
+const FINAL_BATCH_SIZE: usize = 10;
+/// A repeated scan fails if its range has grown beyond this many keys.
+const MAX_RESCAN_KEYS: usize = 3 * SAMPLE_SIZE;
 const MAX_NAME_CHARS: usize = 80;
 
 #[derive(Debug, Clone, Default)]
@@ -31,36 +36,34 @@ pub struct SampledKey {
     pub usage: f64,
     /// Seconds until it expires.
     pub ttl: Option<f64>,
-    /// Its type and its encoding.
     pub type_and_encoding: Option<(String, String)>,
 }
 
-/// The keys in one slice of database 0.
+/// The keys of database 0 from the start of a SCAN up to `end`.
 #[derive(Debug, Clone)]
 pub struct KeySample {
     pub taken_at: Instant,
     pub keys: Vec<SampledKey>,
-    /// Where the slice ends, in the order of SCAN.
+    /// The scan position at which sampling stopped; `u64::MAX` for a complete scan.
     pub end: u64,
 }
 
-/// Samples the keys of a server. With an earlier sample, it reads the same slice again.
+/// Samples the keys of a server. With `previous`, scans the same cursor range again.
 pub async fn sample(
     server: &ConnectOptions,
     state: &ServerState,
     previous: Option<&KeySample>,
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<KeySample, Error> {
-    let mut session = Session::open(server, limits).await?;
+    let mut session = Session::open(server, timeouts).await?;
     let is_lfu = state.info.get("maxmemory_policy").is_some_and(|policy| policy.ends_with("lfu"));
     let by_slot = state.cluster_info.is_some() && state.identity.version >= Version::new(7, 4, 0);
     let mut sample = KeySample { taken_at: Instant::now(), keys: Vec::new(), end: 0 };
     let (mut cursor, mut seen) = (0_u64, BTreeSet::new());
     loop {
-        // Small steps near the end, so that the slice ends where it did before.
         let is_near_end =
             previous.is_some_and(|previous| previous.keys.len().abs_diff(seen.len()) < 2 * BATCH_SIZE);
-        let scan = format!("SCAN {cursor} COUNT {}", if is_near_end { 10 } else { BATCH_SIZE });
+        let scan = format!("SCAN {cursor} COUNT {}", if is_near_end { FINAL_BATCH_SIZE } else { BATCH_SIZE });
         let (next, mut names): (u64, Vec<Vec<u8>>) = session.query_one(&scan).await?;
         names.truncate(SAMPLE_SIZE);
         names.retain(|name| seen.insert(id(name)));
@@ -74,13 +77,13 @@ pub async fn sample(
         (cursor, sample.end) = (next, scan_position(next, by_slot));
         let elapsed = sample.taken_at.elapsed();
         match previous {
-            None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > limits.reply / 2 => {
+            None if cursor == 0 || seen.len() >= SAMPLE_SIZE || elapsed > timeouts.reply / 2 => {
                 return Ok(sample);
             }
             Some(previous) if sample.end >= previous.end => {
                 return Ok(KeySample { end: previous.end, ..sample });
             }
-            Some(_) if seen.len() > 3 * SAMPLE_SIZE || elapsed > limits.reply * 2 => {
+            Some(_) if seen.len() > MAX_RESCAN_KEYS || elapsed > timeouts.reply * 2 => {
                 return Err(Error::Unsupported("the sample grew too large or took too long".to_owned()));
             }
             _ => {}
@@ -88,8 +91,9 @@ pub async fn sample(
     }
 }
 
-/// How far a scan has come. SCAN counts with reversed bits, so this does not depend on the size of the table. From Redis
-/// 7.4 and Valkey 8.0, a cluster node has a table for each slot, and the slot is in the low 14 bits (kvstore.c).
+/// Maps a SCAN cursor to a monotonic position. SCAN increments the bit-reversed cursor, so the position does not depend
+/// on the hash table's size. From Redis 7.4 and Valkey 8.0, a cluster node has a table for each slot, and the slot is
+/// in the low 14 bits (kvstore.c).
 fn scan_position(cursor: u64, by_slot: bool) -> u64 {
     match cursor {
         0 => u64::MAX,
@@ -110,15 +114,18 @@ fn display_name(name: &[u8]) -> String {
 pub(crate) async fn start_hot_key_tracking(
     server: &ConnectOptions,
     time: Duration,
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<(), Error> {
     let start = format!("HOTKEYS START METRICS 1 CPU COUNT 10 DURATION {}", time.as_secs() + 1);
-    Session::open(server, limits).await?.query_one(&start).await
+    Session::open(server, timeouts).await?.query_one(&start).await
 }
 
 /// The busiest keys since [`start_hot_key_tracking`], each with its share of the time that commands took.
-pub(crate) async fn hot_keys(server: &ConnectOptions, limits: Timeouts) -> Result<Vec<(String, f64)>, Error> {
-    let reply: Vec<Value> = Session::open(server, limits).await?.query_one("HOTKEYS GET").await?;
+pub(crate) async fn hot_keys(
+    server: &ConnectOptions,
+    timeouts: Timeouts,
+) -> Result<Vec<(String, f64)>, Error> {
+    let reply: Vec<Value> = Session::open(server, timeouts).await?.query_one("HOTKEYS GET").await?;
     let keys = reply.into_iter().next().and_then(|fields| {
         let mut fields: BTreeMap<String, Value> = from_redis_value(fields).ok()?;
         let total_time: f64 = from_redis_value(fields.remove("all-commands-all-slots-us")?).ok()?;
@@ -135,8 +142,8 @@ struct Session<'s> {
 }
 
 impl<'s> Session<'s> {
-    async fn open(server: &'s ConnectOptions, limits: Timeouts) -> Result<Self, Error> {
-        let mut connection = Connection::open(server, limits).await?;
+    async fn open(server: &'s ConnectOptions, timeouts: Timeouts) -> Result<Self, Error> {
+        let mut connection = Connection::open(server, timeouts).await?;
         log_in_and_query(&mut connection, server, &[]).await?;
         Ok(Session { server, connection })
     }
@@ -195,17 +202,17 @@ impl<'s> Session<'s> {
         let values =
             replies.map(|(reply, (command_line, _))| match classify_reply(reply?, &self.connection)? {
                 Err(RequestError::ErrorReply(message)) if has_moved(&message) => Ok(Value::Nil),
-                reply => reply.map_err(|refusal| command_error(command_line, &refusal)),
+                reply => reply.map_err(|error| command_error(command_line, &error)),
             });
         values.collect()
     }
 }
 
 /// Names the missing permission, if that is why the command failed.
-fn command_error(command_line: &str, refusal: &RequestError) -> Error {
+fn command_error(command_line: &str, error: &RequestError) -> Error {
     let name: Vec<&str> =
         command_line.split(' ').take(2).filter(|word| word.parse::<u64>().is_err()).collect();
-    match refusal {
+    match error {
         RequestError::ErrorReply(message)
             if message.starts_with("NOPERM") && message.contains("to access") =>
         {
@@ -214,6 +221,6 @@ fn command_error(command_line: &str, refusal: &RequestError) -> Error {
         RequestError::ErrorReply(message) if message.starts_with("NOPERM") => {
             Error::Forbidden(format!("`+{}`", name.join("|").to_lowercase()))
         }
-        _ => Error::Unsupported(format!("{}: {refusal}", name.join(" "))),
+        _ => Error::Unsupported(format!("{}: {error}", name.join(" "))),
     }
 }

@@ -63,9 +63,9 @@ pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<Logi
 
 /// Prefers the command line, then the observer, then the default user.
 fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) -> LoginSource {
-    let given = access.login.as_ref();
-    let user = given.and_then(|given| given.user.clone());
-    if given.is_some_and(|given| given.password.is_some()) {
+    let from_cli = access.login.as_ref();
+    let user = from_cli.and_then(|from_cli| from_cli.user.clone());
+    if from_cli.is_some_and(|from_cli| from_cli.password.is_some()) {
         return LoginSource { user, password: PasswordSource::Override };
     }
     if let (None, Some(observer)) = (&user, &deployment.observer) {
@@ -80,15 +80,16 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
 /// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
 /// choose between the observer and the default user.
 fn sentinel_login(set: &SentinelSet, sentinel: &Sentinel, access: &FleetAccess<'_>) -> Option<LoginSource> {
-    let given = access.login.as_ref();
-    if let Some(given) = given.filter(|given| given.for_sentinels && given.password.is_some()) {
+    let from_cli = access.login.as_ref();
+    if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.password.is_some())
+    {
         // Sentinels of 6.0 have a password, but no users.
         let target = &set.target;
         let users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);
-        let user = given.user.clone().filter(|_| users);
+        let user = from_cli.user.clone().filter(|_| users);
         return Some(LoginSource { user, password: PasswordSource::Override });
     }
-    let as_default = given.is_some_and(|given| given.user.as_deref() == Some(DEFAULT_USER));
+    let as_default = from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
     if let Some(observer) = set.observer.as_ref().filter(|_| !as_default) {
         return Some(LoginSource::from_observer(observer, access));
     }

@@ -32,24 +32,24 @@ pub struct MemcachedState {
 pub(crate) async fn observe_memcached(
     server: &ConnectOptions,
     without_napi_ids: bool,
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<MemcachedState, Error> {
-    let mut connection = Connection::open(server, limits).await?;
-    let served = connection.certificate.take();
+    let mut connection = Connection::open(server, timeouts).await?;
+    let certificate = connection.certificate.take();
     let requests = async {
         connection.send(b"version\r\nstats\r\n").await;
         let identity = identity(&mut connection).await?;
         let stats = stat_lines(&mut connection).await?;
         let is_safe = identity.version >= SETTINGS_SAFE_SINCE || without_napi_ids;
         let settings = if is_safe { Some(settings(&mut connection).await?) } else { None };
-        Ok(MemcachedState { identity, stats, settings, certificate: served })
+        Ok(MemcachedState { identity, stats, settings, certificate })
     };
-    timeout(limits.reply, requests).await.unwrap_or(Err(Error::Timeout))
+    timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }
 
 /// Reads `stats` and `stats slabs`.
-pub(super) async fn counters(server: &ConnectOptions, limits: Timeouts) -> Result<MemcachedState, Error> {
-    let mut connection = Connection::open(server, limits).await?;
+pub(super) async fn counters(server: &ConnectOptions, timeouts: Timeouts) -> Result<MemcachedState, Error> {
+    let mut connection = Connection::open(server, timeouts).await?;
     let requests = async {
         connection.send(b"version\r\nstats\r\nstats slabs\r\n").await;
         let identity = identity(&mut connection).await?;
@@ -57,7 +57,7 @@ pub(super) async fn counters(server: &ConnectOptions, limits: Timeouts) -> Resul
         stats.extend(stat_lines(&mut connection).await?);
         Ok(MemcachedState { identity, stats, settings: None, certificate: connection.certificate.take() })
     };
-    timeout(limits.reply, requests).await.unwrap_or(Err(Error::Timeout))
+    timeout(timeouts.reply, requests).await.unwrap_or(Err(Error::Timeout))
 }
 
 /// A synchronous memcached client.
@@ -97,11 +97,11 @@ impl MemcachedClient {
     }
 }
 
-/// Reads the answer to `version`.
+/// Reads the reply to `version`.
 async fn identity(connection: &mut Connection) -> Result<Identity, Error> {
     let line = connection.line().await?;
     let version = line.strip_prefix("VERSION ").and_then(|version| version.parse().ok());
-    let version = version.ok_or_else(|| error(connection, &line))?;
+    let version = version.ok_or_else(|| classify_error(connection, &line))?;
     Ok(Identity { engine: Engine::Memcached, version, fork: None, sentinel: false })
 }
 
@@ -118,14 +118,14 @@ async fn stat_lines(connection: &mut Connection) -> Result<BTreeMap<String, Stri
         if line == "END" {
             return Ok(stat_lines);
         }
-        let row = line.strip_prefix("STAT ").ok_or_else(|| error(connection, &line))?;
+        let row = line.strip_prefix("STAT ").ok_or_else(|| classify_error(connection, &line))?;
         let (name, value) = row.split_once(' ').unwrap_or((row, ""));
         stat_lines.insert(name.to_owned(), value.to_owned());
     }
 }
 
 /// Classifies an unexpected line.
-fn error(connection: &Connection, line: &str) -> Error {
+fn classify_error(connection: &Connection, line: &str) -> Error {
     if line.starts_with("CLIENT_ERROR unauthenticated") {
         Error::NeedsLogin
     } else if line.contains("Too many open connections") {

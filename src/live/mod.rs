@@ -97,7 +97,7 @@ impl FromStr for Address {
     type Err = ParseAddressError;
 
     /// Reads `redis://HOST:PORT`, `valkey://`, `sentinel://` (all the same protocol) or `memcached://`; without a
-    /// scheme it is a Redis.
+    /// scheme, `redis://` is assumed.
     fn from_str(text: &str) -> Result<Self, ParseAddressError> {
         let (protocol, rest) = match text.split_once("://") {
             None => (Protocol::Redis, text),

@@ -71,7 +71,7 @@ impl Replies {
     }
 }
 
-/// The `name:value` lines of a text.
+/// Parses the `name:value` lines of `INFO` or `CLUSTER INFO`.
 pub(super) fn fields(text: &str) -> BTreeMap<String, String> {
     let pairs = text.lines().filter_map(|line| line.split_once(':'));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
@@ -80,9 +80,9 @@ pub(super) fn fields(text: &str) -> BTreeMap<String, String> {
 pub(super) async fn query(
     server: &ConnectOptions,
     requests: &[Request],
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<Replies, Error> {
-    let mut connection = Connection::open(server, limits).await?;
+    let mut connection = Connection::open(server, timeouts).await?;
     let replies = log_in_and_query(&mut connection, server, requests).await?.into_iter();
     Ok(Replies { replies, certificate: connection.certificate })
 }
@@ -110,7 +110,7 @@ pub(super) async fn log_in_and_query(
             // Not an error: the comparison of users reports that the server is open.
             Err(RequestError::ErrorReply(message)) if message.contains("without any password configured") => {
             }
-            Err(refusal) => return Err(Error::WrongLogin(refusal.to_string())),
+            Err(error) => return Err(Error::WrongLogin(error.to_string())),
             Ok(_) => {}
         }
     }

@@ -21,20 +21,20 @@ impl From<NodeState> for Reading {
 }
 
 /// Reads the counters and settings of any kind of server.
-pub async fn read(server: &ConnectOptions, limits: Timeouts) -> Result<Reading, Error> {
+pub async fn read(server: &ConnectOptions, timeouts: Timeouts) -> Result<Reading, Error> {
     if server.address.protocol == Protocol::Memcached {
-        return Ok(NodeState::Memcached(Box::new(memcached::counters(server, limits).await?)).into());
+        return Ok(NodeState::Memcached(Box::new(memcached::counters(server, timeouts).await?)).into());
     }
-    let mut replies = query(server, &[Request::Statistics, Request::Settings], limits).await?;
-    let at = Instant::now();
+    let mut replies = query(server, &[Request::Statistics, Request::Settings], timeouts).await?;
+    let taken_at = Instant::now();
     let (identity, info) = identify(replies.fields())?;
     if identity.sentinel {
-        return Ok(observe_unknown_sentinel(server, limits).await?.into());
+        return Ok(observe_unknown_sentinel(server, timeouts).await?.into());
     }
-    let (mut cluster_nodes, mut cluster_state) = (None, None);
+    let (mut cluster_nodes, mut cluster_info) = (None, None);
     if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
-        let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], limits).await?;
-        (cluster_nodes, cluster_state) = (Some(cluster.text()), Some(cluster.fields()));
+        let mut cluster = query(server, &[Request::ClusterNodes, Request::ClusterInfo], timeouts).await?;
+        (cluster_nodes, cluster_info) = (Some(cluster.text()), Some(cluster.fields()));
     }
     let (settings, users) = (replies.next().map(LiveSettings), Err(RequestError::NotRequested));
     let state = ServerState {
@@ -43,8 +43,8 @@ pub async fn read(server: &ConnectOptions, limits: Timeouts) -> Result<Reading, 
         settings,
         users,
         cluster_nodes,
-        cluster_info: cluster_state,
+        cluster_info,
         certificate: replies.certificate,
     };
-    Ok(Reading { taken_at: at, state: NodeState::Server(Box::new(state)) })
+    Ok(Reading { taken_at, state: NodeState::Server(Box::new(state)) })
 }

@@ -3,7 +3,7 @@
 use crate::diagnostic::closest_match;
 use crate::model::{AnyNode, Model, SentinelSet};
 
-/// The nodes that the selectors name, in the order of the spec; all without selectors.
+/// The selected nodes, in spec order. An empty list selects all nodes.
 pub(crate) fn nodes<'m>(model: &'m Model, selectors: &[String]) -> Result<Vec<AnyNode<'m>>, String> {
     let all: Vec<AnyNode<'m>> = AnyNode::all(model).collect();
     if all.is_empty() {
@@ -45,10 +45,10 @@ fn hint(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> String {
     let as_host = format!("@{selector}");
     let node_suffix = format!("/{selector}");
     let exact = known.iter().find(|name| **name == as_host || name.ends_with(&node_suffix));
-    let near =
+    let suggestion =
         exact.map(String::as_str).or_else(|| closest_match(selector, known.iter().map(String::as_str)));
-    match near {
-        Some(near) => format!("did you mean `{near}`?"),
+    match suggestion {
+        Some(suggestion) => format!("did you mean `{suggestion}`?"),
         None => {
             let mut groups: Vec<String> = all.iter().map(AnyNode::group_dir).collect();
             groups.dedup();

@@ -14,7 +14,6 @@ use crate::servers::text::acl::Sensitive;
 #[derive(Debug, Clone)]
 pub struct SentinelState {
     pub identity: Identity,
-    /// `INFO`.
     pub info: InfoFields,
     /// `SENTINEL MASTERS`, keyed by master name.
     pub watched: Result<BTreeMap<String, InfoFields>, RequestError>,
@@ -42,7 +41,7 @@ pub struct PrimaryPeers {
 pub(crate) async fn observe_sentinel(
     server: &ConnectOptions,
     names: &[String],
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<SentinelState, Error> {
     let mut requests = vec![Request::Info, Request::Masters, Request::SentinelSettings, Request::Users];
     for name in names {
@@ -52,28 +51,20 @@ pub(crate) async fn observe_sentinel(
             Request::Quorum(name.clone()),
         ]);
     }
-    let mut replies = query(server, &requests, limits).await?;
+    let mut replies = query(server, &requests, timeouts).await?;
     let (identity, info) = identify(replies.fields())?;
     let watched = replies.next::<Vec<InfoFields>>();
     let by_name = |fields: InfoFields| Some((fields.get("name")?.clone(), fields));
     let watched = watched.map(|list| list.into_iter().filter_map(by_name).collect());
     let settings = replies.next().map(LiveSettings);
     let users = replies.next().map(Sensitive);
-    let around = names
+    let peers = names
         .iter()
         .map(|name| {
-            let around =
+            let primary_peers =
                 PrimaryPeers { replicas: replies.next(), sentinels: replies.next(), quorum: replies.next() };
-            (name.clone(), around)
+            (name.clone(), primary_peers)
         })
         .collect();
-    Ok(SentinelState {
-        identity,
-        info,
-        watched,
-        peers: around,
-        settings,
-        users,
-        certificate: replies.certificate,
-    })
+    Ok(SentinelState { identity, info, watched, peers, settings, users, certificate: replies.certificate })
 }

@@ -17,7 +17,6 @@ pub(crate) type InfoFields = BTreeMap<String, String>;
 #[derive(Debug, Clone)]
 pub struct ServerState {
     pub identity: Identity,
-    /// `INFO`.
     pub info: InfoFields,
     /// May contain passwords, so never print it unredacted.
     pub settings: Result<LiveSettings, RequestError>,
@@ -62,14 +61,14 @@ pub async fn observe_server(
     server: &ConnectOptions,
     hidden: &[&'static str],
     in_cluster: bool,
-    limits: Timeouts,
+    timeouts: Timeouts,
 ) -> Result<ServerState, Error> {
     let mut requests = vec![Request::Info, Request::Users, Request::Settings];
     requests.extend(hidden.iter().copied().map(Request::Setting));
     if in_cluster {
         requests.extend([Request::ClusterNodes, Request::ClusterInfo]);
     }
-    let mut replies = query(server, &requests, limits).await?;
+    let mut replies = query(server, &requests, timeouts).await?;
     let (identity, info) = identify(replies.fields())?;
     let users = replies.next().map(Sensitive);
     let mut settings = replies.next().map(LiveSettings);
@@ -80,14 +79,14 @@ pub async fn observe_server(
         }
     }
     let cluster_nodes = in_cluster.then(|| replies.text());
-    let cluster_state = in_cluster.then(|| replies.fields());
+    let cluster_info = in_cluster.then(|| replies.fields());
     Ok(ServerState {
         identity,
         info,
         settings,
         users,
         cluster_nodes,
-        cluster_info: cluster_state,
+        cluster_info,
         certificate: replies.certificate,
     })
 }
@@ -102,7 +101,7 @@ pub(super) fn identify(info: Result<InfoFields, RequestError>) -> Result<(Identi
         Err(RequestError::ErrorReply(message)) if message.starts_with("NOPERM") => {
             Err(Error::Forbidden(message))
         }
-        Err(refusal) => Err(Error::UnknownServer(format!("INFO: {refusal}"))),
+        Err(error) => Err(Error::UnknownServer(format!("INFO: {error}"))),
     }
 }
 

@@ -59,8 +59,11 @@ impl TlsClient {
             let verifier = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
             Some(verifier.map_err(|error| format!("the certificate authorities cannot be used: {error}"))?)
         };
-        let verifier =
-            Verifier { provider: Arc::clone(&provider), authorities, any_name: settings.skip_name_check };
+        let verifier = Verifier {
+            provider: Arc::clone(&provider),
+            authorities,
+            skip_name_check: settings.skip_name_check,
+        };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?
@@ -178,7 +181,7 @@ struct Verifier {
     provider: Arc<CryptoProvider>,
     /// `None` with `--insecure`. Handshake signatures are verified even then.
     authorities: Option<Arc<WebPkiServerVerifier>>,
-    any_name: bool,
+    skip_name_check: bool,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -195,7 +198,7 @@ impl ServerCertVerifier for Verifier {
             // rustls checks the name last, so all other checks have passed.
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.any_name => Ok(ServerCertVerified::assertion()),
+            )) if self.skip_name_check => Ok(ServerCertVerified::assertion()),
             other => other,
         }
     }

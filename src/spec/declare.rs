@@ -1,8 +1,8 @@
-//! [`record!`] declares a record once: its fields, their types, which must be there, their bounds and their
+//! [`record!`] declares a record once: its fields, their types, which are required, their bounds and their
 //! documentation. Decoding, "did you mean", the JSON Schema and the reference follow from it. [`choice!`] does the
 //! same for a field that takes one of a list of words.
 
-/// Declares a record of the spec language: single fields first, then tables of names.
+/// Declares a record of the spec language: plain fields first, then `maps` with user-chosen keys.
 ///
 /// The types are written out because the derive macro of `validator` looks for `Option` by name.
 macro_rules! record {

@@ -29,7 +29,7 @@ pub(crate) trait Decode: Sized {
     /// The only valid value, if there is just one. It can then be filled in when it is missing.
     const ONLY_VALUE: Option<&'static str> = None;
 
-    /// Decodes a value. `None` means that a finding was reported.
+    /// Decodes a value. `None` means that a diagnostic was reported.
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self>;
 }
 
@@ -53,13 +53,12 @@ pub(super) fn invalid<T>(
     None
 }
 
-/// A table whose keys are names that the user chose, in the order of the names.
+/// A table whose keys are names that the user chose, sorted by name.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Named<T> {
     entries: BTreeMap<String, NamedEntry<T>>,
 }
 
-/// An entry of [`Named`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct NamedEntry<T> {
     pub name: Spanned<String>,
@@ -237,7 +236,7 @@ impl<'t> RecordDecoder<'t> {
         self.table.get(key).and_then(|node| Named::decode(node, decoder)).unwrap_or_default()
     }
 
-    /// Reports all missing fields in one finding: a misspelled key may be one of them.
+    /// Reports all missing fields in one diagnostic: a misspelled key may be one of them.
     pub(super) fn report_missing(&self, decoder: &mut Decoder<'_>) {
         let keys: Vec<&str> = self.missing.iter().map(|missing| missing.key).collect();
         if keys.is_empty() {
@@ -293,7 +292,7 @@ impl<'t> RecordDecoder<'t> {
     }
 }
 
-/// Reports a value in place of a record. If the record has exactly one required field, a string is probably its
+/// Reports a record that is not a table. If the record has exactly one required field, a string is probably its
 /// value.
 fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) -> Option<T> {
     let required: Vec<&Field> =
@@ -312,7 +311,7 @@ fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) ->
     None
 }
 
-/// The table with misspelled keys corrected, so that a typo causes no further findings, and mistakes in its value are
+/// The table with misspelled keys corrected, so that a typo causes no further errors, and mistakes in its value are
 /// reported too.
 fn with_corrected_keys<'t>(table: &'t RawTable, keys: &[&'static str]) -> Cow<'t, RawTable> {
     let mut corrected = Cow::Borrowed(table);
@@ -348,7 +347,7 @@ fn report_unused_unsets(table: &RawTable, decoder: &mut Decoder<'_>) {
     }
 }
 
-/// The finding for a key that a table does not have.
+/// The diagnostic for a key that a table does not have.
 pub(super) fn unknown_key(key: &str, span: Span, description: &str, keys: &[&'static str]) -> Diagnostic {
     let diagnostic = Diagnostic::new(
         builtin::UNKNOWN_KEY,
@@ -361,7 +360,7 @@ pub(super) fn unknown_key(key: &str, span: Span, description: &str, keys: &[&'st
             .from_spec
     };
     match intended_key(key, keys) {
-        Some(near) => diagnostic.did_you_mean(Spanned::new(key, span), near),
+        Some(suggestion) => diagnostic.did_you_mean(Spanned::new(key, span), suggestion),
         None if keys.contains(&"config") && is_server_setting(key) => diagnostic.help(match derived_from() {
             Some(source) => format!("remove it: it follows from {source}"),
             None => "it is one of the server's own settings: write it under `config`".to_owned(),
@@ -409,9 +408,9 @@ pub(super) fn decode_choice(
         let title = format!("`{}` is not {description}", text.escape_debug());
         let diagnostic = Diagnostic::new(builtin::INVALID_FIELD, node.span, title);
         let diagnostic = match closest_match(text, words.iter().copied()) {
-            Some(near) => diagnostic
-                .help(format!("did you mean `{near}`?"))
-                .unsafe_fix(node.span, format!("\"{near}\"")),
+            Some(suggestion) => diagnostic
+                .help(format!("did you mean `{suggestion}`?"))
+                .unsafe_fix(node.span, format!("\"{suggestion}\"")),
             None => diagnostic.help(choose()),
         };
         decoder.diagnostics.push(diagnostic);

@@ -58,8 +58,8 @@ impl Decode for DataDir {
 
     fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
         let RawValue::Text(text) = &node.value else { return wrong_type(node, Self::EXPECTED, decoder) };
-        let Some(problem) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
-        let title = format!("`{}` cannot be a data folder: it is {problem}", text.escape_debug());
+        let Some(reason) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
+        let title = format!("`{}` cannot be a data folder: it is {reason}", text.escape_debug());
         let help = "write the absolute path of a folder that only this server uses, such as \"/srv/redis\"";
         invalid(node.span, title, help, decoder)
     }

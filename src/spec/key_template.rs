@@ -1,4 +1,4 @@
-//! The form of the keys in a keyspace: `user:{user_id:int}:profile`.
+//! The key template of a keyspace, such as `user:{user_id:int}:profile`.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
@@ -52,7 +52,7 @@ impl KeyTemplate {
         self.fill(|_, is_int| if is_int { "1234567" } else { "example-12345678" })
     }
 
-    /// The pattern for ACL rules. `*` matches separators too, so a number keeps its last digit.
+    /// The pattern for ACL rules. `*` also matches separators, so integers use the narrower `*[0-9]`.
     pub(crate) fn pattern(&self) -> String {
         self.fill(|_, is_int| if is_int { "*[0-9]" } else { "*" })
     }
@@ -63,7 +63,7 @@ impl KeyTemplate {
         Some(key.split_once('{')?.1.split_once('}')?.0.to_owned())
     }
 
-    /// The shortest key that both templates can make, if there is one.
+    /// The shortest key that both templates can produce, if there is one.
     pub(crate) fn common_key(&self, other: &KeyTemplate) -> Option<String> {
         Self::shortest_common_match(&self.char_classes(), &other.char_classes())
     }

@@ -16,7 +16,7 @@ use crate::diagnostic::{
     Diagnostic, Diagnostics, Location, SourceId, Sources, Span, Spanned, builtin, closest_match,
 };
 
-/// The key that names the layers below; every layer may have it.
+/// The key that lists the base layers; every layer may have it.
 pub const EXTENDS: Field = Field {
     key: "extends",
     doc: "The layers below this one, TOML or JSON, later ones over earlier ones. Paths start at this file. \
@@ -30,7 +30,7 @@ pub const EXTENDS: Field = Field {
 const MAX_FILES: usize = 1000;
 /// How many bytes these files can have in total: several times what 10,000 nodes need.
 const MAX_BYTES: usize = 4 << 20;
-/// How many layers can extend each other in a row.
+/// The maximum length of an `extends` chain, which bounds the recursion.
 const MAX_DEPTH: usize = 50;
 
 /// Reads files for the spec.
@@ -50,7 +50,7 @@ pub trait ReadText {
     }
 }
 
-/// A reader for texts that come without other files.
+/// A reader for standalone input: every read fails.
 #[derive(Debug)]
 pub struct NoFiles;
 
@@ -60,7 +60,7 @@ impl ReadText for NoFiles {
     }
 }
 
-/// Reads a text and adds it to the others, within the limits.
+/// Reads a file into `sources`, enforcing [`MAX_FILES`] and [`MAX_BYTES`].
 pub(super) fn read(path: &Path, reader: &dyn ReadText, sources: &mut Sources) -> Result<SourceId, String> {
     if sources.iter().len() == MAX_FILES {
         return Err(format!("a spec has at most {MAX_FILES} layers and templates"));
@@ -188,7 +188,7 @@ impl Loader<'_> {
         paths
     }
 
-    /// The entry `extends`, even if it is misspelled: without its layers, the spec makes no sense.
+    /// Also accepts a misspelled `extends`, and reports it: missing base layers would cause many follow-up errors.
     fn take_extends_entry(&mut self, table: &mut RawTable) -> Option<RawEntry> {
         if let Some(entry) = table.entries.remove(EXTENDS.key) {
             return Some(*entry);
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cycle_is_one_finding_that_shows_every_step() {
+    fn a_cycle_is_reported_once_with_every_step() {
         let (_, diagnostics) =
             loaded(&[("a.toml", "extends = [\"b.toml\"]"), ("b.toml", "extends = [\"./a.toml\"]")]);
         let list: Vec<_> = diagnostics.into_iter().collect();

@@ -65,24 +65,24 @@ pub(super) fn merge_into(base: &mut RawTable, overlay: RawTable, secrets: &mut V
             None => {
                 base.entries.insert(key, entry);
             }
-            Some(below) => {
-                let entry = merge_entry(&key, *below, *entry, secrets);
+            Some(base_entry) => {
+                let entry = merge_entry(&key, *base_entry, *entry, secrets);
                 base.entries.insert(key, Box::new(entry));
             }
         }
     }
 }
 
-fn merge_entry(name: &str, below: RawEntry, overlay: RawEntry, secrets: &mut Vec<Span>) -> RawEntry {
-    let RawEntry { key_span: below_key, value: mut below_value, mut overrode } = below;
-    match (&mut below_value.value, overlay.value.value) {
+fn merge_entry(name: &str, base_entry: RawEntry, overlay: RawEntry, secrets: &mut Vec<Span>) -> RawEntry {
+    let RawEntry { key_span: base_key_span, value: mut base_value, mut overrode } = base_entry;
+    match (&mut base_value.value, overlay.value.value) {
         (RawValue::Table(base), RawValue::Table(table)) => {
             merge_into(base, table, secrets);
-            RawEntry { key_span: overlay.key_span, value: below_value, overrode }
+            RawEntry { key_span: overlay.key_span, value: base_value, overrode }
         }
         (_, replacement) => {
-            secrets.extend(literal_secrets(name, &below_value));
-            overrode.push(below_key);
+            secrets.extend(literal_secrets(name, &base_value));
+            overrode.push(base_key_span);
             let value = RawNode { value: replacement, span: overlay.value.span };
             RawEntry { key_span: overlay.key_span, value, overrode }
         }

@@ -65,7 +65,7 @@ mod tests {
     use crate::testing::{diagnose, rule_names};
 
     #[test]
-    fn every_mistake_is_one_finding() {
+    fn each_mistake_is_reported_once() {
         let compiled = compile_example(
             "format = 1\nname = \"x\"\n\
              [hosts]\na = { address = \"10.0.0.1\", zoen = \"z\" }\nb = { zone = \"z\" }\n\
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_misspelled_required_key_is_one_finding() {
+    fn a_misspelled_required_key_is_reported_once() {
         assert_eq!(rule_names("format = 1\nnmae = \"x\"\n"), ["unknown-key"]);
     }
 

@@ -58,7 +58,7 @@ impl RawValue {
 /// A table: entries by key, and the names that `unset` removes.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct RawTable {
-    /// The entries. They are boxed because a map reserves room for eleven, and most tables have two or three.
+    /// The entries. They are boxed because a B-tree node reserves room for eleven, and most tables have two or three.
     pub entries: BTreeMap<String, Box<RawEntry>>,
     /// The names in `unset` that no later layer sets again.
     pub unset: Vec<Unset>,

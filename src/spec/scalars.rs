@@ -355,7 +355,7 @@ impl Describe for UserPassword {
     }
 }
 
-/// A string under an unknown key that is not a typo, with that key.
+/// The key and value span of an entry such as `vault = "…"`, whose key is not `env`, `file` or a typo of them.
 fn unknown_reference_entry(node: &RawNode) -> Option<(Spanned<String>, Span)> {
     let RawValue::Table(table) = &node.value else { return None };
     let is_unknown = |key: &str| closest_match(key, ["env", "file"].into_iter()).is_none();
@@ -392,7 +392,7 @@ fn is_reserved_variable(name: &str) -> bool {
         || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// The finding for a secret written into the spec.
+/// The diagnostic for a secret written into the spec.
 pub(crate) fn literal_secret(what: Spanned<&str>) -> Diagnostic {
     let title = format!("{} is written in the spec", what.value);
     Diagnostic::new(builtin::LITERAL_SECRET, what.span, title)

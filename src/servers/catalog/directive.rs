@@ -1,4 +1,4 @@
-//! The types of facts about directives. The facts themselves are in `schemas/directives.toml`.
+//! The types that describe directives. The data is in `schemas/directives.toml`.
 
 use std::str::FromStr;
 
@@ -177,7 +177,6 @@ impl<'de> Deserialize<'de> for NumericRange {
     }
 }
 
-/// What a number counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ValueUnit {
@@ -225,7 +224,7 @@ pub enum TextRule {
     EmptyOrNotBlank,
 }
 
-/// Directives with their own grammar, and how it differs between versions.
+/// Directive-specific grammars. The fields describe how they differ between versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
 pub enum SpecialSyntax {

@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_and_typos_lead_to_suggestions() {
+    fn suggests_names_for_substrings_and_typos() {
         let names: Vec<String> = containing(Engine::Redis, "maxmem").iter().map(CatalogItem::name).collect();
         assert!(names.contains(&"maxmemory-policy".to_owned()), "{names:?}");
         assert_eq!(similar_names(&Engine::ALL, "maxmemmory").first(), Some(&"maxmemory"));

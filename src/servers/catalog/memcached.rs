@@ -231,7 +231,7 @@ pub enum StatFormat {
     Unsafe,
 }
 
-/// Conditions for combinations of options, in addition to [`OptionProperties::conflicts`],
+/// Constraints between options, in addition to [`OptionProperties::conflicts`],
 /// [`OptionProperties::requires`] and [`OptionProperties::forces`]. Also, `napi-ids` must not exceed `threads`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -258,13 +258,13 @@ impl OptionLimits {
 }
 
 static BUILT_IN: LazyLock<(OptionLimits, Vec<MemcachedOption>)> =
-    LazyLock::new(|| load().unwrap_or_else(|problems| panic!("invalid built-in catalog: {problems:?}")));
+    LazyLock::new(|| load().unwrap_or_else(|errors| panic!("invalid built-in catalog: {errors:?}")));
 
 fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
     static FILE: DataFile = LazyLock::new(|| parse(include_str!("../../../schemas/memcached.toml")));
-    let mut schema = DataReader::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
-    let limits = schema.take("limits")?;
-    let mut options: Vec<MemcachedOption> = schema.entries(&["flag", "accumulates"])?;
+    let mut reader = DataReader::new(&FILE, Engine::Memcached, Version::new(1, 6, 0));
+    let limits = reader.take("limits")?;
+    let mut options: Vec<MemcachedOption> = reader.entries(&["flag", "accumulates"])?;
     for option in &mut options {
         if let OptionSyntax::Flag { long, .. } = &mut option.details.spelling {
             *long = (option.name.len() > 1).then_some(option.name);
@@ -273,7 +273,7 @@ fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
     Ok((limits, options))
 }
 
-/// Conditions for combinations of options, the same in every supported version.
+/// Constraints between options, the same in every supported version.
 pub(crate) fn limits() -> &'static OptionLimits {
     &BUILT_IN.0
 }
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_differ() {
+    fn options_differ_between_patch_releases() {
         let unit = |version| match facts_at("slab_chunk_max", version).unwrap().value {
             OptionValue::Strtol(numeric) => numeric.unit,
             other => panic!("{other:?}"),
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_and_typos_lead_to_options() {
+    fn finds_options_by_stat_name_or_typo() {
         assert_eq!(by_stat("maxbytes").unwrap().name, "memory-limit");
         assert_eq!(by_stat("lru_crawler").unwrap().name, "lru_crawler");
         assert_eq!(by_stat("slab_automove").unwrap().name, "slab_automove");

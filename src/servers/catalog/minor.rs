@@ -47,9 +47,9 @@ impl MinorVersion {
 pub enum UnknownDirectives {
     /// It refuses to start and reports the line.
     Fatal,
-    /// It keeps names with a dot for modules, and fails later if no module knows them. It rejects other names
+    /// It treats dotted names as module settings, and fails later if no module registers them. It rejects other names
     /// immediately.
     DottedAreQueued,
-    /// It keeps every name with an argument for modules.
+    /// It treats every unknown name that has an argument as a module setting.
     AllAreQueued,
 }

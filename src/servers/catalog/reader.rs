@@ -21,7 +21,7 @@ type RawFields = BTreeMap<&'static str, &'static Value>;
 pub(super) type DataFile = LazyLock<FactTable>;
 
 pub(super) fn parse(text: &str) -> FactTable {
-    toml::from_str(text).unwrap_or_else(|problem| panic!("invalid built-in catalog: {problem}"))
+    toml::from_str(text).unwrap_or_else(|error| panic!("invalid built-in catalog: {error}"))
 }
 
 /// An invalid entry in built-in or learned data.
@@ -32,8 +32,8 @@ pub struct CatalogError {
 }
 
 impl From<CatalogError> for Vec<CatalogError> {
-    fn from(problem: CatalogError) -> Self {
-        vec![problem]
+    fn from(error: CatalogError) -> Self {
+        vec![error]
     }
 }
 
@@ -109,7 +109,7 @@ impl DataReader {
             }
             match versioned(name, shared, revisions) {
                 Ok(entry) => all.push(entry),
-                Err(problem) => errors.push(problem),
+                Err(error) => errors.push(error),
             }
         };
         let split_shared = |entry: RawFields| -> (RawFields, RawFields) {

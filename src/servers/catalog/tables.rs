@@ -28,7 +28,7 @@ fn lazy<T>(read: impl FnOnce() -> T + Send + 'static) -> Lazy<T> {
 }
 
 fn expect_valid<T>(read: Result<T, Vec<CatalogError>>) -> T {
-    read.unwrap_or_else(|problems| panic!("invalid built-in catalog: {problems:?}"))
+    read.unwrap_or_else(|errors| panic!("invalid built-in catalog: {errors:?}"))
 }
 
 type SentinelTables = (Vec<SentinelDirective>, Vec<Revision<SentinelBehaviour>>);
@@ -95,10 +95,10 @@ impl Tables {
         if engine == Engine::Memcached {
             return Ok(tables);
         }
-        let schema = move |file: &'static DataFile| DataReader::new(file, engine, first);
+        let reader = move |file: &'static DataFile| DataReader::new(file, engine, first);
 
         tables.directives =
-            schema(&DIRECTIVES).with_overlay(overlay).entries(&["group", "backported", "default-varies"])?;
+            reader(&DIRECTIVES).with_overlay(overlay).entries(&["group", "backported", "default-varies"])?;
         for (index, directive) in (0..).zip(&mut tables.directives) {
             directive.details.index = index;
             if directive.about.is_empty() {
@@ -106,9 +106,9 @@ impl Tables {
             }
         }
         tables.spellings = spellings(&tables.directives);
-        tables.sentinel = lazy(move || expect_valid(sentinel(schema(&SENTINEL))));
+        tables.sentinel = lazy(move || expect_valid(sentinel(reader(&SENTINEL))));
 
-        let mut acl = schema(&ACL);
+        let mut acl = reader(&ACL);
         tables.acl_behaviour = acl.behaviour("meta")?;
         let rule = |entry: Versioned<AclKeyword, NoFields>| AclKeyword {
             text: entry.name,
@@ -120,11 +120,11 @@ impl Tables {
         tables.acl_rules = all.into_iter().map(rule).collect();
 
         tables.commands = match overlay.zip(learned) {
-            None => lazy(move || expect_valid(commands(&schema(&COMMANDS)))),
+            None => lazy(move || expect_valid(commands(&reader(&COMMANDS)))),
             // Learned commands may be invalid, so read them now to report errors.
             Some((overlay, learned)) => {
                 let overlay = LearnedOverlay { changes: &learned.commands, ..overlay };
-                let commands = commands(&schema(&COMMANDS).with_overlay(Some(overlay)))?;
+                let commands = commands(&reader(&COMMANDS).with_overlay(Some(overlay)))?;
                 lazy(move || commands)
             }
         };
@@ -150,13 +150,13 @@ pub(crate) fn secret_setting_names() -> impl Iterator<Item = &'static str> {
     })
 }
 
-fn sentinel(mut schema: DataReader) -> Result<SentinelTables, Vec<CatalogError>> {
-    let behaviour = schema.behaviour("meta")?;
-    Ok((schema.entries(&["scope"])?, behaviour))
+fn sentinel(mut reader: DataReader) -> Result<SentinelTables, Vec<CatalogError>> {
+    let behaviour = reader.behaviour("meta")?;
+    Ok((reader.entries(&["scope"])?, behaviour))
 }
 
-fn commands(schema: &DataReader) -> Result<(Vec<CatalogCommand>, Vec<AclCategory>), Vec<CatalogError>> {
-    let commands: Vec<CatalogCommand> = schema.entries(&[])?;
+fn commands(reader: &DataReader) -> Result<(Vec<CatalogCommand>, Vec<AclCategory>), Vec<CatalogError>> {
+    let commands: Vec<CatalogCommand> = reader.entries(&[])?;
     let categories = categories(&commands);
     Ok((commands, categories))
 }

@@ -25,7 +25,7 @@ fn at(engine: Engine, version: Version) -> impl Iterator<Item = &'static Directi
     directives(engine).iter().filter_map(move |directive| directive.at(version)).filter(is_core)
 }
 
-/// Directives, rows of `CONFIG GET *`, directives `CONFIG SET` takes: as measured on servers of these versions.
+/// The counts are (directives, rows of `CONFIG GET *`, mutable directives), measured on real servers.
 #[test]
 fn counts_match_running_servers() {
     let measured = [
@@ -67,7 +67,7 @@ fn counts_match_running_servers() {
 }
 
 #[test]
-fn tables_are_sorted_and_revisions_follow_each_other() {
+fn tables_are_sorted_and_revisions_do_not_overlap() {
     for engine in REDIS_LIKE {
         assert!(directives(engine).is_sorted_by(|a, b| a.name < b.name), "{engine}");
         for directive in directives(engine) {
@@ -175,7 +175,7 @@ fn patches_of_6_x_differ() {
 }
 
 #[test]
-fn old_names_and_aliases_lead_to_the_newest() {
+fn old_names_and_aliases_resolve_to_the_current_name() {
     let directive = directive(Engine::Redis, "Hash-Max-Ziplist-Entries").unwrap();
     assert_eq!(directive.name, "hash-max-listpack-entries");
     let old = directive.at(Version::new(6, 2, 14)).unwrap();
@@ -187,7 +187,7 @@ fn old_names_and_aliases_lead_to_the_newest() {
 }
 
 #[test]
-fn supported_minors_are_in_order_and_hold_their_versions() {
+fn supported_minors_are_sorted_and_contain_their_releases() {
     for engine in REDIS_LIKE {
         assert!(supported_minors(engine).is_sorted_by(|a, b| a.range.first < b.range.first));
         for minor in supported_minors(engine) {

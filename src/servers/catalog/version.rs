@@ -1,4 +1,4 @@
-//! Engines, versions, ranges of versions and builds: everything that facts depend on.
+//! Engines, versions and build features: the keys for catalog lookups.
 
 use serde::Deserialize;
 use std::fmt;
@@ -93,7 +93,7 @@ impl<'de> Deserialize<'de> for Version {
 #[error("a version is written as `7.2` (any patch of it) or `7.2.6`")]
 pub struct ParseVersionError;
 
-/// The possible versions of a declaration: one patch release, or every patch of a minor version.
+/// The versions that a spec's `version` allows: one patch release, or every patch of a minor version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VersionRange {
     pub first: Version,
@@ -280,7 +280,7 @@ impl Target {
         Target { engine, versions, build, catalog: engine.into() }
     }
 
-    /// The facts about a running server, whose engine may differ from the declared one.
+    /// The catalog for a running server, whose engine may differ from the declared one.
     pub(crate) fn catalog_for(&self, engine: Engine) -> Catalog {
         if engine == self.engine { self.catalog } else { engine.into() }
     }
@@ -298,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_is_a_redis_unless_named() {
+    fn the_engine_of_a_release_defaults_to_redis() {
         let read = |text: &str| text.parse::<Release>().map(|release| release.to_string());
         assert_eq!(read("8.10"), Ok("Redis 8.10".to_owned()));
         assert_eq!(read("valkey-9.0.1"), Ok("Valkey 9.0.1".to_owned()));

@@ -72,7 +72,7 @@ impl<F> Revision<F> {
         std::iter::once(self.name).chain(self.aliases.iter().copied())
     }
 
-    /// Whether these versions know it by this name (case-insensitive).
+    /// Whether `spelling` is the name or an alias in this revision (case-insensitive).
     pub fn has_name(&self, spelling: &str) -> bool {
         self.names().any(|name| name.eq_ignore_ascii_case(spelling))
     }

@@ -31,7 +31,6 @@ pub struct OptionSpec<'a> {
 pub struct ArgLocation {
     /// Index of the argument.
     pub arg: usize,
-    /// Bytes within it.
     pub span: ByteRange,
 }
 
@@ -54,7 +53,7 @@ pub enum ArgvItem<'a> {
 #[derive(Clone, PartialEq, Eq)]
 pub struct ArgValue {
     pub bytes: Vec<u8>,
-    /// Their span: in the option's argument, or in the next one.
+    /// Either in the option's argument, or in the next one.
     pub location: ArgLocation,
 }
 
@@ -240,7 +239,7 @@ pub fn read_sub_options(value: &[u8]) -> Vec<SubOption> {
     options
 }
 
-/// One argument for a long option: `--name` or `--name=value`, so that no value can be misread.
+/// Formats `--name` or `--name=value`. As a single argument, the value cannot be mistaken for an option.
 ///
 /// # Errors
 /// A NUL byte, which no argument can contain.
@@ -345,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn bundles() {
+    fn bundled_short_options() {
         assert_eq!(read("-vvSm64 -vm 32"), ["v", "v", "S", "m=64", "v", "m=32"]);
         assert_eq!(read("-vxm"), ["v", "!UnknownOption x", "!MissingValue m"]);
     }

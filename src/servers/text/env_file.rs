@@ -50,7 +50,7 @@ impl EnvFile {
         &self.entries
     }
 
-    /// The effective variable with this name.
+    /// The last assignment to `name`.
     pub fn get(&self, name: &str) -> Option<&EnvEntry> {
         self.entries.iter().rev().find(|entry| entry.name.value == name.as_bytes())
     }
@@ -207,8 +207,8 @@ pub(crate) fn write_variable(name: &str, value: &str) -> Result<String, Unrepres
     Ok(line)
 }
 
-/// A line `NAME="args…"` for a variable that only systemd reads, without quotes in `ExecStart=`. It respects quotes
-/// inside the value, so any argument can be written.
+/// Formats `NAME="args…"` for use as an unquoted `$NAME` in `ExecStart=`. Unlike sh, systemd honors quotes inside the
+/// value, so any argument can be represented.
 ///
 /// # Errors
 /// Anything that [`write_variable`] rejects.
@@ -234,7 +234,7 @@ fn quote_word(arg: &str) -> String {
     word
 }
 
-/// Whether a string looks like such a file: every line with content is an assignment.
+/// Whether the text has at least one assignment, and otherwise only blank lines and comments.
 pub fn looks_like_env_file(text: &[u8]) -> bool {
     let has_content = |line: &&[u8]| !matches!(line.first(), None | Some(b'#' | b';'));
     let mut has_assignment = false;
@@ -287,9 +287,9 @@ mod tests {
     #[test]
     fn ignored_lines() {
         let file = EnvFile::parse("-m 64\n1A=2\nB='x\n");
-        let problems: Vec<_> = file.errors().iter().map(|error| error.kind).collect();
+        let syntax_errors: Vec<_> = file.errors().iter().map(|error| error.kind).collect();
         assert_eq!(
-            problems,
+            syntax_errors,
             [
                 SyntaxErrorKind::NotAnAssignment,
                 SyntaxErrorKind::NotAnAssignment,
@@ -320,7 +320,7 @@ mod tests {
         }
 
         #[test]
-        fn systemd_splits_what_is_written_for_it(args in proptest::collection::vec("[ -~\tä]{0,6}", 0..4)) {
+        fn split_variables_round_trip(args in proptest::collection::vec("[ -~\tä]{0,6}", 0..4)) {
             let file = EnvFile::parse(write_split_variable("O", &args).unwrap());
             let words: Vec<String> =
                 file.get("O").unwrap().words.iter().map(|word| word.lossy().into_owned()).collect();

@@ -69,8 +69,8 @@ pub struct SyntaxError {
 }
 
 impl SyntaxError {
-    pub(super) fn new(span: ByteRange, problem: SyntaxErrorKind) -> Self {
-        Self { span, kind: problem }
+    pub(super) fn new(span: ByteRange, kind: SyntaxErrorKind) -> Self {
+        Self { span, kind }
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) fn lines(text: &[u8]) -> Vec<ByteRange> {
         .collect()
 }
 
-/// The span without the bytes of `set` at both ends.
+/// Shrinks `span` to exclude leading and trailing bytes that are in `set`.
 pub(super) fn trim(text: &[u8], span: ByteRange, set: &[u8]) -> ByteRange {
     let bytes = span.slice(text);
     let leading = bytes.iter().take_while(|byte| set.contains(byte)).count();
@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn trimming_all_leaves_an_empty_span_inside() {
+    fn trimming_only_whitespace_gives_an_empty_span() {
         assert_eq!(trim(b" \t ", ByteRange::new(0, 3), b" \t"), ByteRange::new(3, 3));
         assert_eq!(trim(b" a b\r", ByteRange::new(0, 5), b" \r"), ByteRange::new(1, 4));
     }

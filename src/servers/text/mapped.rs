@@ -8,7 +8,7 @@ pub(super) struct MappedBytes {
 }
 
 impl MappedBytes {
-    /// Text that is in its source byte for byte, starting at `offset`.
+    /// Maps `bytes` one-to-one to the source, starting at `offset`.
     #[cfg(test)]
     pub(super) fn verbatim(bytes: &[u8], offset: u32) -> Self {
         let mut mapped = Self::default();
@@ -36,7 +36,6 @@ impl MappedBytes {
         &self.bytes
     }
 
-    /// Removes the bytes from `len` on.
     pub(super) fn truncate(&mut self, len: usize) {
         self.bytes.truncate(len);
         self.origins.truncate(len);

@@ -11,7 +11,7 @@ use super::lines::{is_space, lines};
 use super::mapped::MappedBytes;
 use super::{ByteRange, SyntaxError, SyntaxErrorKind, TextFormat, Unrepresentable, Word};
 
-/// A file, the meaning of its lines, and the resulting arguments of memcached.
+/// A losslessly parsed memcached.conf, with the arguments that memcached receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemcachedConfFile {
     text: Vec<u8>,
@@ -142,8 +142,8 @@ fn split(joined: &MappedBytes, errors: &mut Vec<SyntaxError>) -> Vec<Word> {
     words
 }
 
-/// The words of a command of sh: quotes and backslashes are removed. Nothing is expanded; file patterns stay as they
-/// are, like in sh if no file matches.
+/// Splits a command like sh, removing quotes and backslashes. Nothing is expanded: globs stay literal, as they do in sh
+/// when no file matches.
 struct ShellWords<'a> {
     text: &'a MappedBytes,
     pos: usize,
@@ -215,8 +215,8 @@ impl ShellWords<'_> {
         self.pos += 1;
     }
 
-    fn report(&mut self, start: usize, end: usize, problem: SyntaxErrorKind) {
-        self.errors.push(SyntaxError::new(self.text.source(ByteRange::new(start, end)), problem));
+    fn report(&mut self, start: usize, end: usize, kind: SyntaxErrorKind) {
+        self.errors.push(SyntaxError::new(self.text.source(ByteRange::new(start, end)), kind));
     }
 }
 
@@ -285,7 +285,7 @@ mod tests {
         MemcachedConfFile::parse(text).words().iter().map(|word| word.lossy().into_owned()).collect()
     }
 
-    fn problems(text: &str) -> Vec<(SyntaxErrorKind, ByteRange)> {
+    fn syntax_errors(text: &str) -> Vec<(SyntaxErrorKind, ByteRange)> {
         let conf = MemcachedConfFile::parse(text);
         conf.errors().iter().map(|error| (error.kind, error.span)).collect()
     }
@@ -329,17 +329,17 @@ mod tests {
 
     #[test]
     fn shell_expansions_are_errors() {
-        assert_eq!(problems("-m $X"), [(SyntaxErrorKind::ShellExpansion, ByteRange::new(3, 4))]);
+        assert_eq!(syntax_errors("-m $X"), [(SyntaxErrorKind::ShellExpansion, ByteRange::new(3, 4))]);
         assert_eq!(
-            problems("-m 1\n-s ~/x; \"`\""),
+            syntax_errors("-m 1\n-s ~/x; \"`\""),
             [
                 (SyntaxErrorKind::ShellExpansion, ByteRange::new(8, 9)),
                 (SyntaxErrorKind::ShellExpansion, ByteRange::new(11, 12)),
                 (SyntaxErrorKind::ShellExpansion, ByteRange::new(14, 15)),
             ]
         );
-        assert_eq!(problems("-s 'a"), [(SyntaxErrorKind::UnclosedQuote, ByteRange::new(3, 4))]);
-        assert_eq!(problems("-m 1\0")[0].0, SyntaxErrorKind::Nul);
+        assert_eq!(syntax_errors("-s 'a"), [(SyntaxErrorKind::UnclosedQuote, ByteRange::new(3, 4))]);
+        assert_eq!(syntax_errors("-m 1\0")[0].0, SyntaxErrorKind::Nul);
     }
 
     #[test]
@@ -372,7 +372,7 @@ mod tests {
             let args = [first, rest];
             let line = write_line(&args).unwrap();
             prop_assert_eq!(words(&format!("-v\n{line}\n-v"))[1..3].to_vec(), args.to_vec());
-            prop_assert_eq!(problems(&line), vec![]);
+            prop_assert_eq!(syntax_errors(&line), vec![]);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Words of POSIX sh.
+//! Quoting for POSIX sh.
 
 use std::borrow::Cow;
 

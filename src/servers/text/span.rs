@@ -16,7 +16,7 @@ impl ByteRange {
         Self { start: narrow(start), end: narrow(end) }
     }
 
-    /// The same span in a string that contains this one at `offset`.
+    /// Adds `offset` to both ends.
     #[must_use]
     pub(crate) fn shifted(self, offset: u32) -> Self {
         Self { start: self.start.saturating_add(offset), end: self.end.saturating_add(offset) }

@@ -1,4 +1,4 @@
-//! Words of systemd unit files (systemd.syntax(7), systemd.service(5)), and how systemd splits `$OPTIONS` in
+//! Quoting for systemd unit files (systemd.syntax(7), systemd.service(5)), and how systemd splits `$OPTIONS` in
 //! `ExecStart=`.
 
 use std::fmt::Write as _;
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_values() {
+    fn escapes_unsplit_values() {
         assert_eq!(escape_value("/srv/a b 5%").unwrap(), "/srv/a b 5%%");
         for bad in ["a\nb", " a", "a\\", "\0"] {
             assert!(escape_value(bad).is_err(), "{bad:?}");

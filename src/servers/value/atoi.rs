@@ -3,7 +3,7 @@
 use crate::servers::catalog::NumericRange;
 
 use super::cnum::{is_space, strtoll, until_nul};
-use super::reason::{IntegerError, Misread, ValueError};
+use super::error::{IntegerError, Misread, ValueError};
 
 /// The parsed number, and how it was misread, if at all.
 pub(super) type NumberResult<T> = Result<(T, Option<Misread>), ValueError>;

@@ -2,7 +2,7 @@
 
 use super::cnum::{is_space, until_nul};
 use super::context::{ParseContext, ParseOutcome};
-use super::reason::ValueError;
+use super::error::ValueError;
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -18,24 +18,24 @@ pub(super) struct BindRules {
 /// A list of addresses; a single empty argument is the empty list, if that is allowed.
 pub(super) fn read_addresses(
     context: ParseContext<'_>,
-    bounds: BindRules,
+    rules: BindRules,
     args: &[&[u8]],
 ) -> Result<ParseOutcome, ValueError> {
-    if args.len() < usize::from(bounds.min) {
+    if args.len() < usize::from(rules.min) {
         return context.unmatched_arity("one address or more", args);
     }
     let mut addresses = arguments(context.server, args);
-    if addresses.len() > usize::from(bounds.max) {
-        return Err(ValueError::TooManyAddresses { max: bounds.max.into() });
+    if addresses.len() > usize::from(rules.max) {
+        return Err(ValueError::TooManyAddresses { max: rules.max.into() });
     }
-    if bounds.min == 0 && matches!(addresses.as_slice(), [only] if only.is_empty()) {
+    if rules.min == 0 && matches!(addresses.as_slice(), [only] if only.is_empty()) {
         addresses.clear();
     }
     for address in &mut addresses {
         address.truncate(until_nul(address).len());
     }
     for address in &addresses {
-        if !bounds.optional_prefix && uses_6_2_syntax(address) {
+        if !rules.optional_prefix && uses_6_2_syntax(address) {
             return Err(ValueError::UnsupportedAddressSyntax(address.clone()));
         }
         if !is_usable(address) {
@@ -45,7 +45,7 @@ pub(super) fn read_addresses(
     Ok(ParseOutcome::exact(Value::Addresses(addresses)))
 }
 
-/// Whether a server could listen there on some machine: a name or address without whitespace. The C library itself
+/// Whether the address could be valid on some host: not empty, and without whitespace. The C library itself
 /// accepts `*` for all IPv4 addresses.
 fn is_usable(address: &[u8]) -> bool {
     let host = address.strip_prefix(b"-").unwrap_or(address);
@@ -57,7 +57,7 @@ fn uses_6_2_syntax(address: &[u8]) -> bool {
     address == b"::*" || address.starts_with(b"-")
 }
 
-/// The addresses that a server printed.
+/// Parses the `CONFIG GET` format.
 pub(super) fn split_printed(printed: &[u8]) -> Vec<Vec<u8>> {
     let addresses = printed.split(|byte| *byte == b' ').filter(|address| !address.is_empty());
     addresses.map(<[u8]>::to_vec).collect()

@@ -4,7 +4,7 @@ use crate::servers::catalog::{
     Build, Directive, DirectiveFacts, Engine, Feature, UnknownDirectives, Version, minor,
 };
 
-use super::reason::{FailureStage, Misread, ValueError};
+use super::error::{FailureStage, Misread, ValueError};
 use super::value::Value;
 
 /// The first version that splits a single argument at whitespace if a directive takes several. It is the only parser

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
-use super::observed::parse_config_get;
+use super::config_get::parse_config_get;
 use super::value::Value;
 use crate::servers::catalog::{Catalog, Directive, VersionRange, directives};
 
-/// The defaults of the possible versions of a deployment, each read on first use.
+/// The default values for a version range, each parsed on first use.
 #[derive(Debug)]
 pub(crate) struct Defaults {
     catalog: Catalog,
@@ -16,8 +16,7 @@ pub(crate) struct Defaults {
 }
 
 impl Defaults {
-    /// The defaults of some versions. They are cached while the program runs, because many deployments have the same
-    /// versions.
+    /// Cached for the lifetime of the process, because many deployments have the same versions.
     pub(crate) fn for_versions(catalog: impl Into<Catalog>, versions: VersionRange) -> &'static Self {
         static CACHE: LazyLock<Mutex<HashMap<(Catalog, VersionRange), &'static Defaults>>> =
             LazyLock::new(Mutex::default);

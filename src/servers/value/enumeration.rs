@@ -4,7 +4,7 @@ use crate::servers::catalog::{EnumWord, WithoutFeature};
 
 use super::cnum::until_nul;
 use super::context::{ParseContext, ParseOutcome};
-use super::reason::{FailureStage, Misread, ValueError};
+use super::error::{FailureStage, Misread, ValueError};
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -57,7 +57,7 @@ pub(super) fn read_flags(
     if set.contains(&"yes") || ["cpu", "net", "mem"].iter().all(|word| set.contains(word)) {
         set = vec!["yes"];
     }
-    // The word for the empty set has no effect next to others.
+    // The flag that means "none" is dropped if any other flag is set.
     let empty_flag = words.iter().map(|word| word.word).find(|word| context.facts.default == Some(word));
     let mut flags: Vec<_> =
         words.iter().map(|w| w.word).filter(|w| set.contains(w) && empty_flag != Some(*w)).collect();
@@ -67,7 +67,7 @@ pub(super) fn read_flags(
     Ok(ParseOutcome::exact(Value::Flags(flags)))
 }
 
-/// The word for a string, ignoring case.
+/// Looks up an enum value, ignoring case.
 fn find(words: &'static [EnumWord], text: &[u8]) -> Result<&'static EnumWord, ValueError> {
     words
         .iter()

@@ -15,7 +15,7 @@ pub struct FileSettings {
     pub has_user_lines: bool,
 }
 
-/// A combination with which a server does not start.
+/// A combination of settings that prevents startup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StartupError {
     /// `replicaof` with `cluster-enabled yes`: in a cluster, shards define the replicas.
@@ -105,31 +105,31 @@ impl FileValues for FileSettings {
 /// The offset of the cluster bus port from the port for clients (`CLUSTER_PORT_INCR`).
 const BUS_OFFSET: u16 = 10_000;
 
-/// Finds combinations of values with which a server of the target does not start, in the order of [`StartupError`].
+/// Finds combinations of settings that prevent startup, in the order of [`StartupError`].
 ///
 /// It does not check the machine: certificates, free ports and directories. Sources: the ends of
 /// loadServerConfigFromString (config.c) and `ACLLoadUsersAtStartup` (acl.c), initServer (server.c), tlsConfigure
 /// (tls.c) and clusterInit (cluster.c), from 6.0.16 to 7.4.1 and Valkey 8.0.1.
 pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupError> {
-    let mut problems = Vec::new();
+    let mut errors = Vec::new();
     let cluster = settings.is_on("cluster-enabled");
     if cluster && matches!(settings.value("replicaof"), Some(Value::Primary(Some(_)))) {
-        problems.push(StartupError::ReplicaofInCluster);
+        errors.push(StartupError::ReplicaofInCluster);
     }
     if settings.has_user_lines() && settings.is_set("aclfile") {
-        problems.push(StartupError::UsersAndAclFile);
+        errors.push(StartupError::UsersAndAclFile);
     }
-    problems.extend(tls_problem(settings, target));
-    problems.extend(port_problems(settings, cluster, target));
+    errors.extend(tls_problem(settings, target));
+    errors.extend(port_errors(settings, cluster, target));
     let no_address = has_no_address(settings, target);
     let no_port = settings.port("port", 6379) == 0 && settings.port("tls-port", 0) == 0;
     if (no_port || no_address) && !settings.is_set("unixsocket") {
-        problems.push(StartupError::ListensNowhere);
+        errors.push(StartupError::ListensNowhere);
     }
     if cluster && no_address {
-        problems.push(StartupError::ClusterWithoutAddress);
+        errors.push(StartupError::ClusterWithoutAddress);
     }
-    problems
+    errors
 }
 
 /// The first thing that is missing for TLS, in the order of the server's checks. Part of [`file_rules`].
@@ -150,10 +150,10 @@ pub(crate) fn tls_problem(settings: &impl FileValues, target: &Target) -> Option
 }
 
 /// Finds an out-of-range bus port and duplicate ports.
-fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> Vec<StartupError> {
+fn port_errors(settings: &impl FileValues, cluster: bool, target: &Target) -> Vec<StartupError> {
     let (port, tls_port) = (settings.port("port", 6379), settings.port("tls-port", 0));
     let mut bus = 0;
-    let mut problems = Vec::new();
+    let mut errors = Vec::new();
     if cluster {
         let client_port = if settings.is_on("tls-cluster") { tls_port } else { port };
         // Redis 6 does not have `cluster-port`; later versions can set the port of the bus.
@@ -164,16 +164,16 @@ fn port_problems(settings: &impl FileValues, cluster: bool, target: &Target) -> 
             }
             Some(default_bus_port) => bus = default_bus_port,
             None => {
-                problems.push(StartupError::ClusterBusPort { port: client_port, max: u16::MAX - BUS_OFFSET });
+                errors.push(StartupError::ClusterBusPort { port: client_port, max: u16::MAX - BUS_OFFSET });
             }
         }
     }
     let mut ports = [port, tls_port, bus];
     ports.sort_unstable();
     let duplicate = ports.windows(2).find(|pair| pair[0] == pair[1] && pair[0] != 0).map(|pair| pair[0]);
-    problems.extend(duplicate.map(|port| StartupError::DuplicatePort { port }));
-    problems.sort_unstable();
-    problems
+    errors.extend(duplicate.map(|port| StartupError::DuplicatePort { port }));
+    errors.sort_unstable();
+    errors
 }
 
 /// Whether the file explicitly has no address to listen on, which Redis 6 does not support.

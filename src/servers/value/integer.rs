@@ -4,8 +4,8 @@ use crate::servers::catalog::{NumericRange, ValueUnit};
 
 use super::cnum::string2ll;
 use super::context::{ParseContext, ParseOutcome};
+use super::error::{IntegerError, Misread, ValueError};
 use super::memory::check_range;
-use super::reason::{IntegerError, Misread, ValueError};
 use super::units::{parse_duration, parse_size};
 use super::value::Value;
 

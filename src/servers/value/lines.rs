@@ -27,16 +27,16 @@ impl FoldedLines {
 
 /// Validates the lines of one directive (under any of its names) in the order of the file.
 pub fn fold_lines<A: AsRef<[u8]>>(directive: &Directive, lines: &[Vec<A>], target: &Target) -> FoldedLines {
-    let judgements: Vec<Validation> =
+    let validations: Vec<Validation> =
         lines.iter().map(|args| validate_directive(directive, args, target)).collect();
     let values: Option<Vec<Value>> =
-        judgements.iter().map(|validation| validation.value().cloned()).collect();
+        validations.iter().map(|validation| validation.value().cloned()).collect();
     let context = newest_context(directive, target);
     let values = match (values, context) {
         (Some(values), Some(context)) => effective_values(context, lines, values),
         _ => Vec::new(),
     };
-    FoldedLines { validations: judgements, values }
+    FoldedLines { validations, values }
 }
 
 /// The effective values, if all lines are accepted.

@@ -7,7 +7,7 @@ use crate::servers::catalog::{Target, Version};
 use super::atoi::{is_number_end, read_atoi, read_strtol, read_strtoul, strtod};
 use super::cnum::{strtoll, until_nul};
 use super::context::ParseOutcome;
-use super::reason::{FailureStage, Misread, ValueError};
+use super::error::{FailureStage, Misread, ValueError};
 use super::validate::{Validation, validate_per_version};
 use super::value::Value;
 
@@ -19,6 +19,9 @@ pub(super) const CHECKS_STORAGE_SINCE: Version = Version::new(1, 6, 21);
 
 /// The first version with buckets other than `default` (storage.c).
 const BUCKETS_SINCE: Version = Version::new(1, 6, 25);
+
+/// The most repetitions that we accept for a counter such as `-v`.
+const MAX_COUNTER: i64 = 100;
 
 /// Validates an option, given with or without a value, for every version of the target. The canonical value is a string
 /// that would be read the same way again: sizes in bytes, words and paths as written, empty for switches.
@@ -87,10 +90,10 @@ fn read_kind(kind: OptionValue, text: &str) -> Result<(String, Option<Misread>),
         }
         OptionValue::Counter => {
             let number = strtoll(bytes, 10);
-            if number.digits && number.rest.is_empty() && (0..=100).contains(&number.value) {
+            if number.digits && number.rest.is_empty() && (0..=MAX_COUNTER).contains(&number.value) {
                 Ok((number.value.to_string(), None))
             } else {
-                Err(ValueError::OutOfRange { min: 0, max: 100, octal: false })
+                Err(ValueError::OutOfRange { min: 0, max: MAX_COUNTER.into(), octal: false })
             }
         }
         OptionValue::Atof { above, max } => {

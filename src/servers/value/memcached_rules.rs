@@ -51,28 +51,28 @@ impl OptionSet<'_> {
     }
 }
 
-/// Problems with a combination of options that are valid on their own. Values are canonical
-/// ([`judge_option`](super::judge_option)).
+/// Finds conflicts between options that are valid on their own. Values are canonical
+/// ([`validate_option`](super::validate_option)).
 pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<OptionConflict> {
     let set = OptionSet { options, version };
-    let mut problems = Vec::new();
-    check_pairs(&set, &mut problems);
-    check_item_size(&set, &mut problems);
-    check_slab_sizes(&set, &mut problems);
-    check_storage(&set, &mut problems);
+    let mut conflicts = Vec::new();
+    check_pairs(&set, &mut conflicts);
+    check_item_size(&set, &mut conflicts);
+    check_slab_sizes(&set, &mut conflicts);
+    check_storage(&set, &mut conflicts);
     if set.number("napi-ids") > set.number("threads") {
-        problems.push(problem(&["napi-ids", "threads"], "`napi-ids` must not exceed `threads`".to_owned()));
+        conflicts.push(conflict(&["napi-ids", "threads"], "`napi-ids` must not exceed `threads`".to_owned()));
     }
     for name in ["max-reqs-per-event", "slab-min-size"] {
         if set.number(name) == 0 {
-            problems.push(problem(&[name], format!("`{name}` must not be 0")));
+            conflicts.push(conflict(&[name], format!("`{name}` must not be 0")));
         }
     }
     let threads = set.number("threads").try_into().unwrap_or(1);
     let locks = crate::servers::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
     if set.has("hashpower") && set.number("hashpower") <= locks.into() {
         let message = format!("`hashpower` must be higher than {locks} with this number of `threads`");
-        problems.push(problem(&["hashpower", "threads"], message));
+        conflicts.push(conflict(&["hashpower", "threads"], message));
     }
     let (hot, warm) = (set.number("hot_lru_pct"), set.number("warm_lru_pct"));
     let max_percent = i64::from(memcached::limits().hot_and_warm_percent);
@@ -81,31 +81,31 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
             "`hot_lru_pct` and `warm_lru_pct` add up to {}, but must not exceed {max_percent}",
             hot + warm
         );
-        problems.push(problem(&["hot_lru_pct", "warm_lru_pct"], message));
+        conflicts.push(conflict(&["hot_lru_pct", "warm_lru_pct"], message));
     }
     if set.has("temporary_ttl") && set.has("no_modern") && !set.has("lru_maintainer") {
         let message = "`temporary_ttl` needs the maintainer, which `no_modern` turns off".to_owned();
-        problems.push(problem(&["temporary_ttl", "no_modern"], message));
+        conflicts.push(conflict(&["temporary_ttl", "no_modern"], message));
     }
     if set.has("enable-ssl") && set.value("port") == Some("0") {
-        problems.push(problem(&["enable-ssl", "port"], "`enable-ssl` needs a TCP port".to_owned()));
+        conflicts.push(conflict(&["enable-ssl", "port"], "`enable-ssl` needs a TCP port".to_owned()));
     }
     let is_plaintext = |address: &str| address.starts_with(NO_TLS_PREFIX);
     if !set.has("enable-ssl")
         && set.value("listen").is_some_and(|list| list.split([',', ';']).any(is_plaintext))
     {
         let message = format!("`{NO_TLS_PREFIX}` in `listen` needs `enable-ssl`");
-        problems.push(problem(&["listen"], message));
+        conflicts.push(conflict(&["listen"], message));
     }
-    problems
+    conflicts
 }
 
-fn problem(options: &[&'static str], message: String) -> OptionConflict {
+fn conflict(options: &[&'static str], message: String) -> OptionConflict {
     OptionConflict { options: options.to_vec(), message }
 }
 
 /// Conflicts, requirements and forced values from the catalog.
-fn check_pairs(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
+fn check_pairs(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     for known in memcached::options() {
         let Some(facts) = known.at(set.version).filter(|_| set.has(known.name)) else { continue };
         for other in facts.conflicts {
@@ -113,19 +113,19 @@ fn check_pairs(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
             let off = off || (known.name == "udp-port" && set.number(known.name) == 0);
             // Report each pair once, although both options may list it.
             let reported =
-                problems.iter().any(|p| p.options.contains(&known.name) && p.options.contains(other));
+                conflicts.iter().any(|p| p.options.contains(&known.name) && p.options.contains(other));
             if set.has(other) && !off && !reported {
                 let message = format!("`{}` and `{other}` cannot be used together", known.name);
-                problems.push(problem(&[known.name, other], message));
+                conflicts.push(conflict(&[known.name, other], message));
             }
         }
         for other in facts.requires.iter().filter(|other| !set.has(other)) {
-            problems.push(problem(&[known.name], format!("`{}` needs `{other}`", known.name)));
+            conflicts.push(conflict(&[known.name], format!("`{}` needs `{other}`", known.name)));
         }
         for (other, word) in facts.forces {
             if set.value(other).is_some_and(|value| value != *word) {
                 let message = format!("`{}` needs `{other} = \"{word}\"`", known.name);
-                problems.push(problem(&[known.name, other], message));
+                conflicts.push(conflict(&[known.name, other], message));
             }
         }
     }
@@ -144,7 +144,7 @@ fn chunk_max(set: &OptionSet<'_>, item_bytes: i64) -> i64 {
     if whole_page && item_bytes <= SLAB_PAGE_BYTES { SLAB_PAGE_BYTES } else { SLAB_PAGE_BYTES / 2 }
 }
 
-fn check_item_size(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
+fn check_item_size(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { SLAB_PAGE_BYTES };
     let memory = i128::from(set.number("memory-limit")) * 1024 * 1024;
     // A negative number of megabytes becomes a huge one.
@@ -152,7 +152,7 @@ fn check_item_size(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
         let message = format!(
             "`max-item-size` ({item_bytes} bytes) must not exceed half of `memory-limit` ({memory} bytes)"
         );
-        problems.push(problem(&["max-item-size", "memory-limit"], message));
+        conflicts.push(conflict(&["max-item-size", "memory-limit"], message));
         return;
     }
     let chunk = chunk_max(set, item_bytes);
@@ -160,21 +160,21 @@ fn check_item_size(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
     if chunk > item_bytes {
         let message =
             format!("`max-item-size` ({item_bytes} bytes) must be at least `slab_chunk_max` ({chunk} bytes)");
-        problems.push(problem(both, message));
+        conflicts.push(conflict(both, message));
     } else if chunk == 0 || item_bytes % chunk != 0 {
         let message = format!(
             "`max-item-size` ({item_bytes} bytes) must be a multiple of `slab_chunk_max` ({chunk} bytes)"
         );
-        problems.push(problem(both, message));
+        conflicts.push(conflict(both, message));
     } else if SLAB_PAGE_BYTES % chunk != 0 {
         let message =
             format!("`slab_chunk_max` ({chunk} bytes) must divide a page of {SLAB_PAGE_BYTES} bytes");
-        problems.push(problem(&["slab_chunk_max"], message));
+        conflicts.push(conflict(&["slab_chunk_max"], message));
     }
 }
 
 /// Up to 62 sizes between `slab-min-size` and `slab_chunk_max`, each more than 8 bytes larger than the one before.
-fn check_slab_sizes(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
+fn check_slab_sizes(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     const MIN_GAP: i64 = 8;
     const MAX_SIZES: usize = 62;
     // Before 1.6.40, the `worker_logbuf_size` case falls through to `slab_sizes` (memcached.c).
@@ -202,23 +202,23 @@ fn check_slab_sizes(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
         let message = format!(
             "`{name}` must have at most {MAX_SIZES} sizes from {min} to {max}, each more than {MIN_GAP} bytes larger than the one before"
         );
-        problems.push(problem(&[name], message));
+        conflicts.push(conflict(&[name], message));
     }
 }
 
-fn check_storage(set: &OptionSet<'_>, problems: &mut Vec<OptionConflict>) {
+fn check_storage(set: &OptionSet<'_>, conflicts: &mut Vec<OptionConflict>) {
     let Some(text) = set.value("ext_path") else { return };
     let item_bytes = if set.has("max-item-size") { set.number("max-item-size") } else { SLAB_PAGE_BYTES };
     let buffer = set.number("ext_wbuf_size") * 1024 * 1024;
     if item_bytes > buffer {
         let message =
             format!("`max-item-size` ({item_bytes} bytes) must not exceed `ext_wbuf_size` ({buffer} bytes)");
-        problems.push(problem(&["max-item-size", "ext_wbuf_size"], message));
+        conflicts.push(conflict(&["max-item-size", "ext_wbuf_size"], message));
     }
     let page = u64::try_from(set.number("ext_page_size")).unwrap_or(0) * 1024 * 1024;
     if set.version >= CHECKS_STORAGE_SINCE && (page == 0 || storage_bytes(text) < page) {
         let message = "each file in `ext_path` needs room for at least one page (`ext_page_size`)".to_owned();
-        problems.push(problem(&["ext_path", "ext_page_size"], message));
+        conflicts.push(conflict(&["ext_path", "ext_page_size"], message));
     }
 }
 
@@ -227,8 +227,8 @@ mod tests {
     use super::*;
 
     fn invalid_options(options: &[(&str, &str)], version: &str) -> Vec<&'static str> {
-        let problems = option_conflicts(options, version.parse().unwrap());
-        problems.iter().map(|problem| problem.options[0]).collect()
+        let conflicts = option_conflicts(options, version.parse().unwrap());
+        conflicts.iter().map(|conflict| conflict.options[0]).collect()
     }
 
     #[test]
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn pairs_are_found_once() {
+    fn each_conflict_is_reported_once() {
         let check = |options: &[(&str, &str)]| invalid_options(options, "1.6.38");
         assert_eq!(check(&[("no_lru_maintainer", ""), ("temporary_ttl", "30")]), ["no_lru_maintainer"]);
         assert!(check(&[("enable-sasl", ""), ("udp-port", "0")]).is_empty());

@@ -4,7 +4,7 @@ use crate::servers::catalog::NumericRange;
 
 use super::cnum::{string2ll, strtoll, until_nul};
 use super::context::{ParseContext, ParseOutcome};
-use super::reason::{Misread, ValueError};
+use super::error::{Misread, ValueError};
 use super::value::Value;
 
 /// The units and their factors. `1k` is 1000 and `1kb` is 1024.

@@ -2,7 +2,7 @@
 
 use super::context::{ParseContext, ParseOutcome, arity};
 use super::enumeration::c_string;
-use super::reason::ValueError;
+use super::error::ValueError;
 use super::value::Value;
 
 /// Every letter in the order in which servers print them.

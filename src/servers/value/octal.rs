@@ -4,7 +4,7 @@ use crate::servers::catalog::NumericRange;
 
 use super::cnum::strtoll;
 use super::context::{ParseContext, ParseOutcome};
-use super::reason::{Misread, ValueError};
+use super::error::{Misread, ValueError};
 use super::value::Value;
 
 const ALL_PERMISSIONS: u32 = 0o777;

@@ -2,7 +2,7 @@
 
 use super::cnum::strtoll;
 use super::context::{ParseContext, ParseOutcome, arity};
-use super::reason::{Misread, ValueError};
+use super::error::{Misread, ValueError};
 use super::resplit::arguments;
 use super::value::Value;
 

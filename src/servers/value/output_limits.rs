@@ -5,8 +5,8 @@ use std::fmt;
 
 use super::cnum::{strtoll, until_nul};
 use super::context::{ParseContext, ParseOutcome, arity};
+use super::error::{Misread, ValueError};
 use super::memory::{ParsedSize, size};
-use super::reason::{Misread, ValueError};
 use super::resplit::{arguments, split};
 use super::units::format_size;
 use super::value::Value;
@@ -30,7 +30,7 @@ pub struct OutputLimits {
     pub pubsub: Option<BufferLimit>,
 }
 
-/// The classes in the servers' order: as written by people, and as printed by `CONFIG GET`.
+/// The classes in the servers' order: as written in files, and as printed by `CONFIG GET`.
 const CLASSES: [(&str, &str); 3] = [("normal", "normal"), ("replica", "slave"), ("pubsub", "pubsub")];
 
 impl OutputLimits {
@@ -125,7 +125,7 @@ pub(super) fn limits_line(
     }
 }
 
-/// The limits that a server printed, for every class.
+/// Parses the `CONFIG GET` format, which has every class.
 pub(super) fn parse_printed_limits(words: &[&[u8]]) -> Option<Value> {
     let (limits, _) = strict_limits(words, |text| size(text, false)).ok()?;
     let complete = words.len() == 4 * CLASSES.len();

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::context::{ParseContext, ParseOutcome};
+use super::error::ValueError;
 use super::float::{FloatSyntax, string2d};
-use super::reason::ValueError;
 use super::resplit::arguments;
 use super::value::Value;
 

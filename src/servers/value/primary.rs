@@ -2,7 +2,7 @@
 
 use super::cnum::{strtoll, until_nul};
 use super::context::{ParseContext, ParseOutcome, arity};
-use super::reason::{Misread, ValueError};
+use super::error::{Misread, ValueError};
 use super::resplit::arguments;
 use super::value::{PrimaryAddress, Value};
 
@@ -37,7 +37,7 @@ pub(super) fn read_primary(
     Ok(ParseOutcome::new(Value::Primary(Some(primary)), misread))
 }
 
-/// The primary that a server printed: nothing, or a host and a port.
+/// Parses the `CONFIG GET` format: empty, or a host and a port.
 pub(super) fn parse_printed_primary(printed: &[u8]) -> Option<Value> {
     if printed.is_empty() {
         return Some(Value::Primary(None));

@@ -1,13 +1,13 @@
-//! Directives with several arguments also accept them as one: since 7.0.1, config.c splits a single argument again,
-//! like a line (`save "900 1"`).
+//! Since 7.0.1, config.c splits the sole argument of a multi-argument directive again, so `save "900 1"` means
+//! `save 900 1`.
 
 use crate::servers::text::conf::split_args;
 
 use super::cnum::until_nul;
 use super::context::ServerVersion;
 
-/// The arguments of a directive with several, after splitting. An argument with unbalanced quotes gives none: the
-/// servers ignore the error.
+/// The effective arguments of a multi-argument directive. Empty if the quotes are unbalanced, because servers ignore
+/// that error.
 pub(super) fn arguments(server: ServerVersion, args: &[&[u8]]) -> Vec<Vec<u8>> {
     match args {
         [arg] if server.resplits() && !arg.is_empty() => split(arg).unwrap_or_default(),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::cnum::{CNumber, string2ll, strtoll, until_nul};
 use super::context::{ParseContext, ParseOutcome};
-use super::reason::{Misread, ValueError};
+use super::error::{Misread, ValueError};
 use super::resplit::arguments;
 use super::value::Value;
 
@@ -104,7 +104,7 @@ fn lenient_line(args: &[&[u8]]) -> Result<(SaveLine, Option<Misread>), ValueErro
     }
 }
 
-/// The save points that a server printed.
+/// Parses the `CONFIG GET` format.
 pub(super) fn parse_printed_points(words: &[&[u8]]) -> Option<Value> {
     if matches!(words, [word] if word.is_empty()) {
         return Some(Value::Save(Vec::new()));

@@ -13,11 +13,14 @@ use crate::servers::text::{TextFormat, Unrepresentable};
 use super::atoi::read_atoi;
 use super::cnum::{strtoll, until_nul};
 use super::context::ParseOutcome;
-use super::reason::{FailureStage, Misread, ValueError};
+use super::error::{FailureStage, Misread, ValueError};
 use super::resplit::split;
+use super::spec_value::{ShapeError, SpecValue, scalar};
 use super::validate::{Validation, validate_per_version};
 use super::value::Value;
-use super::written::{ShapeError, SpecValue, scalar};
+
+/// `CONFIG_RUN_ID_SIZE` in server.h.
+const RUN_ID_LEN: usize = 40;
 
 /// Whether a Sentinel's file has `resolve-hostnames yes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -124,7 +127,7 @@ fn read_arg(
             read_host(value, resolution).map(|misread| (value.to_vec(), misread.or(truncated)))
         }
         SentinelArgKind::Executable if value.is_empty() => Err(ValueError::Empty),
-        SentinelArgKind::Id if value.len() != 40 => Err(ValueError::NotAnId),
+        SentinelArgKind::Id if value.len() != RUN_ID_LEN => Err(ValueError::NotAnId),
         SentinelArgKind::Epoch => {
             let number = strtoll(text, 10);
             let misread = (number.overflow || number.value < 0).then_some(Misread::Saturates);
@@ -166,7 +169,7 @@ fn is_ip_v4(text: &[u8]) -> bool {
         && last.is_some_and(|number| u64::from(number) < 1_u64 << (8 * remaining_bytes))
 }
 
-/// A number of an address: `10`, `012`, `0xa`.
+/// Parses one component of an IPv4 address: `10`, `012`, `0xa`.
 fn parse_address_part(text: &[u8]) -> Option<u32> {
     let text = std::str::from_utf8(text).ok()?;
     let (digits, base) = match text.as_bytes() {
@@ -211,9 +214,9 @@ pub fn check_sentinel_rewrite<A: AsRef<[u8]>>(
             SentinelArgKind::Text | SentinelArgKind::Executable | SentinelArgKind::Host | SentinelArgKind::Id
         );
         if is_quoted(arg) {
-            survives_quotes(arg, target).map_err(|problem| (index, problem))?;
+            survives_quotes(arg, target).map_err(|error| (index, error))?;
         } else if bare && !unset {
-            survives_rewrite(arg).map_err(|problem| (index, problem))?;
+            survives_rewrite(arg).map_err(|error| (index, error))?;
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use crate::servers::catalog::{Engine, Target, Version};
 
-use super::reason::{FailureStage, ValueError};
+use super::error::{FailureStage, ValueError};
 
 /// Servers truncate the message to `LOADBUF_SIZE`, which includes the NUL.
 const MAX_MESSAGE_BYTES: usize = 255;

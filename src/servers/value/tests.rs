@@ -40,7 +40,7 @@ fn word() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-/// A directive on one of its versions.
+/// Generates a directive and a version that has it.
 fn target_and_directive() -> impl Strategy<Value = (Target, &'static Directive)> {
     let mut pairs = Vec::new();
     for engine in [Engine::Redis, Engine::Valkey] {
@@ -118,7 +118,7 @@ proptest! {
 }
 
 #[test]
-fn every_default_is_accepted_and_prints_itself() {
+fn every_default_round_trips() {
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported_minors(engine) {
             let version = minor.last_known;
@@ -129,8 +129,8 @@ fn every_default_is_accepted_and_prints_itself() {
                 let written = SpecValue::Text(default);
                 let lines = to_conf_lines(directive, &written, version).unwrap();
                 let folded = fold_lines(directive, &lines, &target);
-                // 6.x prints save points and limits in a form that it does not accept in a file, and these two can
-                // only be empty by default.
+                // 6.x prints save points and limits in a form that it does not accept in a file, and the empty
+                // defaults of `preload-file` and `replicaof` cannot be written.
                 let unreadable = target.versions.first < Version::new(7, 0, 0)
                     && ["save", "client-output-buffer-limit", "bind"].contains(&directive.name);
                 let test_build = folded.validations[0]
@@ -183,7 +183,7 @@ fn ranges_are_validated_for_every_patch() {
 }
 
 #[test]
-fn features_of_the_build_matter() {
+fn verdicts_depend_on_build_features() {
     let bare = Build { tls: false, defrag: false, systemd: false, modules: Modules::NONE };
     let target = |version: &str| Target { build: bare, ..exactly(Engine::Redis, version) };
     let verdict =
@@ -242,7 +242,7 @@ fn lines_accumulate_or_replace_each_other() {
 }
 
 #[test]
-fn specs_can_use_natural_values() {
+fn spec_values_convert_to_conf_lines() {
     let version = Version::new(7, 2, 6);
     let lines = |name: &str, value: &SpecValue<'_>| {
         to_conf_lines(redis(name), value, version).map(|lines| {
@@ -279,8 +279,8 @@ fn specs_can_use_natural_values() {
 }
 
 #[test]
-fn files_that_do_not_start() {
-    let problems = |values: &[(&'static str, Value)], version: &str| {
+fn detects_combinations_that_prevent_startup() {
+    let errors = |values: &[(&'static str, Value)], version: &str| {
         let settings = FileSettings { values: values.iter().cloned().collect(), has_user_lines: true };
         file_rules(&settings, &exactly(Engine::Redis, version))
     };
@@ -288,22 +288,22 @@ fn files_that_do_not_start() {
     let port = |number| Value::Integer(number);
     let text = |text: &str| Value::Text(text.as_bytes().to_vec());
     let primary = Value::Primary(Some(PrimaryAddress { host: b"h".to_vec(), port: 1 }));
-    assert_eq!(problems(&[], "7.2.6"), []);
-    assert_eq!(problems(&[("aclfile", text("/users.acl"))], "7.2.6"), [StartupError::UsersAndAclFile]);
+    assert_eq!(errors(&[], "7.2.6"), []);
+    assert_eq!(errors(&[("aclfile", text("/users.acl"))], "7.2.6"), [StartupError::UsersAndAclFile]);
     assert_eq!(
-        problems(&[("cluster-enabled", on.clone()), ("replicaof", primary)], "7.2.6"),
+        errors(&[("cluster-enabled", on.clone()), ("replicaof", primary)], "7.2.6"),
         [StartupError::ReplicaofInCluster]
     );
-    assert_eq!(problems(&[("tls-port", port(1))], "7.2.6"), [StartupError::TlsWithoutCertificate]);
+    assert_eq!(errors(&[("tls-port", port(1))], "7.2.6"), [StartupError::TlsWithoutCertificate]);
     let bus = StartupError::ClusterBusPort { port: 60_000, max: 55_535 };
     let cluster = [("cluster-enabled", on), ("port", port(60_000))];
-    assert_eq!(problems(&cluster, "7.2.6"), [bus]);
+    assert_eq!(errors(&cluster, "7.2.6"), [bus]);
     let named = [cluster.as_slice(), &[("cluster-port", port(7000))]].concat();
-    assert_eq!(problems(&named, "7.2.6"), []);
-    assert_eq!(problems(&named, "6.2.16"), [bus]);
-    assert_eq!(problems(&[("port", port(0))], "7.2.6"), [StartupError::ListensNowhere]);
-    assert_eq!(problems(&[("port", port(0)), ("unixsocket", text("/s"))], "7.2.6"), []);
-    assert_eq!(problems(&[("port", port(5)), ("tls-port", port(5))], "7.2.6").len(), 2);
+    assert_eq!(errors(&named, "7.2.6"), []);
+    assert_eq!(errors(&named, "6.2.16"), [bus]);
+    assert_eq!(errors(&[("port", port(0))], "7.2.6"), [StartupError::ListensNowhere]);
+    assert_eq!(errors(&[("port", port(0)), ("unixsocket", text("/s"))], "7.2.6"), []);
+    assert_eq!(errors(&[("port", port(5)), ("tls-port", port(5))], "7.2.6").len(), 2);
 }
 
 #[test]

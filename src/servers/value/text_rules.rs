@@ -6,7 +6,7 @@ use crate::servers::catalog::TextRule;
 
 use super::context::{ParseContext, ParseOutcome};
 use super::enumeration::c_string;
-use super::reason::ValueError;
+use super::error::ValueError;
 use super::value::Value;
 
 /// The longest announced host name (`NET_HOST_STR_LEN` minus the NUL).
@@ -27,14 +27,14 @@ pub(super) struct TextConstraints {
 
 pub(super) fn read_text(
     context: ParseContext<'_>,
-    kind: TextConstraints,
+    constraints: TextConstraints,
     arg: &[u8],
 ) -> Result<ParseOutcome, ValueError> {
-    let (text, misread) = if kind.binary { (arg, None) } else { c_string(arg) };
-    if let Some(max) = kind.max_bytes {
+    let (text, misread) = if constraints.binary { (arg, None) } else { c_string(arg) };
+    if let Some(max) = constraints.max_bytes {
         check_length(text, max)?;
     }
-    if let Some(rule) = kind.rule {
+    if let Some(rule) = constraints.rule {
         check_rule(context, rule, text, arg)?;
     }
     Ok(ParseOutcome::new(Value::Text(text.to_vec()), misread))

@@ -2,21 +2,21 @@
 
 use crate::servers::catalog::{Target, UnknownDirectives, minor};
 
-/// What happens with a line whose directive no version of the target knows.
+/// How a server handles a directive that no version of the target knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum UnknownDirectiveOutcome {
     /// The parser stops at the line.
     Fatal,
-    /// The line is kept for modules. If none of them knows it, the server exits after parsing.
+    /// The line is queued as a module setting. If no module registers it, the server exits after parsing.
     FatalLater,
     /// The build loads modules, and the directive may belong to one of them.
     MaybeModuleSetting,
 }
 
-/// What happens with a line with an unknown name and this number of arguments.
-pub fn unknown_directive(name: &str, arguments: usize, target: &Target) -> UnknownDirectiveOutcome {
+/// Predicts the outcome on the target's newest version.
+pub fn unknown_directive(name: &str, arg_count: usize, target: &Target) -> UnknownDirectiveOutcome {
     let minor = minor(target, target.versions.last);
-    let queued = arguments > 0
+    let queued = arg_count > 0
         && match minor.map(|minor| minor.unknown) {
             Some(UnknownDirectives::AllAreQueued) => true,
             Some(UnknownDirectives::DottedAreQueued) => name.contains('.'),

@@ -9,6 +9,7 @@ use super::bind::{BindRules, read_addresses};
 use super::cnum::until_nul;
 use super::context::{ParseContext, ParseOutcome, RESPLIT_SINCE, ServerVersion, arity, single_arg};
 use super::enumeration::{read_bool, read_flags, read_word};
+use super::error::{FailureStage, Misread, ValueError};
 use super::integer::read_integer;
 use super::memory::{read_memory, read_memory_or_percent, read_unchecked_memory};
 use super::notify::read_events;
@@ -17,7 +18,6 @@ use super::oom::read_oom_scores;
 use super::output_limits::read_output_limits;
 use super::percentiles::read_percentiles;
 use super::primary::read_primary;
-use super::reason::{FailureStage, Misread, ValueError};
 use super::save::read_save;
 use super::text_rules::{TextConstraints, read_text};
 use super::value::Value;
@@ -132,13 +132,13 @@ pub(super) fn validate_per_version<D, F>(
         Ok(parsed) => VersionOutcome { versions, outcome: Ok(parsed.value), misread: parsed.misread },
         Err(reason) => VersionOutcome { versions, outcome: Err(reason), misread: None },
     };
-    let spans = split_versions(entry, target.versions, parser_changes).into_iter().map(part).collect();
-    let mut validation = Validation { verdict: Verdict::Accepted, outcomes: spans };
+    let outcomes = split_versions(entry, target.versions, parser_changes).into_iter().map(part).collect();
+    let mut validation = Validation { verdict: Verdict::Accepted, outcomes };
     validation.verdict = verdict(&validation);
     validation
 }
 
-/// A directive on the newest version of a target, if it exists there.
+/// The parse context for the target's newest version; `None` if that version lacks the directive.
 pub(super) fn newest_context<'a>(directive: &'a Directive, target: &Target) -> Option<ParseContext<'a>> {
     let (versions, facts) = split_versions(directive, target.versions, &[RESPLIT_SINCE]).pop()?;
     let server = ServerVersion { engine: target.engine, version: versions.first };

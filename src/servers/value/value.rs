@@ -21,7 +21,7 @@ pub enum Value {
     Bool(bool),
     /// An enum value, as printed by the server.
     Word(&'static str),
-    /// Words of bit flags in the server's order, each once; never empty, because the empty set has its own word.
+    /// Distinct flag names in the server's order. Never empty, because the empty set has its own name.
     Flags(Vec<&'static str>),
     /// A number in the directive's unit.
     Integer(i128),
@@ -51,7 +51,6 @@ pub enum Value {
     Args(Vec<Vec<u8>>),
 }
 
-/// The address of a primary.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PrimaryAddress {
     /// Host name or address, as written.
@@ -172,7 +171,7 @@ impl fmt::Debug for Value {
 }
 
 impl fmt::Display for Value {
-    /// The value as people write it in one line. For the output of servers, see [`Value::printed`].
+    /// The value in configuration file syntax, on one line. For the output of servers, see [`Value::printed`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines = self.to_lines();
         let words: Vec<_> = lines.iter().flatten().map(|arg| String::from_utf8_lossy(arg)).collect();
@@ -210,7 +209,6 @@ fn to_arguments<T: fmt::Display>(items: &[T]) -> Vec<Vec<u8>> {
     items.iter().map(|item| item.to_string().into_bytes()).collect()
 }
 
-/// The items, separated by spaces.
 fn join_with_spaces<T: fmt::Display>(items: &[T]) -> Vec<u8> {
     to_arguments(items).join(&b' ')
 }

@@ -174,8 +174,8 @@ impl Decode for SentinelTable {
         // The table can also contain Sentinel's settings, so a key only counts as misspelled if it is close to a
         // missing one.
         let is_record_field = |name: &str| {
-            let near = crate::diagnostic::closest_match(name, record_keys());
-            is_key(name) || near.is_some_and(|near| table.get(near).is_none())
+            let suggestion = crate::diagnostic::closest_match(name, record_keys());
+            is_key(name) || suggestion.is_some_and(|suggestion| table.get(suggestion).is_none())
         };
         let split = |record_fields: bool| {
             let mut part = table.clone();

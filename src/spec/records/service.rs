@@ -1,4 +1,4 @@
-//! How servers run on their hosts: as which user, and with which program.
+//! How servers run on their hosts: as which user, and with which binary.
 
 use crate::spec::decode::record;
 use crate::spec::{Account, HostPath};

@@ -4,7 +4,7 @@ use crate::servers::text::conf::ConfDirective;
 use crate::servers::text::lines::{lines, trim};
 use crate::servers::text::{ByteRange, SyntaxError, SyntaxErrorKind, Word};
 
-/// An ACL file, read like `ACLLoadFromFile`: its bytes and the meaning of each line.
+/// An ACL file, parsed losslessly with the rules of `ACLLoadFromFile`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AclFile {
     text: Vec<u8>,
@@ -152,14 +152,14 @@ mod tests {
     use crate::servers::text::acl::AclRule;
     use crate::servers::text::conf::ConfDoc;
 
-    fn problems(text: &str) -> Vec<SyntaxErrorKind> {
+    fn syntax_errors(text: &str) -> Vec<SyntaxErrorKind> {
         AclFile::parse(text).errors().map(|error| error.kind).collect()
     }
 
     #[test]
     fn typical_file() {
         let file = AclFile::parse("user default off\r\n\r\n  user app on  >p#w ~app:* \t\r\n");
-        assert_eq!(problems(std::str::from_utf8(file.to_bytes()).unwrap()), []);
+        assert_eq!(syntax_errors(std::str::from_utf8(file.to_bytes()).unwrap()), []);
         let (index, app) = file.users().nth(1).unwrap();
         assert_eq!((index, app.name.lossy().as_ref()), (2, "app"));
         assert_eq!(app.rules.rules.len(), 3);
@@ -169,7 +169,7 @@ mod tests {
     #[test]
     fn lines_that_servers_reject() {
         assert_eq!(
-            problems("# c\nUSER a on\nuser\nuser\ta on\nalice on\n"),
+            syntax_errors("# c\nUSER a on\nuser\nuser\ta on\nalice on\n"),
             [
                 SyntaxErrorKind::AclComment,
                 SyntaxErrorKind::AclNotUser,
@@ -178,9 +178,9 @@ mod tests {
                 SyntaxErrorKind::AclNotUser,
             ]
         );
-        assert_eq!(problems("user a\tb on"), [SyntaxErrorKind::AclName]);
+        assert_eq!(syntax_errors("user a\tb on"), [SyntaxErrorKind::AclName]);
         assert_eq!(
-            problems("user a \"on\" nope\nuser b \0"),
+            syntax_errors("user a \"on\" nope\nuser b \0"),
             [SyntaxErrorKind::AclUnknownRule, SyntaxErrorKind::AclUnknownRule, SyntaxErrorKind::Nul,]
         );
     }
@@ -201,8 +201,8 @@ mod tests {
         assert_eq!(rules.errors[0].kind, SyntaxErrorKind::AclBlank);
         assert!(matches!(&rules.rules[1].rule, AclRule::Selector(inner) if inner.len() == 2));
         // `+get)` is then a separate rule for an unknown command.
-        assert_eq!(problems("user a \t(~a +get)"), [SyntaxErrorKind::AclUnknownRule]);
-        assert_eq!(problems("user a (~a)\t on"), [SyntaxErrorKind::AclUnclosedSelector]);
+        assert_eq!(syntax_errors("user a \t(~a +get)"), [SyntaxErrorKind::AclUnknownRule]);
+        assert_eq!(syntax_errors("user a (~a)\t on"), [SyntaxErrorKind::AclUnclosedSelector]);
     }
 
     #[test]

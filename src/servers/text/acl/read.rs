@@ -78,11 +78,11 @@ impl ParsedAclRules {
     fn push_word(&mut self, word: &Word) {
         match AclRule::read(&word.value) {
             Ok(rule) => self.rules.push(SpannedRule { rule, span: word.span, inner: Vec::new() }),
-            Err(problem) => self.errors.push(SyntaxError::new(word.span, problem)),
+            Err(kind) => self.errors.push(SyntaxError::new(word.span, kind)),
         }
     }
 
-    /// A selector is split once more, with the quotes of redis.conf.
+    /// Servers split the text of a selector again, using the quoting rules of redis.conf.
     fn push_selector(&mut self, text: &MappedBytes, span: ByteRange) {
         let bytes = text.bytes();
         let Ok(args) = split_args(&bytes[1..bytes.len() - 1], 1) else {
@@ -99,7 +99,7 @@ impl ParsedAclRules {
                     inner.push(source);
                 }
                 Ok(_) => self.errors.push(SyntaxError::new(source, SyntaxErrorKind::AclNotInSelector)),
-                Err(problem) => self.errors.push(SyntaxError::new(source, problem)),
+                Err(kind) => self.errors.push(SyntaxError::new(source, kind)),
             }
         }
         self.rules.push(SpannedRule { rule: AclRule::Selector(rules), span, inner });
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
     use crate::servers::text::acl::Sensitive;
 
-    fn problems(text: &str) -> Vec<(SyntaxErrorKind, &str)> {
+    fn syntax_errors(text: &str) -> Vec<(SyntaxErrorKind, &str)> {
         let errors = read_rules(text).errors;
         errors.into_iter().map(|error| (error.kind, &text[error.span.range()])).collect()
     }
@@ -146,9 +146,9 @@ mod tests {
     }
 
     #[test]
-    fn errors_in_selectors_are_at_their_rule() {
+    fn selector_errors_point_at_the_invalid_rule() {
         assert_eq!(
-            problems("(~a on >pw) bad (~b (+get)"),
+            syntax_errors("(~a on >pw) bad (~b (+get)"),
             [
                 (SyntaxErrorKind::AclNotInSelector, "on"),
                 (SyntaxErrorKind::AclNotInSelector, ">pw"),
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn an_open_selector_is_one_error() {
-        assert_eq!(problems("on (~a +get"), [(SyntaxErrorKind::AclUnclosedSelector, "(~a")]);
+        assert_eq!(syntax_errors("on (~a +get"), [(SyntaxErrorKind::AclUnclosedSelector, "(~a")]);
     }
 
     #[test]
@@ -168,7 +168,7 @@ mod tests {
         let read = read_rules(r#"(~"it's" +get)"#);
         let AclRule::Selector(rules) = &read.rules[0].rule else { panic!("no selector") };
         assert!(matches!(&rules[0], AclRule::KeyPattern { pattern, .. } if pattern == b"it's"));
-        assert_eq!(problems("(~it's +get)"), [(SyntaxErrorKind::AclSelectorQuotes, "(~it's +get)")]);
+        assert_eq!(syntax_errors("(~it's +get)"), [(SyntaxErrorKind::AclSelectorQuotes, "(~it's +get)")]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::servers::text::{ByteRange, SyntaxError, SyntaxErrorKind};
 /// Characters that servers trim from both ends of a line first.
 const TRIMMED: &[u8] = b" \t\r\n";
 
-/// A configuration file: its bytes, and the meaning of each line.
+/// A losslessly parsed configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfDoc {
     text: Vec<u8>,
@@ -173,9 +173,9 @@ mod tests {
     #[test]
     fn errors_are_collected_from_all_lines() {
         let doc = ConfDoc::parse("a \"\nb 1\nc 'x'y\nd \0\n");
-        let problems: Vec<_> = doc.errors().map(|error| error.kind).collect();
+        let syntax_errors: Vec<_> = doc.errors().map(|error| error.kind).collect();
         assert_eq!(
-            problems,
+            syntax_errors,
             [SyntaxErrorKind::UnclosedQuote, SyntaxErrorKind::TextAfterQuote, SyntaxErrorKind::Nul]
         );
         assert_eq!(doc.errors().next().unwrap().span, ByteRange::new(2, 3));

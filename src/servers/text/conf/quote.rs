@@ -90,7 +90,7 @@ pub(crate) fn push_directive<A: AsRef<[u8]>>(
     Ok(())
 }
 
-/// Whether a character needs no quotes, for servers and for readers.
+/// Whether a character is safe and legible without quotes.
 fn is_bare(c: char) -> bool {
     !matches!(c, '"' | '\'') && is_visible(c)
 }

@@ -80,8 +80,8 @@ impl Splitter<'_> {
         }
     }
 
-    fn error(&self, start: usize, end: usize, problem: SyntaxErrorKind) -> SyntaxError {
-        SyntaxError::new(ByteRange::new(start, end).shifted(self.offset), problem)
+    fn error(&self, start: usize, end: usize, kind: SyntaxErrorKind) -> SyntaxError {
+        SyntaxError::new(ByteRange::new(start, end).shifted(self.offset), kind)
     }
 
     fn argument(&mut self) -> Result<Arg, SyntaxError> {
@@ -172,7 +172,7 @@ mod tests {
         split_args(line, 0).unwrap().into_iter().map(|arg| arg.value).collect()
     }
 
-    fn problem(line: &[u8]) -> (SyntaxErrorKind, ByteRange) {
+    fn split_error(line: &[u8]) -> (SyntaxErrorKind, ByteRange) {
         let error = split_args(line, 0).unwrap_err();
         (error.kind, error.span)
     }
@@ -188,21 +188,24 @@ mod tests {
     fn single_quotes_have_one_escape() {
         assert_eq!(values(br"'it\'s \n \\ '"), [br"it's \n \\ "]);
         // A backslash does not escape another one.
-        assert_eq!(problem(br"'a\\'").0, SyntaxErrorKind::UnclosedQuote);
+        assert_eq!(split_error(br"'a\\'").0, SyntaxErrorKind::UnclosedQuote);
     }
 
     #[test]
     fn quotes_can_begin_inside_an_argument_but_must_end_it() {
         assert_eq!(values(br#"foo"bar baz" x"#), [&b"foobar baz"[..], b"x"]);
-        assert_eq!(problem(br#"a "b"c"#), (SyntaxErrorKind::TextAfterQuote, ByteRange::new(4, 6)));
-        assert_eq!(problem(b"'a''b'").0, SyntaxErrorKind::TextAfterQuote);
+        assert_eq!(split_error(br#"a "b"c"#), (SyntaxErrorKind::TextAfterQuote, ByteRange::new(4, 6)));
+        assert_eq!(split_error(b"'a''b'").0, SyntaxErrorKind::TextAfterQuote);
     }
 
     #[test]
     fn unclosed_quotes_point_at_the_quote() {
-        assert_eq!(problem(br#"requirepass "abc"#), (SyntaxErrorKind::UnclosedQuote, ByteRange::new(12, 16)));
-        assert_eq!(problem(br#"a "b\"#).0, SyntaxErrorKind::UnclosedQuote);
-        assert_eq!(problem(b"a it's").1, ByteRange::new(4, 6));
+        assert_eq!(
+            split_error(br#"requirepass "abc"#),
+            (SyntaxErrorKind::UnclosedQuote, ByteRange::new(12, 16))
+        );
+        assert_eq!(split_error(br#"a "b\"#).0, SyntaxErrorKind::UnclosedQuote);
+        assert_eq!(split_error(b"a it's").1, ByteRange::new(4, 6));
     }
 
     #[test]
@@ -235,6 +238,6 @@ mod tests {
 
     #[test]
     fn nul_is_rejected() {
-        assert_eq!(problem(b"a b\0c"), (SyntaxErrorKind::Nul, ByteRange::new(3, 4)));
+        assert_eq!(split_error(b"a b\0c"), (SyntaxErrorKind::Nul, ByteRange::new(3, 4)));
     }
 }

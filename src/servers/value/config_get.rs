@@ -1,4 +1,4 @@
-//! Reads the output of a server back into a value: the inverse of [`Value::printed`].
+//! Parses `CONFIG GET` output: the inverse of [`Value::printed`].
 
 use crate::servers::catalog::{Build, Directive, Engine, Modules, SpecialSyntax, ValueKind, Version};
 
@@ -15,8 +15,8 @@ const ANY_BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules
 
 /// Reads what `CONFIG GET` printed for a directive; `None` if the version does not know it or cannot print that.
 ///
-/// [`judge`](super::judge()) would not work here: servers print lists in one line that a file could not have (`save`
-/// on 6.x), and strings without quotes.
+/// [`validate_directive`](super::validate_directive) would not work here: servers print strings without quotes, and
+/// some lists in a form that is invalid in a file (`save` on 6.x).
 pub fn parse_config_get(
     directive: &Directive,
     engine: Engine,

@@ -1,4 +1,4 @@
-//! A value as written in a spec, and the lines for it in a server's file.
+//! Converts a value from a spec into lines of a configuration file.
 
 use crate::servers::catalog::{Directive, DirectiveFacts, Repeat, SpecialSyntax, ValueKind, Version};
 use crate::servers::text::conf::quote_conf;
