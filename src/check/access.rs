@@ -10,7 +10,7 @@ use crate::servers::text::acl::AclRule;
 use crate::servers::text::acl::write_rule;
 use crate::servers::value::Value;
 
-/// The user of connections without a login.
+/// The user of unauthenticated connections.
 pub(super) const DEFAULT_USER: &str = "default";
 
 /// The first version where `bind` does not turn off protected mode (networking.c of 6.2.14 and 7.0.15).
@@ -23,7 +23,7 @@ pub(super) enum Authentication {
     NotRequired,
     /// Credentials are needed, because of the setting at this span.
     Required(Span),
-    /// Users are written by hand, in lines or a file, so it is unknown.
+    /// Users come from `user` lines or from an ACL file that cachewright does not render.
     Unknown,
 }
 
@@ -109,18 +109,19 @@ pub(super) fn is_non_empty(setting: &Setting) -> bool {
 
 /// Whether a user can only use harmless commands, such as `+ping` or `+client|setname`.
 pub(super) fn is_harmless(permissions: &Permissions) -> bool {
-    const CATEGORIES: [&str; 6] = ["read", "write", "admin", "dangerous", "pubsub", "scripting"];
+    const SENSITIVE_CATEGORIES: [&str; 6] = ["read", "write", "admin", "dangerous", "pubsub", "scripting"];
     // Monitoring uses these without a login. They change nothing and show no data.
     const MONITORING_COMMANDS: [&str; 4] = ["info", "role", "cluster|info", "lastsave"];
     permissions.all_selectors().flat_map(AclSelector::commands).all(|command| {
         let newest = command.revisions.last();
-        let is_sensitive =
-            newest.is_some_and(|facts| facts.categories.iter().any(|category| CATEGORIES.contains(category)));
+        let is_sensitive = newest.is_some_and(|facts| {
+            facts.categories.iter().any(|category| SENSITIVE_CATEGORIES.contains(category))
+        });
         !is_sensitive || MONITORING_COMMANDS.contains(&command.name)
     })
 }
 
-/// From where a server can be reached.
+/// How widely a server is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reach {
     /// From its own host.
@@ -131,7 +132,7 @@ pub(super) enum Reach {
     Internet,
 }
 
-/// From where a node can be reached, by the addresses that it listens on; `None` if they are unknown.
+/// How widely a node is reachable, based on its `bind` addresses; `None` if they are unknown.
 pub(super) fn reach(model: &Model, shared: &Settings, node: &Node) -> Option<Reach> {
     let host = model.host(node.host).address.value.as_str();
     // A server without `bind` listens on all addresses.
@@ -149,7 +150,7 @@ pub(super) fn reach(model: &Model, shared: &Settings, node: &Node) -> Option<Rea
     addresses.iter().map(reach_of_address).max()
 }
 
-/// From where an address can be reached. For a host name, all we know is that other hosts reach it.
+/// How widely an address is reachable. For a host name, all we know is that other hosts reach it.
 pub(super) fn address_reach(address: &str) -> Reach {
     match address.parse::<IpAddr>() {
         Ok(ip) if ip.is_loopback() => Reach::Host,

@@ -1,4 +1,4 @@
-//! How a server treats a whole redis.conf or sentinel.conf: every line by itself, and all lines together. This module
+//! Validates a whole redis.conf or sentinel.conf as a server would: each line, then their combinations. This module
 //! knows the order in which servers read lines, and delegates the validation of values, ACL rules and combinations.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,6 @@ use crate::servers::value::{
 /// The kind of server that reads the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServerMode {
-    /// A server.
     Server,
     /// A server started as a Sentinel.
     Sentinel,
@@ -36,7 +35,7 @@ pub enum LineError {
     UnknownDirective(UnknownDirectiveOutcome),
     /// The arguments are rejected.
     Rejected(ValueError),
-    /// A user cannot be read.
+    /// A `user` line has a syntax error.
     User(SyntaxErrorKind),
     /// A rule of a user is rejected.
     Rule(AclRuleError),
@@ -84,7 +83,7 @@ impl fmt::Display for LineError {
 /// The verdict on one line that is neither blank nor a comment.
 #[derive(Debug, Clone)]
 pub struct LineVerdict {
-    /// The line, counted from 1, as servers count.
+    /// The 1-based line number, as in the server's error messages.
     pub line: usize,
     /// The span of the line, or of the rejected part.
     pub span: ByteRange,
@@ -121,19 +120,14 @@ impl ConfVerdict {
     }
 }
 
-/// Validates a whole file, for every version of the target. Included files are not followed, and nothing that depends on
-/// the machine (paths, addresses, modules) is checked.
+/// Validates a whole file, for every version of the target. Included files are not followed, and nothing that depends
+/// on the machine (paths, addresses, modules) is checked.
 ///
 /// Sources: loadServerConfigFromString (config.c) and, for the order of Sentinel's lines,
 /// loadSentinelConfigFromQueue (sentinel.c), Redis 6.0.16 to 7.4.1.
-pub fn validate_conf(doc: &ConfDoc, target: &Target, reader: ServerMode) -> ConfVerdict {
-    let mut validator = Validator {
-        target,
-        reader,
-        renames: CommandRenames::default(),
-        queue: Vec::new(),
-        lines: Vec::new(),
-    };
+pub fn validate_conf(doc: &ConfDoc, target: &Target, mode: ServerMode) -> ConfVerdict {
+    let mut validator =
+        Validator { target, mode, renames: CommandRenames::default(), queue: Vec::new(), lines: Vec::new() };
     for (index, line) in doc.lines().iter().enumerate() {
         match &line.kind {
             ConfLineKind::Blank | ConfLineKind::Comment => {}
@@ -147,8 +141,10 @@ pub fn validate_conf(doc: &ConfDoc, target: &Target, reader: ServerMode) -> Conf
     let stops = |line: &LineVerdict| line.problem.as_ref().is_some_and(LineError::stops_the_parser);
     let mut first = validator.lines.iter().position(stops);
     // Sentinel's own lines are read after all others.
-    let own = validator.sentinel_lines();
-    first = first.or(own).or_else(|| validator.lines.iter().position(|line| line.problem.is_some()));
+    let sentinel_rejection = validator.sentinel_lines();
+    first = first
+        .or(sentinel_rejection)
+        .or_else(|| validator.lines.iter().position(|line| line.problem.is_some()));
     let settings = settings(doc, target);
     let combinations = file_rules(&settings, target);
     ConfVerdict { lines: validator.lines, settings, combinations, first }
@@ -156,7 +152,7 @@ pub fn validate_conf(doc: &ConfDoc, target: &Target, reader: ServerMode) -> Conf
 
 struct Validator<'d> {
     target: &'d Target,
-    reader: ServerMode,
+    mode: ServerMode,
     /// The effects of `rename-command` so far.
     renames: CommandRenames,
     /// Sentinel's own lines, each with the index of its verdict.
@@ -170,10 +166,10 @@ impl<'d> Validator<'d> {
         index: usize,
         span: ByteRange,
         directive: Option<&'static Directive>,
-        judgement: Option<Validation>,
+        validation: Option<Validation>,
         problem: Option<LineError>,
     ) {
-        self.lines.push(LineVerdict { line: index + 1, span, directive, validation: judgement, problem });
+        self.lines.push(LineVerdict { line: index + 1, span, directive, validation, problem });
     }
 
     fn line(&mut self, index: usize, line: &'d ConfDirective) {
@@ -189,25 +185,25 @@ impl<'d> Validator<'d> {
             catalog::ValueKind::Special(special) => Some(special),
             _ => None,
         });
-        if special == Some(SpecialSyntax::Sentinel) && self.reader == ServerMode::Sentinel {
+        if special == Some(SpecialSyntax::Sentinel) && self.mode == ServerMode::Sentinel {
             if !line.args.is_empty() {
                 self.queue.push((self.lines.len(), line));
             }
             return self.push(index, line.span(), Some(directive), None, None);
         }
         let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
-        let judgement = validate_directive(directive, &args, self.target);
+        let validation = validate_directive(directive, &args, self.target);
         let known = newest.is_none_or(|facts| facts.has_name(spelling));
-        let refusal = judgement.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
+        let rejection = validation.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
         let unknown = LineError::UnknownDirective(unknown_directive(&name, args.len(), self.target));
-        let (problem, span) = match (refusal, special) {
-            (Some(refusal), _) => (Some(refusal), line.span()),
+        let (problem, span) = match (rejection, special) {
+            (Some(rejection), _) => (Some(rejection), line.span()),
             (None, _) if !known => (Some(unknown), line.span()),
             (None, Some(SpecialSyntax::User)) => self.user(line),
             (None, Some(SpecialSyntax::RenameCommand)) => (self.rename(line), line.span()),
             (None, _) => (None, line.span()),
         };
-        self.push(index, span, Some(directive), Some(judgement), problem);
+        self.push(index, span, Some(directive), Some(validation), problem);
     }
 
     /// A `user` line. Its rules are validated for the newest version.
@@ -230,8 +226,8 @@ impl<'d> Validator<'d> {
     /// `rename-command`: the command must exist and its new name must be free; an empty name removes it.
     fn rename(&mut self, line: &ConfDirective) -> Option<LineError> {
         let [from, to] = line.args.as_slice() else { return None };
-        if self.reader == ServerMode::Sentinel {
-            // A Sentinel has its own commands, which are not in the catalogue.
+        if self.mode == ServerMode::Sentinel {
+            // A Sentinel has its own commands, which are not in the catalog.
             return None;
         }
         self.renames.rename(&from.lossy(), &to.lossy(), self.target).err().map(LineError::Rename)
@@ -260,9 +256,9 @@ impl<'d> Validator<'d> {
         let mut primaries = BTreeSet::new();
         let mut first = None;
         for (index, line) in ordered {
-            let (judgement, problem) = sentinel_line(line, names, self.target, &mut primaries);
+            let (validation, problem) = sentinel_line(line, names, self.target, &mut primaries);
             let verdict = &mut self.lines[*index];
-            verdict.validation = judgement;
+            verdict.validation = validation;
             if problem.is_some() {
                 verdict.problem = problem;
                 first = first.or(Some(*index));
@@ -300,10 +296,10 @@ fn sentinel_line(
         _ => (None, args),
     };
     let rest: Vec<&[u8]> = rest.iter().map(|arg| arg.value.as_slice()).collect();
-    let judgement = validate_sentinel(directive, &rest, names, target);
-    let refusal = judgement.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
-    let problem = refusal.or_else(|| validate_primary_name(directive, primary?, target, primaries));
-    (Some(judgement), problem)
+    let validation = validate_sentinel(directive, &rest, names, target);
+    let rejection = validation.rejection().map(|(_, reason)| LineError::Rejected(reason.clone()));
+    let problem = rejection.or_else(|| validate_primary_name(directive, primary?, target, primaries));
+    (Some(validation), problem)
 }
 
 fn validate_primary_name(
@@ -352,10 +348,10 @@ mod tests {
     use super::*;
     use crate::servers::catalog::{Build, Engine, Modules};
 
-    fn first_problem(text: &str, reader: ServerMode) -> Option<(usize, LineError)> {
+    fn first_error(text: &str, mode: ServerMode) -> Option<(usize, LineError)> {
         let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
         let target = Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build);
-        let verdict = validate_conf(&ConfDoc::parse(text), &target, reader);
+        let verdict = validate_conf(&ConfDoc::parse(text), &target, mode);
         assert_eq!(
             verdict.is_accepted(),
             verdict.first_rejection().is_none() && verdict.combinations.is_empty(),
@@ -365,11 +361,11 @@ mod tests {
     }
 
     fn server(text: &str) -> Option<(usize, LineError)> {
-        first_problem(text, ServerMode::Server)
+        first_error(text, ServerMode::Server)
     }
 
     fn sentinel(text: &str) -> Option<(usize, LineError)> {
-        first_problem(text, ServerMode::Sentinel)
+        first_error(text, ServerMode::Sentinel)
     }
 
     #[test]

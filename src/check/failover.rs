@@ -18,7 +18,7 @@ pub(super) struct FailureDomain<'m> {
     pub(super) hosts: BTreeSet<HostId>,
 }
 
-/// With an article: the host `cache-a`.
+/// For messages: the host `cache-a`.
 impl fmt::Display for FailureDomain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the {} `{}`", if self.is_zone { "zone" } else { "host" }, self.name)
@@ -36,7 +36,7 @@ impl FailureDomain<'_> {
     }
 }
 
-/// The hosts that can fail together, by name: each machine, or each zone. A host without a zone has its own.
+/// The hosts that can fail together, by name: each machine, or each zone. A host without a zone counts as its own zone.
 pub(super) fn failure_domains<'m>(
     model: &'m Model,
     deployment: &Deployment,
@@ -84,21 +84,21 @@ pub(super) fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usi
 pub(super) struct GroupsByHost<'m> {
     deployment: &'m Deployment,
     groups: Vec<(usize, Vec<usize>)>,
-    on: BTreeMap<HostId, Vec<usize>>,
+    by_host: BTreeMap<HostId, Vec<usize>>,
 }
 
 impl<'m> GroupsByHost<'m> {
     pub(super) fn new(deployment: &'m Deployment) -> Self {
         let groups = replication_groups(deployment);
-        let mut on: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
+        let mut by_host: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
         for (index, (primary, replicas)) in groups.iter().enumerate() {
             for node in std::iter::once(primary).chain(replicas) {
                 if let Some(node) = deployment.nodes.get(*node) {
-                    on.entry(node.host).or_default().push(index);
+                    by_host.entry(node.host).or_default().push(index);
                 }
             }
         }
-        GroupsByHost { deployment, groups, on }
+        GroupsByHost { deployment, groups, by_host }
     }
 
     /// The groups with a node in a domain, each with its index.
@@ -106,8 +106,8 @@ impl<'m> GroupsByHost<'m> {
         &self,
         domain: &FailureDomain<'_>,
     ) -> impl Iterator<Item = (usize, &(usize, Vec<usize>))> {
-        let on = domain.hosts.iter().filter_map(|host| self.on.get(host));
-        let affected: BTreeSet<usize> = on.flatten().copied().collect();
+        let by_host = domain.hosts.iter().filter_map(|host| self.by_host.get(host));
+        let affected: BTreeSet<usize> = by_host.flatten().copied().collect();
         affected.into_iter().filter_map(|index| Some((index, self.groups.get(index)?)))
     }
 
@@ -178,7 +178,7 @@ pub(super) enum FaultTolerance {
     Undeclared,
     /// It does not have to survive anything, or `survives` could not be read.
     Nothing,
-    /// The failure of any one host or zone, which `does-not-survive` proves.
+    /// The failure of any one host or zone, which `does-not-survive` verifies.
     HostOrZone,
 }
 

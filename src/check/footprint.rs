@@ -323,13 +323,13 @@ impl<'m> Estimator<'m> {
             let span = self.servers.config_for(node).setting("maxmemory").and_then(|set| set.origin.span());
             Some((self.servers.config_for(node).bytes("maxmemory")?, span))
         };
-        let own = limit(node)?;
+        let configured = limit(node)?;
         if shard.len() == 1 || self.servers.config_for(node).boolean("replica-ignore-maxmemory") != Some(true)
         {
-            return Some(own);
+            return Some(configured);
         }
         let primaries = shard.iter().filter(|other| can_be_primary(self.deployment, other));
-        let limits: Vec<_> = primaries.filter_map(|primary| limit(primary)).chain([own]).collect();
+        let limits: Vec<_> = primaries.filter_map(|primary| limit(primary)).chain([configured]).collect();
         limits.into_iter().max_by_key(|(bytes, _)| if *bytes == 0 { u64::MAX } else { *bytes })
     }
 
@@ -353,18 +353,21 @@ impl<'m> Estimator<'m> {
         } else if self.saves(node) {
             self.add_copy_on_write(footprint, data);
         }
-        if is_replicated && self.has_second_channel(node) {
-            let own =
-                self.servers.config_for(node).bytes("replica-full-sync-buffer-limit").filter(|own| *own > 0);
+        if is_replicated && self.uses_dual_channel_sync(node) {
+            let configured = self
+                .servers
+                .config_for(node)
+                .bytes("replica-full-sync-buffer-limit")
+                .filter(|configured| *configured > 0);
             footprint.add(
                 owner,
                 MemoryUse::SyncBuffer,
-                own.or_else(|| self.hard_limit(node)).unwrap_or(0),
+                configured.or_else(|| self.hard_limit(node)).unwrap_or(0),
                 None,
             );
         }
-        let appends = self.servers.config_for(node).boolean("appendonly") == Some(true);
-        if let Some(rate) = self.write_rate.filter(|_| appends && !self.shares_buffers()) {
+        let aof_enabled = self.servers.config_for(node).boolean("appendonly") == Some(true);
+        if let Some(rate) = self.write_rate.filter(|_| aof_enabled && !self.shares_buffers()) {
             footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, data), None);
         }
     }
@@ -406,8 +409,8 @@ impl<'m> Estimator<'m> {
     }
 
     /// Whether a replica buffers new writes itself while it loads a snapshot.
-    fn has_second_channel(&self, node: &'m Node) -> bool {
-        has_second_channel(&self.servers, node)
+    fn uses_dual_channel_sync(&self, node: &'m Node) -> bool {
+        uses_dual_channel_sync(&self.servers, node)
     }
 
     fn hard_limit(&self, node: &'m Node) -> Option<u64> {
@@ -416,7 +419,7 @@ impl<'m> Estimator<'m> {
 }
 
 /// Whether snapshots use a separate connection, while replicas buffer new writes themselves.
-pub(super) fn has_second_channel<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
+pub(super) fn uses_dual_channel_sync<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> bool {
     let names = ["repl-rdb-channel", "dual-channel-replication-enabled"];
     names.into_iter().any(|name| servers.config_for(node).boolean(name) == Some(true))
 }
@@ -500,10 +503,10 @@ mod tests {
 
     #[test]
     fn old_servers_buffer_writes_during_a_rewrite() {
-        let appends =
+        let aof_enabled =
             "write-rate = \"5mb\"\nconfig = { maxmemory = \"1000mb\", save = [], appendonly = true }\n";
-        assert!(node("6.2", appends).contains(&(MemoryUse::RewriteBuffer, 50)));
-        assert!(node("7.0", appends).iter().all(|(kind, _)| *kind != MemoryUse::RewriteBuffer));
+        assert!(node("6.2", aof_enabled).contains(&(MemoryUse::RewriteBuffer, 50)));
+        assert!(node("7.0", aof_enabled).iter().all(|(kind, _)| *kind != MemoryUse::RewriteBuffer));
     }
 
     #[test]
@@ -516,8 +519,8 @@ mod tests {
             "it does not save while it loads"
         );
         assert!(node("8.0", NO_PERSISTENCE).contains(&(MemoryUse::SyncBuffer, 256)));
-        let own = "config = { maxmemory = \"1000mb\", replica-full-sync-buffer-limit = \"64mb\" }\n";
-        assert!(node("8.0", own).contains(&(MemoryUse::SyncBuffer, 64)));
+        let configured = "config = { maxmemory = \"1000mb\", replica-full-sync-buffer-limit = \"64mb\" }\n";
+        assert!(node("8.0", configured).contains(&(MemoryUse::SyncBuffer, 64)));
     }
 
     #[test]
@@ -531,7 +534,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_with_one_address_are_one_machine_and_similar_servers_one_row() {
+    fn items_are_merged_by_machine_and_size() {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\", memory = \"8gb\" }\n\
                     b = { address = \"10.0.0.1\", memory = \"9gb\" }\n[memcached.m]\nversion = \"1.6\"\n\
                     hosts = [\"a\", \"b\"]\nport = 11211\n[memcached.m.nodes.b]\nport = 11212\n";

@@ -10,9 +10,9 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Level, Owner, Rule, Span};
 use crate::model::Model;
 use crate::spec::{Date, Lint, LintLevel, Named};
 
-/// Sets the level of every lint. A deployment's level overrides the spec's, a rule's that of its group, and expired
-/// levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes findings that
-/// follow from an error.
+/// Sets the level of every lint. A deployment's level overrides the spec's, a rule's level overrides its group's, and
+/// expired levels are ignored. Removes silenced findings, and reports levels that silence nothing. Also removes
+/// findings that follow from an error.
 pub(crate) fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     expired_lint::check(model, today, diagnostics);
     let mut silenced = BTreeSet::new();
@@ -93,7 +93,7 @@ mod tests {
     use crate::testing::diagnose;
 
     /// The findings for a spec with an unused host and these lint levels.
-    fn found(lints: &str) -> Vec<(&'static str, Level)> {
+    fn findings(lints: &str) -> Vec<(&'static str, Level)> {
         let spec = format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n{lints}"
@@ -103,11 +103,11 @@ mod tests {
 
     #[test]
     fn rules_override_their_group() {
-        assert_eq!(found(""), [("unused-host", Level::Warning)]);
-        assert_eq!(found("[lints]\ntopology = \"error\"\n"), [("unused-host", Level::Error)]);
-        assert_eq!(found("[lints]\ntopology = \"allow\"\n"), []);
+        assert_eq!(findings(""), [("unused-host", Level::Warning)]);
+        assert_eq!(findings("[lints]\ntopology = \"error\"\n"), [("unused-host", Level::Error)]);
+        assert_eq!(findings("[lints]\ntopology = \"allow\"\n"), []);
         assert_eq!(
-            found("[lints]\ntopology = \"allow\"\nunused-host = \"warn\"\n"),
+            findings("[lints]\ntopology = \"allow\"\nunused-host = \"warn\"\n"),
             [("unused-host", Level::Warning), ("unused-lint-level", Level::Warning)]
         );
     }
@@ -120,9 +120,9 @@ mod tests {
                 [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nsurvives = \"nothing\"\n\
                 sentinel = { set = \"s\", quorum = 1 }\nconfig.tcp-keepalive = 0\n";
             let lints = "lints.no-keepalive = \"allow\"";
-            let found = diagnose(&spec.replace(table, &format!("{table}\n{lints}")));
+            let findings = diagnose(&spec.replace(table, &format!("{table}\n{lints}")));
             let owner = |diagnostic: &Diagnostic| diagnostic.owner.clone().unwrap();
-            found
+            findings
                 .iter()
                 .filter(|diagnostic| diagnostic.rule.name == "no-keepalive")
                 .map(owner)
@@ -135,18 +135,18 @@ mod tests {
     #[test]
     fn unused_levels_are_reported_at_their_own_level() {
         let unused = "[lints]\nunused-host = \"allow\"\nunused-profile = \"allow\"\n";
-        assert_eq!(found(unused), [("unused-lint-level", Level::Warning)]);
+        assert_eq!(findings(unused), [("unused-lint-level", Level::Warning)]);
         assert_eq!(
-            found(&format!("{unused}unused-lint-level = \"error\"\n")),
+            findings(&format!("{unused}unused-lint-level = \"error\"\n")),
             [("unused-lint-level", Level::Error)]
         );
-        assert_eq!(found(&format!("{unused}lints = \"allow\"\n")), []);
+        assert_eq!(findings(&format!("{unused}lints = \"allow\"\n")), []);
     }
 
     #[test]
     fn levels_are_not_reported_as_unused_after_errors() {
         let spec = "[lints]\nunused-profile = \"allow\"\n[redis.s.config]\nhz = \"many\"\n";
-        let codes: Vec<_> = found(spec).into_iter().map(|(rule, _)| rule).collect();
-        assert_eq!(codes, ["unused-host", "invalid-value"]);
+        let rules: Vec<_> = findings(spec).into_iter().map(|(rule, _)| rule).collect();
+        assert_eq!(rules, ["unused-host", "invalid-value"]);
     }
 }

@@ -64,7 +64,7 @@ impl<'m> MemcachedServer<'m> {
         option.origin.span().unwrap_or(self.node.span)
     }
 
-    /// From where it can be reached, by the addresses that it listens on; `None` if it only listens on a Unix socket.
+    /// How widely it is reachable, based on its `listen` addresses; `None` if it only listens on a Unix socket.
     pub(super) fn reach(&self, model: &Model) -> Option<Reach> {
         if self.option("unix-socket").is_some() {
             return None;
@@ -91,11 +91,11 @@ impl<'m> MemcachedServer<'m> {
         let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());
         // 0 needs no certificate, and with 1 it is optional.
         let verified = self.explicit_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
-        logins || (self.option("enable-ssl").is_some() && verified && !self.is_reached_without_tls())
+        logins || (self.option("enable-ssl").is_some() && verified && !self.is_reachable_without_tls())
     }
 
     /// Whether other hosts can reach an address without TLS.
-    fn is_reached_without_tls(&self) -> bool {
+    fn is_reachable_without_tls(&self) -> bool {
         let mut plain = self.listen_entries().filter_map(|address| address.strip_prefix(NO_TLS_PREFIX));
         plain.any(|address| address_reach(strip_port(address)) > Reach::Host)
     }
@@ -118,7 +118,7 @@ fn is_wildcard(address: &str) -> bool {
     matches!(address, "0.0.0.0" | "::" | "*")
 }
 
-/// `10.0.0.1` of `10.0.0.1:11211`, `::1` of `[::1]:11211`.
+/// `10.0.0.1:11211` becomes `10.0.0.1`, and `[::1]:11211` becomes `::1`.
 fn strip_port(address: &str) -> &str {
     if let Some(inner) = address.strip_prefix('[') {
         return inner.split(']').next().unwrap_or(inner);

@@ -1,5 +1,5 @@
-//! The rules that check a model, one file each in `rules/`. Nothing here changes the model. One without errors becomes
-//! [`Checked`], and only that can be rendered or compared with servers.
+//! The rules that check a model, one file each in `rules/`. Nothing here changes the model. A model without errors
+//! becomes [`Checked`], and only that can be rendered or compared with servers.
 
 mod access;
 pub mod conf;

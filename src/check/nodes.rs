@@ -32,16 +32,16 @@ pub(super) fn matching_nodes<'m>(
 }
 
 /// Combinations of settings that prevent a start, each with the first affected node.
-pub(super) fn file_problems(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
-    first_node_per_problem(servers, |server| file_rules(server, servers.target))
+pub(super) fn startup_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
+    first_node_per_error(servers, |server| file_rules(server, servers.target))
 }
 
 /// Missing TLS settings, each with the first affected node.
-pub(super) fn tls_problems(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
-    first_node_per_problem(servers, |server| tls_problem(server, servers.target))
+pub(super) fn tls_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
+    first_node_per_error(servers, |server| tls_problem(server, servers.target))
 }
 
-fn first_node_per_problem<'m, P: IntoIterator<Item = StartupError>>(
+fn first_node_per_error<'m, P: IntoIterator<Item = StartupError>>(
     servers: NodeGroup<'m>,
     problems: impl Fn(&EffectiveConfig<'m>) -> P,
 ) -> BTreeMap<StartupError, &'m Node> {
@@ -56,12 +56,13 @@ fn first_node_per_problem<'m, P: IntoIterator<Item = StartupError>>(
 
 /// Names nodes for a message: the deployment if all its nodes are meant, else up to three names, else a count.
 pub(super) fn describe_nodes(nodes: &[EffectiveConfig<'_>]) -> String {
+    const MAX_LISTED_NODES: usize = 3;
     let Some(first) = nodes.first() else { return String::new() };
     let servers = first.group;
     if nodes.len() == servers.nodes.len() {
         return servers.to_string();
     }
-    if nodes.len() > 3 {
+    if nodes.len() > MAX_LISTED_NODES {
         return format!("{} nodes of {servers}", nodes.len());
     }
     let names: Vec<&str> = nodes.iter().map(|server| server.node.id.0.as_str()).collect();

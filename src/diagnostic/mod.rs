@@ -98,12 +98,12 @@ impl Diagnostic {
         Diagnostic::at(rule, Location::Span(span), title)
     }
 
-    pub fn at(rule: &'static Rule, place: Location, title: impl Into<String>) -> Self {
+    pub fn at(rule: &'static Rule, location: Location, title: impl Into<String>) -> Self {
         Diagnostic {
             rule,
             level: rule.level,
             title: title.into(),
-            location: place,
+            location,
             nodes: Vec::new(),
             label: None,
             related: Vec::new(),

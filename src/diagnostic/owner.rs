@@ -7,9 +7,7 @@ use crate::diagnostic::Spanned;
 /// A deployment or a set of sentinels. Both may have the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Owner<N> {
-    /// A deployment.
     Deployment(N),
-    /// A set of sentinels.
     Sentinels(N),
 }
 
@@ -21,16 +19,15 @@ impl<N> Owner<N> {
         }
     }
 
-    pub(super) fn map<M>(self, change: impl FnOnce(N) -> M) -> Owner<M> {
+    pub(super) fn map<M>(self, f: impl FnOnce(N) -> M) -> Owner<M> {
         match self {
-            Owner::Deployment(name) => Owner::Deployment(change(name)),
-            Owner::Sentinels(name) => Owner::Sentinels(change(name)),
+            Owner::Deployment(name) => Owner::Deployment(f(name)),
+            Owner::Sentinels(name) => Owner::Sentinels(f(name)),
         }
     }
 }
 
 impl Owner<String> {
-    /// Borrows the name.
     pub fn as_deref(&self) -> Owner<&str> {
         match self {
             Owner::Deployment(name) => Owner::Deployment(name),

@@ -17,21 +17,21 @@ const MIN_SECRET_BYTES: usize = 6;
 #[derive(Debug, Default)]
 pub(crate) struct Redaction {
     ranges: BTreeMap<SourceId, Vec<Range<usize>>>,
-    words: Vec<String>,
+    secrets: Vec<String>,
 }
 
 impl Redaction {
     /// Reads the secrets at these spans.
-    pub(crate) fn new(sources: &Sources, redact: &[Span]) -> Self {
+    pub(crate) fn new(sources: &Sources, secret_spans: &[Span]) -> Self {
         let mut redaction = Redaction::default();
-        for span in redact {
+        for span in secret_spans {
             let source = sources.get(span.source);
             let range = clamp(source, *span);
             if range == (0..source.text.len()) {
                 redaction.ranges.entry(span.source).or_default().push(range);
                 continue;
             }
-            redaction.add_words(&source.text[range.clone()]);
+            redaction.add_secret(&source.text[range.clone()]);
             let inner = without_quotes(&source.text, range);
             if !inner.is_empty() {
                 redaction.ranges.entry(span.source).or_default().push(inner);
@@ -41,8 +41,8 @@ impl Redaction {
             *ranges = merge(std::mem::take(ranges));
         }
         // The longest first: a secret may begin with another one.
-        redaction.words.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
-        redaction.words.dedup();
+        redaction.secrets.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
+        redaction.secrets.dedup();
         redaction
     }
 
@@ -59,9 +59,9 @@ impl Redaction {
     /// A message with all secrets hidden.
     pub(crate) fn message<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(text);
-        for word in &self.words {
-            if text.contains(word.as_str()) {
-                text = Cow::Owned(text.replace(word.as_str(), MASK));
+        for secret in &self.secrets {
+            if text.contains(secret.as_str()) {
+                text = Cow::Owned(text.replace(secret.as_str(), MASK));
             }
         }
         text
@@ -86,12 +86,12 @@ impl Redaction {
     }
 
     /// Stores a secret as written, with its escapes decoded, and line by line.
-    fn add_words(&mut self, literal: &str) {
+    fn add_secret(&mut self, literal: &str) {
         let inner = &literal[without_quotes(literal, 0..literal.len())];
         let decoded = decoded(literal);
         for text in [Some(inner), decoded.as_deref()].into_iter().flatten() {
-            let words = text.lines().map(str::trim).chain([text]);
-            self.words.extend(words.filter(|word| word.len() >= MIN_SECRET_BYTES).map(str::to_owned));
+            let secrets = text.lines().map(str::trim).chain([text]);
+            self.secrets.extend(secrets.filter(|secret| secret.len() >= MIN_SECRET_BYTES).map(str::to_owned));
         }
     }
 }

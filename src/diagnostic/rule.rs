@@ -128,7 +128,7 @@ pub enum Needs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, EnumString, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum RuleGroup {
-    /// The spec as a text: syntax, keys, types, names.
+    /// The spec language: syntax, keys, types, names.
     Language,
     /// Directives and their values.
     Settings,

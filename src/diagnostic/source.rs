@@ -86,7 +86,7 @@ pub struct LineColumn {
 /// An input file in memory.
 #[derive(Clone)]
 pub struct Source {
-    /// The path as it was given or as it follows from `extends`; `<stdin>` for standard input.
+    /// The path as given, or as resolved from `extends`; `<stdin>` for standard input.
     pub name: String,
     pub text: String,
     /// The syntax for suggestions about this file.
@@ -118,8 +118,8 @@ impl Source {
         LineColumn { line, column }
     }
 
-    /// The bytes of a line counted from 1, without its line break; empty at the end of the text for a
-    /// line that is not there.
+    /// The byte range of a 1-based line, without its line break. Empty, at the end of the text, if the line does not
+    /// exist.
     pub(crate) fn line_range(&self, line: usize) -> std::ops::Range<usize> {
         let start_of = |line: usize| self.line_starts.get(line).map(|start| *start as usize);
         let Some(start) = line.checked_sub(1).and_then(start_of) else {
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_given_without_its_break() {
+    fn line_ranges_exclude_the_line_break() {
         let mut sources = Sources::default();
         let id = sources.add("a.toml", "x\r\n\ny");
         let source = sources.get(id);

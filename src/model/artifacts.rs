@@ -39,10 +39,10 @@ pub struct CustomArtifact {
 impl CustomArtifact {
     /// Whether the filters select this deployment or sentinel set.
     pub(crate) fn applies_to(&self, engine: ArtifactEngine, deployment: &str) -> bool {
-        let named = match &self.deployments {
+        let matches_deployment = match &self.deployments {
             None => true,
             Some(names) => engine != ArtifactEngine::Sentinel && names.iter().any(|name| name == deployment),
         };
-        named && (self.engines.is_empty() || self.engines.contains(&engine))
+        matches_deployment && (self.engines.is_empty() || self.engines.contains(&engine))
     }
 }

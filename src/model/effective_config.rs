@@ -143,13 +143,13 @@ impl<'m> EffectiveConfig<'m> {
         NodeGroup::from_sentinels(set).config_for(node)
     }
 
-    pub(crate) fn for_group(servers: NodeGroup<'m>) -> impl Iterator<Item = EffectiveConfig<'m>> {
-        servers.nodes.iter().map(move |node| servers.config_for(node))
+    pub(crate) fn for_group(group: NodeGroup<'m>) -> impl Iterator<Item = EffectiveConfig<'m>> {
+        group.nodes.iter().map(move |node| group.config_for(node))
     }
 
     /// Looks up an explicit or derived setting by any of the directive's aliases.
     pub(crate) fn setting(&self, name: &str) -> Option<&'m Setting> {
-        // Settings of modules are not in the catalogue.
+        // Settings of modules are not in the catalog.
         let name = self.group.lookup_directive(name).map_or(name, |(_, canonical)| canonical);
         self.node.overrides.get(name).or_else(|| self.group.shared.get(name))
     }
@@ -179,9 +179,9 @@ impl<'m> EffectiveConfig<'m> {
         self.setting(name)?.value_span
     }
 
-    /// The value in effect: set in the spec, derived, or the server's default. `None` if it is invalid, may have been lost,
-    /// is a secret or a list of lines, if the version does not have the directive, or if the default differs between the
-    /// versions.
+    /// The value in effect: set in the spec, derived, or the server's default. `None` if it is invalid, may have been
+    /// dropped by a parse error, is a secret or a list of lines, if the version does not have the directive, or if the
+    /// default differs between the versions.
     pub(crate) fn value(&self, name: &str) -> Option<&'m Value> {
         let (directive, canonical) = self.group.lookup_directive(name)?;
         if self.group.has_invalid(&[canonical, "config", "profiles"]) {

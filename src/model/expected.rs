@@ -178,9 +178,9 @@ mod tests {
     use crate::servers::catalog::{Engine, supported_minors};
     use crate::servers::value::parse_config_get;
 
-    /// In every minor, every default in the catalogue is a valid value of its directive.
+    /// In every minor version, every default in the catalog is a valid value of its directive.
     #[test]
-    fn every_default_is_a_value() {
+    fn every_default_round_trips() {
         for engine in [Engine::Redis, Engine::Valkey] {
             for minor in supported_minors(engine) {
                 let version = minor.range.last;

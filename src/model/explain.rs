@@ -71,14 +71,15 @@ pub(crate) struct Explainer<'m> {
 impl<'m> Explainer<'m> {
     /// Every setting that is set in the spec or derived from it.
     pub(crate) fn all(&self) -> Vec<Explanation<'m>> {
-        let explain = |setting| self.set_value(setting);
+        let explain = |setting| self.explain_setting(setting);
         match self.node {
             AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
             AnyNode::Memcached(_, node) => node.overrides.list().map(explain).collect(),
             AnyNode::Sentinel(set, node) => {
-                let globals = set.globals(node).into_iter().map(|setting| sentinel_value(setting, None));
+                let globals =
+                    set.globals(node).into_iter().map(|setting| explain_sentinel_setting(setting, None));
                 let per_primary = self.model.watches(set).flat_map(|(_, _, watch)| {
-                    watch.settings.list().map(move |setting| sentinel_value(setting, Some(watch)))
+                    watch.settings.list().map(move |setting| explain_sentinel_setting(setting, Some(watch)))
                 });
                 set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
             }
@@ -109,7 +110,7 @@ impl<'m> Explainer<'m> {
         let facts = directive.and_then(|directive| directive.within(versions).last());
         // Module settings can be set without being in the catalog.
         if let Some(setting) = self.node.setting(facts.map_or(name, |facts| facts.name)) {
-            return Ok(self.set_value(setting));
+            return Ok(self.explain_setting(setting));
         }
         let Some(directive) = directive else {
             let similar = catalog::suggest(target, versions, name).first().copied();
@@ -129,7 +130,7 @@ impl<'m> Explainer<'m> {
 
     fn memcached_option(&self, node: &'m Node, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
         if let Some(setting) = node.overrides.get(name) {
-            return Ok(self.set_value(setting));
+            return Ok(self.explain_setting(setting));
         }
         let (engine, versions) = (Engine::Memcached, self.node.target().versions);
         let Some(option) = memcached::option(name) else {
@@ -158,7 +159,7 @@ impl<'m> Explainer<'m> {
                 .collect()
         } else {
             let globals = set.globals(node).into_iter().filter(|setting| setting.name == facts.name);
-            globals.map(|setting| sentinel_value(setting, None)).collect()
+            globals.map(|setting| explain_sentinel_setting(setting, None)).collect()
         };
         if explanations.is_empty() {
             let source = self.invalid_or_unset(facts.name, facts.default.or(Some("")));
@@ -176,7 +177,7 @@ impl<'m> Explainer<'m> {
     ) -> Option<Explanation<'m>> {
         let name = facts.name;
         if let Some(setting) = watch.settings.get(name) {
-            return Some(sentinel_value(setting, Some(watch)));
+            return Some(explain_sentinel_setting(setting, Some(watch)));
         }
         let source = match (name, &set.auth) {
             _ if deployment.invalid.contains(name) => self.invalid(&deployment.name, name),
@@ -195,7 +196,7 @@ impl<'m> Explainer<'m> {
         })
     }
 
-    fn set_value(&self, setting: &'m Setting) -> Explanation<'m> {
+    fn explain_setting(&self, setting: &'m Setting) -> Explanation<'m> {
         let target = self.node.target();
         let default = if target.engine == Engine::Memcached {
             memcached::option(&setting.name).and_then(|option| option.within(target.versions).last()?.default)
@@ -235,7 +236,7 @@ impl<'m> Explainer<'m> {
     }
 }
 
-fn sentinel_value<'m>(setting: &'m Setting, watch: Option<&'m Watch>) -> Explanation<'m> {
+fn explain_sentinel_setting<'m>(setting: &'m Setting, watch: Option<&'m Watch>) -> Explanation<'m> {
     let key = match watch {
         Some(watch) => ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &watch.master_name },
         None => ExplainedKey::SentinelGlobal(&setting.name),

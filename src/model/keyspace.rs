@@ -135,7 +135,7 @@ impl Model {
         })
     }
 
-    /// The users with keyspaces, by name. Users of one name in several deployments share a client.
+    /// The users with keyspaces, by name. Users with the same name in several deployments share a client.
     pub(crate) fn applications(&self) -> BTreeMap<&str, Vec<Application<'_>>> {
         let mut all: BTreeMap<&str, Vec<Application<'_>>> = BTreeMap::new();
         for deployment in &self.deployments {

@@ -24,7 +24,7 @@ impl Service {
 
     /// The defaults of the engine's Debian package. `dir` is the deployment's output directory.
     pub(crate) fn package_defaults(engine: Engine, dir: &str) -> Self {
-        let (user, program) = match engine {
+        let (user, binary) = match engine {
             Engine::Redis => ("redis", "/usr/bin/redis-server"),
             Engine::Valkey => ("valkey", "/usr/bin/valkey-server"),
             Engine::Memcached => ("memcache", "/usr/bin/memcached"),
@@ -32,7 +32,7 @@ impl Service {
         Service {
             user: user.to_owned(),
             group: Some(user.to_owned()),
-            binary: program.to_owned(),
+            binary: binary.to_owned(),
             install_dir: format!("/etc/cachewright/{dir}"),
         }
     }

@@ -20,7 +20,6 @@ pub enum SettingValue {
     /// Untyped arguments, one list per line. Used for `sentinel` directives, module settings and memcached options
     /// (one list per occurrence, empty for a flag).
     Lines(Vec<Vec<String>>),
-    /// A reference to a secret.
     Secret(SecretRef),
 }
 
@@ -42,7 +41,7 @@ impl fmt::Display for SettingValue {
     }
 }
 
-/// One setting of a server, a sentinel or a memcached, or of all in a deployment.
+/// A setting of one node, or one that all nodes of a deployment share.
 #[derive(Debug, Clone)]
 pub struct Setting {
     /// The canonical name in the target version.

@@ -152,7 +152,7 @@ impl Deployment {
 
     /// A user's permissions on the oldest target version. The result is cached.
     pub fn permissions<'u>(&self, user: &'u User) -> &'u Permissions {
-        user.rights.get_or_init(|| {
+        user.permissions.get_or_init(|| {
             let rules = user.rules.iter().map(|rule| &rule.value);
             evaluate_rules(
                 rules,
@@ -375,7 +375,7 @@ pub struct User {
     /// What it is derived from; `None` if the spec declares it.
     pub derived: Option<super::origin::Derivation>,
     /// Computed on first use.
-    rights: OnceLock<Permissions>,
+    permissions: OnceLock<Permissions>,
 }
 
 impl User {
@@ -385,7 +385,7 @@ impl User {
         rules: Vec<Spanned<AclRule>>,
         derived: Option<super::origin::Derivation>,
     ) -> Self {
-        User { name, passwords, rules, complete: true, derived, rights: OnceLock::new() }
+        User { name, passwords, rules, complete: true, derived, permissions: OnceLock::new() }
     }
 
     /// The first password that is not a hash, and can therefore be used to log in.
@@ -448,7 +448,7 @@ impl SentinelSet {
     /// The global `sentinel` directives of one node, in name order.
     pub(crate) fn globals(&self, sentinel: &Sentinel) -> Vec<&Setting> {
         match self.global_overrides.get(&sentinel.id) {
-            Some(own) => self.global.with_overrides(own).collect(),
+            Some(overrides) => self.global.with_overrides(overrides).collect(),
             None => self.global.list().collect(),
         }
     }

@@ -33,7 +33,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// `maxmemory-clients` if it is not lower than `maxmemory`, then `maxmemory`, and where the former is set.
+/// If the client limit is not below `maxmemory`, returns (formatted client limit, `maxmemory`, span of the client
+/// limit).
 fn excessive_client_limit(server: &EffectiveConfig<'_>) -> Option<(String, u64, Span)> {
     let memory = server.bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     let clients = match server.value("maxmemory-clients")? {

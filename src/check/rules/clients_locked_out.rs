@@ -11,7 +11,7 @@ rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault,
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        // The servers are clients of each other: one cause, one finding.
+        // If peers are refused too, `peers-locked-out` reports the same cause.
         if peers_locked_out::first_protected_node(model, deployment).is_none() {
             diagnostics.extend(check_deployment(model, deployment));
         }
@@ -21,7 +21,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let refuses = |node: &&Node| {
         let listens = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
-        // Without `bind`, the owner expects the server to be local.
+        // Without `bind`, the operator expects the server to be local.
         listens && deployment.setting(node, "bind").is_some() && refuses_other_hosts(deployment, node)
     };
     let node = deployment.nodes.iter().find(refuses)?;
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_that_let_clients_in_are_fine_here() {
+    fn servers_that_accept_clients_are_not_reported() {
         for rest in [
             "config.requirepass = { env = \"P\" }\n",
             "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n",

@@ -1,6 +1,6 @@
 //! Detects combinations of settings with which a server does not start.
 
-use crate::check::nodes::file_problems;
+use crate::check::nodes::startup_errors;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, builtin};
 use crate::model::{Model, Node, NodeGroup};
@@ -10,7 +10,7 @@ rule!(builtin::CONTRADICTORY_SETTINGS);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
-        for (problem, node) in file_problems(servers) {
+        for (problem, node) in startup_errors(servers) {
             // `incomplete-tls` reports a TLS table for such a build.
             if problem == StartupError::TlsNotBuilt && servers.tls_spec.is_some() {
                 continue;
@@ -30,18 +30,18 @@ struct Contradiction {
     names: &'static [&'static str],
     description: String,
     help: String,
-    /// The error of the server.
+    /// The message that the server logs.
     server_error: &'static str,
 }
 
 /// `None` if another rule reports the problem.
 fn contradiction(problem: StartupError) -> Option<Contradiction> {
-    let simple = |names, what: &str, help: &str, quote| {
+    let simple = |names, description: &str, help: &str, server_error| {
         Some(Contradiction {
             names,
-            description: what.to_owned(),
+            description: description.to_owned(),
             help: help.to_owned(),
-            server_error: quote,
+            server_error,
         })
     };
     match problem {

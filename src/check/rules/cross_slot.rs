@@ -7,8 +7,9 @@ use crate::model::{Keyspace, Model, NodeGroup};
 rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (keyspace, deployment) in
-        model.keyspaces_with_deployments().filter(|(_, one)| NodeGroup::from_deployment(one).in_cluster())
+    for (keyspace, deployment) in model
+        .keyspaces_with_deployments()
+        .filter(|(_, deployment)| NodeGroup::from_deployment(deployment).in_cluster())
     {
         for name in keyspace.spec.atomic_with.iter().flat_map(|names| &names.value) {
             let Some(other) =
@@ -35,12 +36,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn hash_tag_help(keyspace: &Keyspace, other: &Keyspace) -> String {
-    // Two keys of one keyspace differ in a parameter, so their only one cannot be the tag.
+    // Two keys of one keyspace differ in a parameter, so a sole parameter cannot be their common hash tag.
     let can_share = keyspace.name != other.name || keyspace.key.parameters().count() > 1;
     match keyspace
         .key
         .parameters()
-        .find(|parameter| can_share && other.key.parameters().any(|same| same == *parameter))
+        .find(|parameter| can_share && other.key.parameters().any(|candidate| candidate == *parameter))
     {
         Some((name, is_int)) => format!(
             "make `{name}` the only hash tag of both keys: `{{{{{name}{}}}}}`",

@@ -71,7 +71,7 @@ fn simulate_failures(
     Some(diagnostic.owned_by(name))
 }
 
-/// Further failures by their reasons, in order.
+/// Groups the names of failure domains by the reason of their outage, in order of appearance.
 fn group_by_reason<'b>(outages: &'b [(FailureDomain<'_>, Outage)]) -> Vec<(&'b str, Vec<String>)> {
     let mut reasons: Vec<(&str, Vec<String>)> = Vec::new();
     for (domain, outage) in outages {
@@ -89,7 +89,7 @@ fn find_outage(
     groups: &GroupsByHost<'_>,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
-    let survivors = groups
+    let outage = groups
         .affected_by(domain)
         .find_map(|(index, group)| shard_outage(model, deployment, domain, index, group));
     match &deployment.topology {
@@ -98,9 +98,9 @@ fn find_outage(
             if !super::impossible_quorum::is_possible(watch, set) {
                 return None;
             }
-            survivors.or_else(|| sentinel_quorum_lost(deployment, watch, set, domain))
+            outage.or_else(|| sentinel_quorum_lost(deployment, watch, set, domain))
         }
-        Topology::Cluster { shards } => survivors.or_else(|| cluster_majority_lost(shards, groups, domain)),
+        Topology::Cluster { shards } => outage.or_else(|| cluster_majority_lost(shards, groups, domain)),
         Topology::Standalone | Topology::Replicated { .. } => None,
     }
 }
@@ -131,7 +131,7 @@ fn shard_outage(
             help: "add a replica elsewhere".to_owned(),
         });
     }
-    // The primary stays if it is left; otherwise a replica is promoted.
+    // A surviving primary keeps its role; otherwise a replica is promoted.
     let first = deployment.nodes.get(*primary).filter(|node| !domain.contains(node));
     let primaries: Vec<&Node> = match first {
         Some(first) => vec![first],
@@ -239,13 +239,13 @@ mod tests {
     const THREE: &str = "[\"a\", \"b\", \"c\"]";
 
     #[test]
-    fn three_sentinels_on_three_hosts_survive_one() {
+    fn three_sentinels_on_three_hosts_survive_a_host_failure() {
         let none: [&str; 0] = [];
         assert_eq!(sentinel(ZONES, THREE, ""), none);
     }
 
     #[test]
-    fn two_of_three_sentinels_on_one_host_do_not() {
+    fn two_of_three_sentinels_on_one_host_are_reported() {
         let found = sentinel(ZONES, "[\"a\", \"a\", \"c\"]", "");
         assert_eq!(
             found,
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_in_two_zones_does_not_survive_one() {
+    fn a_cluster_in_two_zones_does_not_survive_a_zone_failure() {
         let cluster = |survives| {
             format!(
                 "[redis.c]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = {THREE}\nshards = 3\nreplicas = 1\nsurvives = \"{survives}\"\n"

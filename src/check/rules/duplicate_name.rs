@@ -27,7 +27,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Where the name is set by which Sentinel knows a deployment.
+/// The span of `master-name`, or else of the deployment's name.
 fn name_span(deployment: &Deployment, watch: &Watch) -> Span {
     let explicit = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());
     explicit.filter(|name| name.value == watch.master_name).map_or(deployment.name.span, |name| name.span)

@@ -16,7 +16,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (deployment, watch, _) in monitored_deployments(model) {
         let replicas = deployment.nodes.len().saturating_sub(1);
         diagnostics.extend(check_timeout(deployment, watch));
-        // A single replica is promoted, so none is left to follow it.
+        // A single replica is promoted, so no replica is left to resync.
         if deployment.complete && replicas > 1 {
             diagnostics.extend(check_parallel_syncs(deployment, watch));
         }
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_are_a_second_and_one_replica() {
+    fn the_minimums_are_one_second_and_one_parallel_sync() {
         assert_eq!(check_settings("parallel-syncs = -1"), ["endless-failover"]);
         assert_eq!(check_settings("failover-timeout = 999"), ["endless-failover"]);
         assert_eq!(check_settings("failover-timeout = 1000"), [""; 0]);

@@ -8,14 +8,14 @@ use crate::spec::Date;
 declare_rule!(RULE, "expired-lint", group: Lints, level: Warning, enabled: ByDefault, needs: Spec);
 
 pub(in crate::check) fn check(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
-    for (deployment, lints) in lint_tables(model) {
+    for (owner, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
             let Some(until) = lint.until.filter(|_| lint.is_expired(today)) else { continue };
             let title = format!("the level set for `{}` ended on {}", name.value, until.value);
             let diagnostic = Diagnostic::new(RULE, until.span, title)
                 .help("fix what the rule reports, or set a later date")
                 .note("the rule has its usual level again");
-            diagnostics.push(match deployment {
+            diagnostics.push(match owner {
                 Some(name) => diagnostic.owned_by(name),
                 None => diagnostic,
             });

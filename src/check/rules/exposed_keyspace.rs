@@ -12,9 +12,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for Application { deployment, user, grants, .. } in
         applications.filter(|application| application.spec.rules.is_none() && application.user.complete)
     {
-        let (access, writes) = (&deployment.permissions(user).root, grants.iter().any(|grant| grant.writes));
+        let (selector, writes) =
+            (&deployment.permissions(user).root, grants.iter().any(|grant| grant.writes));
         for other in model.keyspaces_in(&deployment.name) {
-            // Whoever can write a version or a queue can invalidate or change the entries.
+            // A user who can write version keys or the write-behind queue can invalidate or change the entries.
             let is_shared =
                 |name: &str| grants.iter().flat_map(|grant| &grant.keyspace.tags).any(|tag| tag.name == name);
             let tags = other
@@ -22,13 +23,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .iter()
                 .filter(|tag| !is_shared(&tag.name))
                 .map(|tag| tag.key.example() + &tag.suffix());
-            let reached =
+            let matched_keys =
                 grants.iter().filter_map(|grant| grant.keyspace.key.key_matching_pattern(&other.key));
-            let mut keys = reached.chain([other.key.example()]).chain(other.queue_key()).chain(tags);
-            let Some(key) = keys.find(|key| access.allows_key(key, false)) else { continue };
+            let mut keys = matched_keys.chain([other.key.example()]).chain(other.queue_key()).chain(tags);
+            let Some(key) = keys.find(|key| selector.allows_key(key, false)) else { continue };
             let verb = match grants.iter().find(|grant| grant.keyspace.name == other.name) {
                 Some(grant) if grant.writes => continue,
-                _ if writes && access.allows_key(&key, true) => "write",
+                _ if writes && selector.allows_key(&key, true) => "write",
                 None => "read",
                 _ => continue,
             };

@@ -24,15 +24,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-fn check_version(target: &Target, version: Span, is_set: impl Fn(&str) -> bool) -> Option<Diagnostic> {
-    // Any patch release of a minor may have the fixes.
+fn check_version(target: &Target, version_span: Span, is_set: impl Fn(&str) -> bool) -> Option<Diagnostic> {
+    // Without an exact patch release, the servers may already have the fixes.
     if target.versions.first != target.versions.last {
         return None;
     }
-    let (engine, running) = (target.engine, target.versions.first);
-    let exposure = exposure(engine, running, is_set)?;
-    let title = format!("{} {running} has serious known security holes", engine.title());
-    let mut diagnostic = Diagnostic::new(RULE, version, title).help(exposure.advice(engine, running));
+    let (engine, release) = (target.engine, target.versions.first);
+    let exposure = exposure(engine, release, is_set)?;
+    let title = format!("{} {release} has serious known security holes", engine.title());
+    let mut diagnostic = Diagnostic::new(RULE, version_span, title).help(exposure.advice(engine, release));
     diagnostic.notes.extend(exposure.vulnerabilities.iter().map(|cve| format!("{}: {}", cve.id, cve.impact)));
     Some(diagnostic.note(exposure.caveat()))
 }

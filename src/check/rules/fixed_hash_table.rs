@@ -9,7 +9,7 @@ rule!("fixed-hash-table", group: Memcached, level: Warning, enabled: ByDefault, 
 
 /// The default `hashpower` (`HASHPOWER_DEFAULT` in assoc.h).
 const DEFAULT_HASHPOWER: i64 = 16;
-/// Above this many bytes per entry, chains are long: 16 items of 1 kB.
+/// Above this many bytes per bucket, chains are long: 16 items of 1 kB.
 const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -44,7 +44,7 @@ mod tests {
     use crate::testing::check_memcached;
 
     #[test]
-    fn small_servers_do_not_need_more() {
+    fn the_default_table_is_enough_for_small_servers() {
         assert_eq!(check_memcached("1.6.38", "no_hashexpand = true"), [""; 0]);
         assert_eq!(
             check_memcached("1.6.38", "no_hashexpand = true\nmemory-limit = 1025"),

@@ -1,6 +1,6 @@
 //! Detects `appendfsync always`, which makes every write wait for the disk.
 
-use super::slow_fsync::syncs_each_write;
+use super::slow_fsync::fsync_always_span;
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics};
@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if deployment.spec.disk.is_some_and(|disk| disk.value == Disk::Slow) {
             continue;
         }
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), syncs_each_write) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), fsync_always_span) {
             let title = format!("every write to {} waits for the disk", describe_nodes(&nodes));
             diagnostics.push(
                 Diagnostic::new(RULE, span, title)

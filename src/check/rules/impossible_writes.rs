@@ -8,12 +8,16 @@ use crate::model::{Deployment, Model, NodeGroup, Topology};
 rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.deployments.iter().filter(|one| one.complete && requires_replicas_to_write(one)) {
+    for deployment in model
+        .deployments
+        .iter()
+        .filter(|deployment| deployment.complete && requires_replicas_to_write(deployment))
+    {
         diagnostics.append(check_deployment(deployment));
     }
 }
 
-/// One finding for each place where the number is set.
+/// Reports one finding per spec line that sets `min-replicas-to-write`.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
     let servers = NodeGroup::from_deployment(deployment);
     let mut diagnostics = Diagnostics::default();

@@ -1,6 +1,6 @@
 //! Detects TLS setups that cannot work: missing certificates, a build without TLS, or peers that disagree.
 
-use crate::check::nodes::tls_problems;
+use crate::check::nodes::tls_errors;
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
 use crate::model::{Deployment, Model, NodeGroup, SentinelSet, Tls, Topology, Watch};
@@ -42,12 +42,12 @@ fn check_build(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     )
 }
 
-/// The certificate of a TLS table, because marking the whole table would take too much space.
+/// The span of `cert-file`, because underlining the whole table would take too much space.
 fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
     tls.cert_file.as_ref().map_or(table, |file| file.span)
 }
 
-/// What the server itself needs to start.
+/// Reports a missing certificate, key or CA, without which the server does not start.
 fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
     const TLS_SETTINGS: [&str; 8] = [
         "tls-port",
@@ -63,11 +63,11 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
     if servers.has_invalid(&TLS_SETTINGS) {
         return diagnostics;
     }
-    // A table without its certificate or key is reported as such.
+    // A table without its certificate or key is already reported as `missing-key`.
     if servers.tls_spec.is_some_and(|tls| tls.cert_file.is_none() || tls.key_file.is_none()) {
         return diagnostics;
     }
-    for (problem, node) in tls_problems(*servers) {
+    for (problem, node) in tls_errors(*servers) {
         let used_by = TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
         let cause = used_by.map_or(node.span, |name| servers.config_for(node).span_or_node(name));
         let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn an_authority_is_needed_for_replication_too() {
+    fn replication_needs_a_ca_too() {
         let table = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }\n";
         assert_eq!(check_with_sentinels(TABLE, table), ["incomplete-tls"]);
     }

@@ -90,7 +90,7 @@ fn check_databases(servers: &NodeGroup<'_>, setting: &Setting) -> Option<NoEffec
         return None;
     }
     let has_cluster_databases = directive(servers.target, "cluster-databases")
-        .is_some_and(|own| own.at(servers.target.versions.first).is_some());
+        .is_some_and(|definition| definition.at(servers.target.versions.first).is_some());
     Some(if has_cluster_databases {
         NoEffect {
             reason: "in a cluster, `cluster-databases` sets the number, by default 1",

@@ -14,14 +14,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let title = format!("`{}` {problem}", keyspace.name.value);
             diagnostics.push(Diagnostic::new(RULE, span, title).help(help).owned_by(&deployment.name));
         };
-        let (kind, strategy) = (keyspace.data_type, keyspace.strategy);
-        if keyspace.is_cached() && !matches!(kind.value, DataType::String | DataType::Hash) {
-            let problem = format!("is a {}, but {} needs a string or a hash", kind.name(), strategy.name());
+        let (data_type, strategy) = (keyspace.data_type, keyspace.strategy);
+        if keyspace.is_cached() && !matches!(data_type.value, DataType::String | DataType::Hash) {
+            let problem =
+                format!("is a {}, but {} needs a string or a hash", data_type.name(), strategy.name());
             report(strategy.span, &problem, "write `strategy = \"none\"`, and send your own commands");
         }
-        if kind.value == DataType::Json && !deployment.target.build.has(Feature::Json) {
+        if data_type.value == DataType::Json && !deployment.target.build.has(Feature::Json) {
             report(
-                kind.span,
+                data_type.span,
                 "needs the JSON module",
                 "if the servers load it, write `build.modules = [\"json\"]`",
             );

@@ -8,10 +8,10 @@ use crate::spec::{Lint, Named};
 rule!("invalid-lint", group: Lints, level: Error, enabled: Always, needs: Spec);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, lints) in lint_tables(model) {
+    for (owner, lints) in lint_tables(model) {
         for entry in lints.entries() {
             if let Some(diagnostic) = validate_name(&entry.name) {
-                diagnostics.push(match deployment {
+                diagnostics.push(match owner {
                     Some(name) => diagnostic.owned_by(name),
                     None => diagnostic,
                 });
@@ -70,7 +70,7 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn hard_rules_cannot_be_changed() {
+    fn always_enabled_rules_cannot_be_configured() {
         let text = super::RULE.passing().spec.replace("unused-host", "port-clash");
         assert_eq!(rule_names(&text), ["invalid-lint"]);
     }

@@ -9,9 +9,9 @@ rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, 
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.memcached.iter().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
-        let (kind, strategy, spec) = (keyspace.data_type, keyspace.strategy, &keyspace.spec);
+        let (data_type, strategy, spec) = (keyspace.data_type, keyspace.strategy, &keyspace.spec);
         let unsupported = [
-            (kind.value != DataType::String).then_some((kind.span, "only stores strings")),
+            (data_type.value != DataType::String).then_some((data_type.span, "only stores strings")),
             (strategy.value == Strategy::WriteBehind).then_some((strategy.span, "would lose queued writes")),
             spec.atomic_with.as_ref().map(|names| (names.span, "has no transactions")),
             spec.wait_for_replica.filter(|waits| waits.value).map(|waits| (waits.span, "has no replicas")),

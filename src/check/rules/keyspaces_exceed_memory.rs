@@ -7,6 +7,9 @@ use crate::servers::value::format_size_rounded;
 
 rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Spec);
 
+/// memcached's default `memory-limit`.
+const DEFAULT_MEMORY_LIMIT_MB: u32 = 64;
+
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let limits = EffectiveConfig::for_group(NodeGroup::from_deployment(deployment))
@@ -18,7 +21,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for deployment in model.memcached.iter().filter(|deployment| deployment.invalid.is_empty()) {
         let megabytes = deployment.nodes.iter().filter_map(|node| {
-            node.overrides.get("memory-limit").map_or(Some(64_u32), |limit| limit.text()?.parse().ok())
+            node.overrides
+                .get("memory-limit")
+                .map_or(Some(DEFAULT_MEMORY_LIMIT_MB), |limit| limit.text()?.parse().ok())
         });
         let lowest = megabytes.min().map(|megabytes| u64::from(megabytes) << 20);
         diagnostics.extend(

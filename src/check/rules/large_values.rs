@@ -11,8 +11,10 @@ rule!("large-values", group: Keyspaces, level: Warning, enabled: ByDefault, need
 const MAX_VALUE_BYTES: u64 = 100 << 10;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for keyspace in
-        model.keyspaces.iter().filter(|one| one.is_cached() || one.data_type.value == DataType::String)
+    for keyspace in model
+        .keyspaces
+        .iter()
+        .filter(|keyspace| keyspace.is_cached() || keyspace.data_type.value == DataType::String)
     {
         if let Some(size) = keyspace.spec.value_size.filter(|size| size.value.0 > MAX_VALUE_BYTES) {
             let title = format!("each read of `{}` moves more than 100 KB", keyspace.name.value);

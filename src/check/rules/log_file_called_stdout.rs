@@ -12,7 +12,7 @@ const SETTING: &str = "logfile";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
-        for (span, nodes) in group_by_span(servers, names_a_stream) {
+        for (span, nodes) in group_by_span(servers, stream_logfile_span) {
             let title =
                 format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));
             let diagnostic = Diagnostic::new(RULE, span, title)
@@ -24,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of a `logfile` that is the name of a standard stream.
-pub(super) fn names_a_stream(server: &EffectiveConfig<'_>) -> Option<Span> {
+pub(super) fn stream_logfile_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let Some(Value::Text(text)) = server.value(SETTING) else { return None };
     let is_stream = [&b"stdout"[..], b"stderr"].iter().any(|name| text.eq_ignore_ascii_case(name));
     server.span(SETTING).filter(|_| is_stream)

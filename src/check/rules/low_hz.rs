@@ -36,8 +36,8 @@ fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     server.span(SETTING).filter(|_| expire_cycle_ms(server).is_some_and(|cycle_ms| cycle_ms > MAX_CYCLE_MS))
 }
 
-/// Milliseconds that one cycle of deleting expired keys may take: 25 percent of its share of a second, and 2 more for
-/// each step of effort (`activeExpireCycle` in expire.c).
+/// Milliseconds that one cycle of deleting expired keys may take: 25% of `1 / hz` seconds, plus 2% for each step of
+/// `active-expire-effort` (`activeExpireCycle` in expire.c).
 fn expire_cycle_ms(server: &EffectiveConfig<'_>) -> Option<i128> {
     let (hz, effort) = (server.number(SETTING)?, server.number(EFFORT)?);
     (hz > 0).then(|| 10 * (25 + 2 * (effort - 1)) / hz)
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn long_slices_are_reported() {
+    fn long_expiry_cycles_are_reported() {
         assert_eq!(check_config("hz = 4"), ["low-hz"]);
         assert_eq!(check_config("hz = 5"), [""; 0]);
         assert_eq!(check_config("hz = 0"), ["reinterpreted-value"]);

@@ -22,25 +22,25 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Hosts are checked before zones, because they are more specific.
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let promise = fault_tolerance(deployment);
-    if promise == FaultTolerance::Nothing {
+    let tolerance = fault_tolerance(deployment);
+    if tolerance == FaultTolerance::Nothing {
         return None;
     }
     let groups = GroupsByHost::new(deployment);
     let check_domains = |kind: Survives| {
         failure_domains(model, deployment, kind).iter().find_map(|domain| match &deployment.topology {
             Topology::Sentinel { watch, .. } => {
-                check_sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, promise)
+                check_sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, tolerance)
             }
             // `does-not-survive` checks what a deployment promises to survive.
-            Topology::Cluster { shards } if promise == FaultTolerance::Undeclared => {
+            Topology::Cluster { shards } if tolerance == FaultTolerance::Undeclared => {
                 check_single_machine(model, deployment, domain, kind)
                     .or_else(|| check_primaries(deployment, shards, &groups, domain, kind))
             }
             _ => None,
         })
     };
-    let zones = (promise == FaultTolerance::Undeclared).then_some(Survives::Zone);
+    let zones = (tolerance == FaultTolerance::Undeclared).then_some(Survives::Zone);
     [Some(Survives::Host), zones].into_iter().flatten().find_map(check_domains)
 }
 
@@ -49,7 +49,7 @@ fn check_sentinels(
     set: &SentinelSet,
     domain: &FailureDomain<'_>,
     kind: Survives,
-    promise: FaultTolerance,
+    tolerance: FaultTolerance,
 ) -> Option<Diagnostic> {
     let total = set.nodes.len();
     let inside = set.nodes.iter().filter(|sentinel| domain.contains(sentinel)).count();
@@ -61,7 +61,7 @@ fn check_sentinels(
     let elsewhere = candidates.any(|node| !domain.contains(node));
     let name = &deployment.name.value;
     let (title, note) = match inside_node {
-        Some(node) if elsewhere && promise == FaultTolerance::Undeclared => (
+        Some(node) if elsewhere && tolerance == FaultTolerance::Undeclared => (
             format!(
                 "{} takes down {inside} of {total} sentinels and `{}` of `{name}`, so there is no failover",
                 domain.failure(),

@@ -57,21 +57,21 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Whether this rule reports a number of databases.
 pub(super) fn is_reported(servers: &NodeGroup<'_>, name: &str, number: i128) -> bool {
-    // `cluster-databases` means nothing outside a cluster, and `databases` is 1 in some.
+    // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
     let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
     let ignored = name == "cluster-databases" && !servers.in_cluster();
     let threshold = limits(servers).into_iter().find(|limit| limit.name == name).map(|limit| limit.threshold);
     !ignored && effective == Value::Integer(number) && threshold.is_some_and(|threshold| number >= threshold)
 }
 
-/// Reports each spec line that sets the count once.
+/// Reports one finding per spec line that sets the count.
 fn too_many(servers: &NodeGroup<'_>, limit: &DatabaseLimit) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    let offending_span = |server: &EffectiveConfig<'_>| {
+    let violation_span = |server: &EffectiveConfig<'_>| {
         let number = server.configured_integer(limit.name)?;
         is_reported(servers, limit.name, number).then(|| server.span_or_node(limit.name))
     };
-    for (span, nodes) in group_by_span(*servers, offending_span) {
+    for (span, nodes) in group_by_span(*servers, violation_span) {
         let Some(number) = nodes.first().and_then(|server| server.configured_integer(limit.name)) else {
             continue;
         };
@@ -102,7 +102,7 @@ mod tests {
     const CLUSTER: &str = "topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"";
 
     #[test]
-    fn cheap_numbers_are_not_reported() {
+    fn counts_below_the_threshold_are_not_reported() {
         let none: [&str; 0] = [];
         assert_eq!(check_topology("redis", "7.0", STANDALONE, "databases = 99_999"), none);
         assert_eq!(check_topology("redis", "7.0", STANDALONE, "databases = 100_000"), ["many-databases"]);
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn clusters_have_their_own_number() {
+    fn clusters_use_cluster_databases() {
         assert_eq!(
             check_topology("valkey", "9.1", CLUSTER, "cluster-databases = 100_000"),
             ["many-databases"]

@@ -64,12 +64,12 @@ pub(super) fn group_identical(footprints: Vec<Footprint<'_>>) -> Vec<(Footprint<
 /// A finding about the memory of a machine, which also names the identical ones.
 pub(super) fn machine_diagnostic(
     model: &Model,
-    code: &'static Rule,
+    rule: &'static Rule,
     footprint: &Footprint<'_>,
     others: &[Footprint<'_>],
     title: String,
 ) -> Diagnostic {
-    let mut diagnostic = Diagnostic::new(code, footprint.memory.span, title);
+    let mut diagnostic = Diagnostic::new(rule, footprint.memory.span, title);
     let names: Vec<&str> = others.iter().map(|other| model.host(other.host).name.value.as_str()).collect();
     if !names.is_empty() {
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&names)));

@@ -24,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let permissions = deployment.permissions(user);
     let has_channels =
-        permissions.all_selectors().any(|access| access.all_channels || !access.channels.is_empty());
+        permissions.all_selectors().any(|selector| selector.all_channels || !selector.channels.is_empty());
     // `undone-rule` reports channels that a later rule revokes.
     let had_channels =
         user.rules.iter().any(|rule| matches!(rule.value, AclRule::Channel(_) | AclRule::AllChannels));

@@ -13,7 +13,7 @@ const LENGTH: &str = "slowlog-max-len";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), offending_span) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), violation_span) {
             diagnostics
                 .extend(diagnostic(span, &nodes).map(|diagnostic| diagnostic.owned_by(&deployment.name)));
         }
@@ -21,7 +21,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of a setting that keeps slow commands out of the log, or buries them.
-fn offending_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let threshold =
         server.span(THRESHOLD).filter(|_| server.number(THRESHOLD).is_some_and(|micros| micros <= 0));
     threshold.or_else(|| server.span(LENGTH).filter(|_| server.number(LENGTH) == Some(0)))

@@ -17,10 +17,10 @@ rule!("peers-lack-rights", group: Security, level: Error, enabled: ByDefault, ne
 /// A command that a peer needs, with its subcommand.
 type RequiredCommand = (&'static str, Option<&'static str>);
 
-/// Without any of these, replication does not work, or sentinels do not find the replicas.
+/// If any of these is missing, replication does not work, or sentinels do not find the replicas.
 const REPLICA_COMMANDS: [RequiredCommand; 2] = [("psync", None), ("replconf", None)];
 
-/// Without any of these, sentinels do not find the servers or each other, or cannot fail over.
+/// If any of these is missing, sentinels do not find the servers or each other, or cannot fail over.
 const SENTINEL_COMMANDS: [RequiredCommand; 8] = [
     ("info", None),
     ("ping", None),
@@ -41,7 +41,7 @@ struct PeerLogin<'m> {
     subject: String,
     /// The user they log in as, and where it is set.
     user: Spanned<&'m str>,
-    needs: &'static [RequiredCommand],
+    required_commands: &'static [RequiredCommand],
     needs_hello_channel: bool,
     /// How to let cachewright add the permissions.
     help: String,
@@ -71,7 +71,7 @@ pub(super) fn is_reported(model: &Model, deployment: &Deployment, user: &User, r
             && !permissions.allows(needed, *needed_sub)
     };
     let mut logins = peers(model, deployment).filter(|peer| peer.user.value == user.name.value);
-    permissions.enabled && logins.any(|peer| peer.needs.iter().any(is_revoked))
+    permissions.enabled && logins.any(|peer| peer.required_commands.iter().any(is_revoked))
 }
 
 fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
@@ -92,7 +92,7 @@ fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
     Some(PeerLogin {
         subject: format!("the replicas of `{name}` log"),
         user,
-        needs: &REPLICA_COMMANDS,
+        required_commands: &REPLICA_COMMANDS,
         needs_hello_channel: false,
         help: "name it in `replication = { user = …, password = … }` and leave out its `rules`: cachewright adds them"
             .to_owned(),
@@ -117,7 +117,7 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLog
     Some(PeerLogin {
         subject: format!("the sentinels `{}` log", set.name.value),
         user: explicit.or_else(from_auth).or_else(password)?,
-        needs: &SENTINEL_COMMANDS,
+        required_commands: &SENTINEL_COMMANDS,
         needs_hello_channel: true,
         help: format!(
             "name it in `auth = {{ user = …, password = … }}` of `[sentinels.{}]` and leave out its `rules`: cachewright adds them",
@@ -127,7 +127,13 @@ fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLog
 }
 
 fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnostic> {
-    let PeerLogin { subject, user: Spanned { value: name, span }, needs, needs_hello_channel, help } = peer;
+    let PeerLogin {
+        subject,
+        user: Spanned { value: name, span },
+        required_commands,
+        needs_hello_channel,
+        help,
+    } = peer;
     let diagnostic = |title: String, related: Span, label: &str| {
         let diagnostic = Diagnostic::new(RULE, *span, title).owned_by(&deployment.name);
         if related == *span { diagnostic } else { diagnostic.related(related, label) }
@@ -153,7 +159,7 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
                 .note("the login fails: \"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
-    let mut missing: Vec<String> = needs
+    let mut missing: Vec<String> = required_commands
         .iter()
         .filter(|(name, sub)| !permissions.allows(name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| format!("+{name}"), |sub| format!("+{name}|{sub}")))
@@ -170,7 +176,7 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
     } else {
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
     };
-    let revoked_by = revoking_rule(deployment, user, needs);
+    let revoked_by = revoking_rule(deployment, user, required_commands);
     let diagnostic = match revoked_by {
         Some(revoking) => {
             diagnostic(title, revoking.span, &format!("`{}` revokes them", format_acl_rule(&revoking.value)))
@@ -185,10 +191,12 @@ fn check_login(deployment: &Deployment, peer: &PeerLogin<'_>) -> Option<Diagnost
 fn revoking_rule<'m>(
     deployment: &Deployment,
     user: &'m User,
-    needs: &[RequiredCommand],
+    required_commands: &[RequiredCommand],
 ) -> Option<&'m Spanned<AclRule>> {
     let grants = |rule: &AclRule| match rule {
-        AclRule::Command { allow: true, name, .. } => needs.iter().any(|(needed, _)| name == needed),
+        AclRule::Command { allow: true, name, .. } => {
+            required_commands.iter().any(|(needed, _)| name == needed)
+        }
         _ => false,
     };
     let granting = (0..user.rules.len()).filter(|index| grants(&user.rules[*index].value));
@@ -218,7 +226,7 @@ fn allows_hello_channel(permissions: &Permissions) -> bool {
             _ => text == HELLO_CHANNEL,
         }
     };
-    permissions.all_selectors().any(|access| access.all_channels || access.channels.iter().any(matches))
+    permissions.all_selectors().any(|selector| selector.all_channels || selector.channels.iter().any(matches))
 }
 
 #[cfg(test)]

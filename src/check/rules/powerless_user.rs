@@ -68,7 +68,7 @@ fn lacks_keys(permissions: &Permissions) -> bool {
     // All commands of these categories take a key.
     const DATA_CATEGORIES: [&str; 8] =
         ["string", "hash", "list", "set", "sortedset", "stream", "bitmap", "hyperloglog"];
-    let has_keys = permissions.all_selectors().any(|access| access.all_keys || !access.keys.is_empty());
+    let has_keys = permissions.all_selectors().any(|selector| selector.all_keys || !selector.keys.is_empty());
     let has_data_commands = || {
         permissions.all_selectors().flat_map(AclSelector::commands).any(|command| {
             let facts = command.revisions.last();

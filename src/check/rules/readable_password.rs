@@ -43,7 +43,7 @@ fn exceeds_replication_permissions(deployment: &Deployment, user: &User) -> bool
     let needed = evaluate_rules(&replication_rules(target.engine, version), target, version, false);
     let granted = deployment.permissions(user);
     granted.enabled
-        && granted.all_selectors().any(|access| needed.root.missing_commands(access).next().is_some())
+        && granted.all_selectors().any(|selector| needed.root.missing_commands(selector).next().is_some())
 }
 
 fn diagnostic(

@@ -1,7 +1,7 @@
 //! Detects relative paths in `include`, `loadmodule` and (before 7.0) `logfile`, which resolve against an unexpected
 //! directory.
 
-use super::log_file_called_stdout::names_a_stream;
+use super::log_file_called_stdout::stream_logfile_span;
 use crate::check::nodes::{describe_nodes, group_by_span};
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span};
@@ -23,7 +23,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let opens_log_early = servers.target.versions.first < LOG_IN_DATA_DIR_SINCE;
         for name in [INCLUDE, "loadmodule"].into_iter().chain(opens_log_early.then_some(LOG)) {
             let relative = |server: &EffectiveConfig<'_>| -> Option<Span> {
-                let stream = name == LOG && names_a_stream(server).is_some();
+                let stream = name == LOG && stream_logfile_span(server).is_some();
                 server.span(name).filter(|_| !stream && first_relative(server, name).is_some())
             };
             for (span, nodes) in group_by_span(servers, relative) {

@@ -9,7 +9,7 @@ use crate::servers::value::Value;
 rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, needs: Topology);
 
 /// Sentinel's per-primary directive has the same name.
-const NAME: &str = "rename-command";
+const SETTING: &str = "rename-command";
 /// Commands that replicas send, and the one they send with credentials (`syncWithMaster` in replication.c).
 const REPLICA_COMMANDS: [&str; 3] = ["PING", "REPLCONF", "PSYNC"];
 const AUTH_COMMAND: &str = "AUTH";
@@ -30,9 +30,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(has_peers) {
         let renames = |server: &EffectiveConfig<'_>| {
             let hidden = hidden_commands(deployment, &renamed(server));
-            server.span(NAME).filter(|_| hidden.affects_any_peer())
+            server.span(SETTING).filter(|_| hidden.affects_any_peer())
         };
-        if deployment.invalid.contains(NAME) {
+        if deployment.invalid.contains(SETTING) {
             continue;
         }
         for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), renames) {
@@ -43,7 +43,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// A node's renames, with the original names in upper case.
 fn renamed(server: &EffectiveConfig<'_>) -> Vec<CommandRename> {
-    let values = match server.setting(NAME).map(|setting| &setting.value) {
+    let values = match server.setting(SETTING).map(|setting| &setting.value) {
         Some(SettingValue::Value(value)) => std::slice::from_ref(value),
         Some(SettingValue::Values(values)) => values,
         _ => return Vec::new(),
@@ -103,7 +103,7 @@ fn hidden_commands(deployment: &Deployment, renamed: &[CommandRename]) -> Hidden
 
 /// Whether the sentinels know the new name of a command.
 fn knows_new_name(watch: &Watch, (old, new): &CommandRename) -> bool {
-    let lines = watch.settings.get(NAME).into_iter().flat_map(Setting::lines);
+    let lines = watch.settings.get(SETTING).into_iter().flat_map(Setting::lines);
     let mut pairs = lines.filter_map(|line| Some((line.first()?, line.get(1)?)));
     !new.is_empty()
         && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
@@ -127,22 +127,22 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
     let subject = describe_nodes(nodes);
     let (title, note) = match (&hidden.replicas, &hidden.sentinels, &hidden.script) {
         (Some(replicas), sentinels, _) => {
-            let title = format!("`{NAME}` hides {} of {subject} from its replicas", commands(replicas));
+            let title = format!("`{SETTING}` hides {} of {subject} from its replicas", commands(replicas));
             let also =
                 sentinels.as_ref().map(|list| format!("; sentinels need {} for a failover", commands(list)));
             (title, format!("{}{}", consequence(replicas), also.unwrap_or_default()))
         }
         (None, Some(sentinels), _) => (
-            format!("`{NAME}` hides {} of {subject} from its sentinels", commands(sentinels)),
+            format!("`{SETTING}` hides {} of {subject} from its sentinels", commands(sentinels)),
             "if the primary fails, they keep retrying the failover without success".to_owned(),
         ),
         (None, None, Some(script)) if script.iter().any(|(old, _)| old == CLUSTER_COMMAND) => (
-            format!("`{NAME}` hides {} of {subject} from bootstrap.sh and from clients", commands(script)),
+            format!("`{SETTING}` hides {} of {subject} from bootstrap.sh and from clients", commands(script)),
             "the script cannot form the cluster, and clients cannot find out which node has which slots"
                 .to_owned(),
         ),
         (None, None, Some(script)) => (
-            format!("`{NAME}` hides {} of {subject} from bootstrap.sh", commands(script)),
+            format!("`{SETTING}` hides {} of {subject} from bootstrap.sh", commands(script)),
             "the script cannot find out the role of any node, and stops".to_owned(),
         ),
         (None, None, None) => return None,
@@ -156,7 +156,7 @@ fn diagnostic(deployment: &Deployment, span: Span, nodes: &[EffectiveConfig<'_>]
         .find(|(old, new)| !new.is_empty() && !BOOTSTRAP_COMMANDS.contains(&old.as_str()));
     if let Some((old, new)) = needed_by_sentinels.filter(|_| hidden.replicas.is_none()) {
         diagnostic = diagnostic.help(format!(
-            "or give the sentinels the new name: `{NAME} = [\"{old} {new}\"]` in the `sentinel` table"
+            "or give the sentinels the new name: `{SETTING} = [\"{old} {new}\"]` in the `sentinel` table"
         ));
     }
     Some(diagnostic.note(note).owned_by(&deployment.name))

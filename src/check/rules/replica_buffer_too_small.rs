@@ -1,7 +1,7 @@
 //! Detects a replica output buffer limit too small for a sync to finish, so that replicas resync in a loop.
 
 use crate::check::footprint::{
-    SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, has_second_channel, shards, written_during_save,
+    SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, shards, uses_dual_channel_sync, written_during_save,
 };
 use crate::check::rule;
 use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
@@ -77,7 +77,7 @@ fn below_writes<'m>(
 ) -> Option<Diagnostic> {
     let Spanned { value: rate, span: rate_span } = deployment.write_rate()?;
     let data = servers.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
-    if has_second_channel(servers, node) {
+    if uses_dual_channel_sync(servers, node) {
         return None;
     }
     let limit = servers.config_for(node).output_limits()?.replica?;
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn with_a_second_channel_the_replica_buffers_the_writes() {
+    fn with_dual_channel_sync_the_replica_buffers_the_writes() {
         let rest = "write-rate = \"9mb\"\nconfig = { repl-backlog-size = \"600mb\", maxmemory = \"10gb\" }\n";
         assert_eq!(check_replicated("[redis.s]\nversion = \"8.0\"", rest), NONE);
         assert_eq!(check_replicated("[valkey.s]\nversion = \"8.0\"", rest), FOUND);
@@ -178,9 +178,9 @@ mod tests {
 
     #[test]
     fn up_to_6_2_the_backlog_must_fit() {
-        let limit_span = "config = { repl-backlog-size = \"512mb\" }\n";
-        assert_eq!(check_replicated(REDIS_6, limit_span), FOUND);
-        assert_eq!(check_replicated(REDIS_7, limit_span), NONE);
+        let large_backlog = "config = { repl-backlog-size = \"512mb\" }\n";
+        assert_eq!(check_replicated(REDIS_6, large_backlog), FOUND);
+        assert_eq!(check_replicated(REDIS_7, large_backlog), NONE);
         assert_eq!(check_replicated(REDIS_6, "config = { repl-backlog-size = \"256mb\" }\n"), NONE);
         let unlimited =
             "config = { repl-backlog-size = \"512mb\", client-output-buffer-limit = \"replica 0 0 0\" }\n";

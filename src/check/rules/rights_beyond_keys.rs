@@ -37,7 +37,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let permissions = deployment.permissions(user);
     let limited =
-        permissions.all_selectors().all(|access| !access.all_keys) && !permissions.root.keys.is_empty();
+        permissions.all_selectors().all(|selector| !selector.all_keys) && !permissions.root.keys.is_empty();
     if !limited || !permissions.enabled {
         return None;
     }
@@ -64,7 +64,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         .label("only limits commands that take keys")
         .help("add `-@dangerous` at the end of its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
-    // In a text with escapes, the position of a word is not known.
+    // In a string with escapes, the position of a word is not known.
     let width = usize::try_from(last.span.end - last.span.start).unwrap_or_default();
     if format_acl_rule(&last.value).len() == width {
         diagnostic = diagnostic.unsafe_fix(Span { start: last.span.end, ..last.span }, " -@dangerous");
@@ -72,8 +72,8 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     Some(diagnostic.owned_by(&deployment.name))
 }
 
-/// Whether a rule allows the command by name, which is intended, or forbids it and is reversed, which `undone-rule`
-/// reports.
+/// Whether a rule allows the command by name, or forbids it. The first is deliberate; `undone-rule` reports the second
+/// if a later rule allows it again.
 fn has_explicit_rule(deployment: &Deployment, user: &User, command: &str, sub: Option<&str>) -> bool {
     let target = deployment.target;
     let facts = acl::command(target, command, sub)
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn writing_can_flush_everything() {
+    fn the_write_category_includes_flushall() {
         let none: [&str; 0] = [];
         for (engine, version) in
             [("redis", "6.0"), ("redis", "6.2"), ("redis", "7.2"), ("redis", "8.0"), ("valkey", "9.1")]

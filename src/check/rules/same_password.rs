@@ -17,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// One secret twice in the list of a user.
+/// Reports a secret that a user lists twice.
 fn check_duplicate(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let (index, duplicate) = user.passwords.iter().enumerate().find(|(index, password)| {
         user.passwords[..*index].iter().any(|earlier| earlier.value == password.value)

@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_other_names_do_not_clash() {
+    fn files_with_different_names_do_not_clash() {
         let named = format!("{DIR}\nconfig.dbfilename = \"s.rdb\"");
         assert_eq!(two_deployments(ONE_HOST, &named, DIR), NONE);
         let aof = "\nconfig.appendonly = true";

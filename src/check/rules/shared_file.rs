@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn loopback_addresses_have_one_disk() {
+    fn loopback_addresses_share_a_file_system() {
         let spec = super::RULE.failing().spec.replace("\"cache-a\"]\nport", "\"cache-b\"]\nport");
         for (other, expected) in [("127.0.0.2", 1), ("::1", 1), ("localhost", 1), ("10.0.0.1", 0)] {
             let spec =

@@ -30,24 +30,23 @@ struct ListenBacklog {
     span: Option<Span>,
 }
 
-/// The queue of each server of a machine.
-fn queues(
+fn listen_backlogs(
     model: &Model,
     machines: &ServersByMachine<'_>,
     host: HostId,
 ) -> impl Iterator<Item = ListenBacklog> {
-    let redis = |running: &EffectiveConfig<'_>| {
-        let length = running.number(REDIS_BACKLOG)?;
+    let redis = |server: &EffectiveConfig<'_>| {
+        let length = server.number(REDIS_BACKLOG)?;
         Some(ListenBacklog {
             length,
-            subject: running.group.to_string(),
+            subject: server.group.to_string(),
             option: REDIS_BACKLOG,
-            span: running.span(REDIS_BACKLOG),
+            span: server.span(REDIS_BACKLOG),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
         let option = MEMCACHED_BACKLOG;
-        let span = server.option(option).map(|given| server.span(given));
+        let span = server.option(option).map(|setting| server.span(setting));
         Some(ListenBacklog {
             length: server.number(option)?.into(),
             subject: format!("`{}`", server.name()),
@@ -62,7 +61,8 @@ fn queues(
 fn diagnostic(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, SOMAXCONN)?;
     let limit: i128 = declared.value.trim().parse().ok()?;
-    let ListenBacklog { length: requested, subject, option, span } = queues(model, machines, host).max()?;
+    let ListenBacklog { length: requested, subject, option, span } =
+        listen_backlogs(model, machines, host).max()?;
     if limit >= requested {
         return None;
     }

@@ -24,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(rate) = deployment.write_rate() else { return Vec::new() };
     let needed = |server: &EffectiveConfig<'_>| Some(i128::from(rate.value) * server.number(TIMEOUT)?);
-    let offending_span = |server: &EffectiveConfig<'_>| {
+    let violation_span = |server: &EffectiveConfig<'_>| {
         let short = server.number(SIZE)? < needed(server)?;
         short.then(|| server.span(SIZE).unwrap_or(rate.span))
     };
@@ -50,14 +50,14 @@ fn check_size(deployment: &Deployment) -> Vec<Diagnostic> {
         }
         Some(diagnostic.owned_by(&deployment.name))
     };
-    group_by_span(NodeGroup::from_deployment(deployment), offending_span)
+    group_by_span(NodeGroup::from_deployment(deployment), violation_span)
         .into_iter()
         .filter_map(diagnostic)
         .collect()
 }
 
 fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
-    let offending_span = |server: &EffectiveConfig<'_>| {
+    let violation_span = |server: &EffectiveConfig<'_>| {
         let ttl = server.number(TTL)?;
         server.span(TTL).filter(|_| ttl > 0 && Some(ttl) < server.number(TIMEOUT))
     };
@@ -75,7 +75,7 @@ fn check_ttl(deployment: &Deployment) -> Vec<Diagnostic> {
                 .owned_by(&deployment.name),
         )
     };
-    group_by_span(NodeGroup::from_deployment(deployment), offending_span)
+    group_by_span(NodeGroup::from_deployment(deployment), violation_span)
         .into_iter()
         .filter_map(diagnostic)
         .collect()

@@ -11,7 +11,7 @@ rule!("slow-fsync", group: Durability, level: Warning, enabled: ByDefault, needs
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Some(disk) = deployment.spec.disk.filter(|disk| disk.value == Disk::Slow) else { continue };
-        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), syncs_each_write) {
+        for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), fsync_always_span) {
             let title = format!("every write to {} waits for its slow disk", describe_nodes(&nodes));
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(disk.span, "its disk is slow")
@@ -28,7 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of a setting that syncs each write.
-pub(super) fn syncs_each_write(server: &EffectiveConfig<'_>) -> Option<Span> {
+pub(super) fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let always = server.is("appendonly", true) && server.has_flag("appendfsync", "always");
     server.span("appendfsync").filter(|_| always)
 }

@@ -23,13 +23,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
-    let offending_span = |server: &EffectiveConfig<'_>| {
+    let violation_span = |server: &EffectiveConfig<'_>| {
         let rare = server.only_snapshots() && describe_loss(server.save_points()?).is_some();
         let span = server.span("save").or_else(|| server.span("appendonly"));
         rare.then(|| span.unwrap_or(purpose.span))
     };
-    let faults = group_by_span(NodeGroup::from_deployment(deployment), offending_span);
-    faults
+    let violations = group_by_span(NodeGroup::from_deployment(deployment), violation_span);
+    violations
         .into_iter()
         .filter_map(|(span, nodes)| diagnostic(deployment, purpose.span, span, &nodes))
         .collect()

@@ -7,8 +7,9 @@ use crate::model::{Deployment, EffectiveConfig, Model, NodeGroup, Topology};
 
 rule!("too-few-clients", group: Operations, level: Error, enabled: ByDefault, needs: Spec);
 
-const NAME: &str = "maxclients";
-/// Connections of a sentinel to a server: for commands and for messages (`sentinelReconnectInstance` in sentinel.c).
+const SETTING: &str = "maxclients";
+/// Connections of a sentinel to a server: one for commands and one for Pub/Sub (`sentinelReconnectInstance` in
+/// sentinel.c).
 const CONNECTIONS_PER_SENTINEL: usize = 2;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -20,13 +21,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let Some((peers, description)) = peer_connections(model, deployment) else { return Vec::new() };
     let too_few = |server: &EffectiveConfig<'_>| {
-        let clients = server.number(NAME)?;
-        (clients <= i128::from(peers)).then(|| server.span(NAME).unwrap_or(deployment.name.span))
+        let clients = server.number(SETTING)?;
+        (clients <= i128::from(peers)).then(|| server.span(SETTING).unwrap_or(deployment.name.span))
     };
     let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
-        let clients = nodes.first().and_then(|server| server.number(NAME)).unwrap_or_default();
+        let clients = nodes.first().and_then(|server| server.number(SETTING)).unwrap_or_default();
         let title = format!(
-            "no client can connect to {}: `{NAME}` is {clients}, and {description} use {peers}",
+            "no client can connect to {}: `{SETTING}` is {clients}, and {description} use {peers}",
             describe_nodes(&nodes)
         );
         Diagnostic::new(RULE, span, title)
@@ -58,7 +59,7 @@ mod tests {
     use crate::testing::{diagnose, rule_names};
 
     #[test]
-    fn two_replicas_and_three_sentinels_take_eight() {
+    fn two_replicas_and_three_sentinels_use_eight_connections() {
         let check_with = |clients: u32| {
             rule_names(
                 &super::RULE.failing().spec.replace("maxclients = 8", &format!("maxclients = {clients}")),

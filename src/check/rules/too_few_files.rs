@@ -39,19 +39,19 @@ fn descriptor_demands(
     machines: &ServersByMachine<'_>,
     host: HostId,
 ) -> impl Iterator<Item = DescriptorDemand> {
-    let redis = |running: &EffectiveConfig<'_>| {
-        let links = running.group.deployment.map_or(0, Deployment::bus_links);
-        let number = running.number(CLIENTS)? + i128::from(Service::RESERVED_FILES + links);
+    let redis = |server: &EffectiveConfig<'_>| {
+        let links = server.group.deployment.map_or(0, Deployment::bus_links);
+        let number = server.number(CLIENTS)? + i128::from(Service::RESERVED_FILES + links);
         Some(DescriptorDemand {
             number,
-            subject: running.group.to_string(),
+            subject: server.group.to_string(),
             option: CLIENTS,
-            span: running.span(CLIENTS),
+            span: server.span(CLIENTS),
         })
     };
     let memcached = |server: MemcachedServer<'_>| {
         let option = CONNECTIONS;
-        let span = server.option(option).map(|given| server.span(given));
+        let span = server.option(option).map(|setting| server.span(setting));
         Some(DescriptorDemand {
             number: server.number(option)?.into(),
             subject: format!("`{}`", server.name()),

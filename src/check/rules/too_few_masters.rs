@@ -6,7 +6,7 @@ use crate::model::{Model, Topology};
 
 rule!("too-few-masters", group: Topology, level: Error, enabled: Always, needs: Topology);
 
-/// The fewest masters that still have a majority when one fails.
+/// The fewest primaries that still have a majority when one fails.
 pub(super) const MIN_PRIMARIES: usize = 3;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {

@@ -13,24 +13,24 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let (permissions, in_cluster) =
             (deployment.permissions(user), NodeGroup::from_deployment(deployment).in_cluster());
         for grant in grants.into_iter().filter(|_| user.complete) {
-            let needs = RequiredPermissions::new(grant, &deployment.target, in_cluster);
+            let required = RequiredPermissions::new(grant, &deployment.target, in_cluster);
             let can_access = |key: &str| {
                 permissions
                     .all_selectors()
-                    .any(|access| access.allows_key(key, false) && access.allows_key(key, grant.writes))
+                    .any(|selector| selector.allows_key(key, false) && selector.allows_key(key, grant.writes))
             };
             let prefix = if grant.writes || deployment.target.versions.first < Version::new(7, 0, 0) {
                 "~"
             } else {
                 "%R~"
             };
-            let keys = needs
+            let keys = required
                 .keys
                 .iter()
                 .filter(|(_, key)| !can_access(key))
                 .map(|(pattern, _)| format!("{prefix}{pattern}"));
             // An application that sends its own commands may need only some of them.
-            let commands = needs
+            let commands = required
                 .commands
                 .iter()
                 .filter(|(name, sub)| grant.keyspace.is_cached() && !permissions.allows(name, *sub));

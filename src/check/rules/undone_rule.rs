@@ -111,7 +111,7 @@ fn forbidden_again(user: &User, index: usize, category: &str) -> bool {
     })
 }
 
-/// The commands of a forbidden category that a later rule allows, as far as the user has them.
+/// The commands of a forbidden category that a later rule allows, if the user still has them after all rules.
 fn allowed_again(deployment: &Deployment, user: &User, forbidden: &str, later_rule: &AclRule) -> Vec<String> {
     let target = deployment.target;
     let permissions = deployment.permissions(user);
@@ -226,7 +226,7 @@ fn diagnostic(
         ),
     };
     let mut diagnostic = Diagnostic::new(RULE, first.span, title);
-    // In a text with escapes, both spans are the whole text.
+    // In a string with escapes, both spans cover the whole string.
     if later_rule.span != first.span {
         diagnostic = diagnostic.related(later_rule.span, "this comes later and wins");
     }

@@ -29,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Nodes that can be promoted but have a lower limit than the first primary of their shard, each with that primary.
+/// Nodes that can be promoted but have a lower limit than the initial primary of their shard, each with that primary.
 fn smaller_replicas<'m>(
     deployment: &'m Deployment,
     servers: &NodeGroup<'m>,
@@ -41,8 +41,8 @@ fn smaller_replicas<'m>(
     let Some((&primary, replicas)) = shard.split_first() else { return Vec::new() };
     let Some(primary_limit) = limit(primary) else { return Vec::new() };
     let is_smaller = |node: &&&'m Node| limit(node).is_some_and(|bytes| bytes < primary_limit);
-    let may_lead = |node: &&&'m Node| can_be_primary(deployment, node);
-    replicas.iter().filter(is_smaller).filter(may_lead).map(|node| (primary, *node)).collect()
+    let is_promotable = |node: &&&'m Node| can_be_primary(deployment, node);
+    replicas.iter().filter(is_smaller).filter(is_promotable).map(|node| (primary, *node)).collect()
 }
 
 fn diagnostic<'m>(

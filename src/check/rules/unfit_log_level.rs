@@ -7,12 +7,12 @@ use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("unfit-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-const NAME: &str = "loglevel";
+const SETTING: &str = "loglevel";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
-        for (span, nodes) in group_by_span(servers, offending_span) {
-            let silent = nodes.first().is_some_and(|server| server.has_flag(NAME, "nothing"));
+        for (span, nodes) in group_by_span(servers, violation_span) {
+            let silent = nodes.first().is_some_and(|server| server.has_flag(SETTING, "nothing"));
             let (problem, note) = if silent {
                 ("logs nothing", "it does not even log why it stopped")
             } else {
@@ -22,16 +22,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 )
             };
             let diagnostic = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
-                .suggest_at(nodes[0].value_span(NAME), "use the default", NAME, "notice")
+                .suggest_at(nodes[0].value_span(SETTING), "use the default", SETTING, "notice")
                 .note(note);
             diagnostics.push(diagnostic.owned_by(servers.owner()));
         }
     }
 }
 
-fn offending_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let is_extreme = server.has_flag(NAME, "debug") || server.has_flag(NAME, "nothing");
-    server.span(NAME).filter(|_| is_extreme)
+fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+    let is_extreme = server.has_flag(SETTING, "debug") || server.has_flag(SETTING, "nothing");
+    server.span(SETTING).filter(|_| is_extreme)
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Detects a node without persistence that can become primary of nodes with it. If it restarts empty, it wipes them.
+//! Detects a node without persistence that can become the primary of nodes that persist. If it restarts empty, its
+//! replicas lose their data.
 
 use std::collections::BTreeSet;
 
@@ -40,11 +41,11 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
         let unsaved = candidates.filter(|(_, server)| server.persists() == Some(false));
         offenders.extend(unsaved.map(|(_, server)| &server.node.id));
     }
-    let offending_span = |server: &EffectiveConfig<'_>| {
+    let violation_span = |server: &EffectiveConfig<'_>| {
         let setting_span = server.span("save").or_else(|| server.span("appendonly"));
         offenders.contains(&server.node.id).then(|| setting_span.unwrap_or(server.node.span))
     };
-    let faults = group_by_span(NodeGroup::from_deployment(deployment), offending_span);
+    let violations = group_by_span(NodeGroup::from_deployment(deployment), violation_span);
     let diagnostic = |(span, nodes): (_, Vec<EffectiveConfig<'_>>)| {
         let title =
             format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
@@ -60,7 +61,7 @@ fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
             .note("if it restarts empty, its replicas copy that and overwrite what they saved")
             .owned_by(&deployment.name)
     };
-    faults.into_iter().map(diagnostic).collect()
+    violations.into_iter().map(diagnostic).collect()
 }
 
 /// Whether a node is the initial primary, or can be promoted automatically.

@@ -8,17 +8,17 @@ use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("unseen-include", group: Operations, level: Warning, enabled: ByDefault, needs: Spec);
 
-const NAME: &str = "include";
+const SETTING: &str = "include";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
         // `relative-path` reports relative ones.
         let includes = |server: &EffectiveConfig<'_>| -> Option<Span> {
-            server.span(NAME).filter(|_| first_relative(server, NAME).is_none())
+            server.span(SETTING).filter(|_| first_relative(server, SETTING).is_none())
         };
         for (span, nodes) in group_by_span(servers, includes) {
             let title = format!(
-                "cachewright cannot check the settings that `{NAME}` adds to {}",
+                "cachewright cannot check the settings that `{SETTING}` adds to {}",
                 describe_nodes(&nodes)
             );
             diagnostics.push(

@@ -16,27 +16,28 @@ fn is_for_analyze(name: &str) -> bool {
         .any(|rule| rule.name == name || rule.group.name() == name)
 }
 
-/// The entries in the spec's own text that silence nothing. `silenced` has the spans of those that do.
+/// The entries in the main spec file that silence nothing. `silenced` has the spans of those that do.
 pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
-    for (deployment, lints) in lint_tables(model) {
+    for (owner, lints) in lint_tables(model) {
         for (name, lint) in lints.iter() {
             let allows = lint.level.is_some_and(|level| level.value == LintLevel::Allow);
             let in_other_file = name.span.source != model.span.source;
-            // The first two could only silence themselves. `drift` uses the third: it knows the patch releases that run.
-            let used = [RULE.name, RULE.group.name(), crate::check::rules::exposed_version::RULE.name];
-            let used = used.contains(&name.value.as_str()) || is_for_analyze(name);
-            if !allows || lint.is_expired(today) || in_other_file || used || silenced.contains(&name.span) {
+            // An entry for this rule or its group could only silence itself. `drift` also reports `exposed-version`,
+            // for the patch releases of running servers.
+            let exempt = [RULE.name, RULE.group.name(), crate::check::rules::exposed_version::RULE.name];
+            let exempt = exempt.contains(&name.value.as_str()) || is_for_analyze(name);
+            if !allows || lint.is_expired(today) || in_other_file || exempt || silenced.contains(&name.span) {
                 continue;
             }
             let prefix = if RuleGroup::from_name(name).is_some() { "the group " } else { "" };
-            let scope = deployment.map_or("this spec".to_owned(), |deployment| format!("`{deployment}`"));
+            let scope = owner.map_or("this spec".to_owned(), |owner| format!("`{owner}`"));
             let title = format!("{prefix}`{}` is silenced, but reports nothing for {scope}", name.value);
             let diagnostic = Diagnostic::new(RULE, name.span, title)
                 .help("remove the line: it would hide future findings")
                 .fix_by_removing(name.span);
-            diagnostics.push(match deployment {
-                Some(deployment) => diagnostic.owned_by(deployment),
+            diagnostics.push(match owner {
+                Some(owner) => diagnostic.owned_by(owner),
                 None => diagnostic,
             });
         }

@@ -18,25 +18,25 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Reports each spec line once. The primary's setting counts too, because it may become a replica.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
-    const NAME: &str = "replica-read-only";
+    const SETTING: &str = "replica-read-only";
     let servers = NodeGroup::from_deployment(deployment);
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for node in &deployment.nodes {
-        let span = servers.config_for(node).span_or_node(NAME);
-        if servers.config_for(node).boolean(NAME) != Some(false) || reported.contains(&span) {
+        let span = servers.config_for(node).span_or_node(SETTING);
+        if servers.config_for(node).boolean(SETTING) != Some(false) || reported.contains(&span) {
             continue;
         }
         reported.push(span);
         let name = &deployment.name.value;
-        let problem = if node.overrides.get(NAME).is_some() {
+        let problem = if node.overrides.get(SETTING).is_some() {
             format!("as a replica, `{}` of `{name}` accepts writes and loses them", node.id)
         } else {
             format!("replicas of `{name}` accept writes and lose them")
         };
-        let title = format!("{problem}: `{NAME}` is off");
+        let title = format!("{problem}: `{SETTING}` is off");
         let diagnostic = Diagnostic::new(RULE, span, title)
-            .suggest_at(servers.config_for(node).value_span(NAME), "use the default", NAME, true)
+            .suggest_at(servers.config_for(node).value_span(SETTING), "use the default", SETTING, true)
             .note("the writes stay on that replica until its next full sync discards them")
             .owned_by(name);
         diagnostics.push(diagnostic);

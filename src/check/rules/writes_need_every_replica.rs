@@ -20,14 +20,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Reports each spec line that sets the number once.
+/// Reports one finding per spec line that sets `min-replicas-to-write`.
 fn check_deployment(deployment: &Deployment) -> Diagnostics {
-    const NAME: &str = "min-replicas-to-write";
+    const SETTING: &str = "min-replicas-to-write";
     let servers = NodeGroup::from_deployment(deployment);
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
     for (node, replicas) in possible_primaries(deployment) {
-        let span = servers.config_for(node).span_or_node(NAME);
+        let span = servers.config_for(node).span_or_node(SETTING);
         let required =
             replicas_to_write(&servers.config_for(node)).and_then(|required| usize::try_from(required).ok());
         if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
@@ -36,12 +36,12 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
         reported.push(span);
         let name = &deployment.name.value;
         let title = format!(
-            "if one replica of `{name}` fails, its primary refuses writes: `{NAME}` is {replicas}, and {}",
+            "if one replica of `{name}` fails, its primary refuses writes: `{SETTING}` is {replicas}, and {}",
             describe_replicas(deployment, replicas)
         );
         let help = match replicas {
             1 => "add a replica".to_owned(),
-            _ => format!("write `{NAME} = {}`, or add a replica", replicas - 1),
+            _ => format!("write `{SETTING} = {}`, or add a replica", replicas - 1),
         };
         let mut diagnostic = Diagnostic::new(RULE, span, title).help(help);
         if !matches!(deployment.topology, Topology::Replicated { .. }) {

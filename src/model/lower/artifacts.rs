@@ -12,7 +12,7 @@ const DEFAULT_MODE: u32 = 0o644;
 /// Resolves the artifacts. Those that cannot be rendered are reported and left out.
 pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> CustomTemplates {
     let spec = lowering.spec;
-    let folder = layers.templates.clone();
+    let dir = layers.templates.clone();
     let mut artifacts = Vec::new();
     for (name, artifact) in spec.artifacts.iter() {
         artifacts.extend(lower_artifact(lowering, layers, name, artifact));
@@ -22,8 +22,8 @@ pub(super) fn custom_templates(lowering: &mut Lowering<'_>, layers: &Layers) -> 
         Some(_) => usize::MAX,
         None => 0,
     };
-    let incomplete = lowering.lossy || folder.is_partial || artifacts.len() < declared;
-    CustomTemplates { dir: folder, artifacts, incomplete }
+    let incomplete = lowering.lossy || dir.is_partial || artifacts.len() < declared;
+    CustomTemplates { dir, artifacts, incomplete }
 }
 
 fn lower_artifact(

@@ -48,13 +48,13 @@ pub(super) struct ConfigContext<'a> {
     pub(super) target: &'a Target,
     pub(super) version_span: Span,
     pub(super) sources: &'a Sources,
-    pub(super) kind: ConfigScope<'a>,
+    pub(super) scope: ConfigScope<'a>,
 }
 
 impl ConfigContext<'_> {
     /// The product that reads the settings, for messages.
     pub(super) fn product(&self) -> &'static str {
-        match self.kind {
+        match self.scope {
             ConfigScope::Sentinel(..) => "Sentinel",
             ConfigScope::Server | ConfigScope::Memcached => self.target.engine.title(),
         }
@@ -62,7 +62,7 @@ impl ConfigContext<'_> {
 
     /// The product's term for a setting.
     pub(super) fn setting_noun(&self) -> &'static str {
-        match self.kind {
+        match self.scope {
             ConfigScope::Server => "directive",
             ConfigScope::Sentinel(..) => "setting",
             ConfigScope::Memcached => "option",
@@ -71,7 +71,7 @@ impl ConfigContext<'_> {
 
     /// The diagnostic label for `version_span`.
     pub(super) fn version_label(&self) -> &'static str {
-        match self.kind {
+        match self.scope {
             ConfigScope::Sentinel(..) => "the version of the sentinels is set here",
             ConfigScope::Server | ConfigScope::Memcached => "the version is set here",
         }
@@ -131,8 +131,8 @@ pub(super) fn merge_config(
         };
         if let Some(other) = seen.insert(resolved.name().to_owned(), entry) {
             let both = [Some(entry.name.span), Some(other.name.span)];
-            diagnostics.retain_mut(|found| {
-                found.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&found.span())
+            diagnostics.retain_mut(|diagnostic| {
+                diagnostic.rule != builtin::RENAMED_DIRECTIVE || !both.contains(&diagnostic.span())
             });
             diagnostics.push(alias_conflict(entry, other, context));
             merged.invalid.insert(resolved.name().to_owned());
@@ -152,7 +152,7 @@ fn merge_entry(
     diagnostics: &mut Diagnostics,
 ) {
     let name = resolved.name().to_owned();
-    let Some(value) = setting::value(entry, resolved, context, diagnostics) else {
+    let Some(parsed) = setting::value(entry, resolved, context, diagnostics) else {
         merged.invalid.insert(name);
         return;
     };
@@ -160,27 +160,27 @@ fn merge_entry(
     let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
     // Highest precedence first: lower layers of the same table, then earlier tables.
     let layers = entry.overrode.iter().rev().map(|span| level.origin(*span));
-    let overrode = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
-    if value.is_suspect {
+    let overridden = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
+    if parsed.is_suspect {
         merged.invalid.insert(name.clone());
     }
     merged.forced.retain(|other| *other != name);
-    if value.forced {
+    if parsed.forced {
         merged.forced.push(name.clone());
     }
     merged.misread.remove(&name);
-    merged.misread.extend(value.misread.map(|span| (name.clone(), span)));
+    merged.misread.extend(parsed.misread.map(|span| (name.clone(), span)));
     // A memcached flag set to `false` is left off the command line.
-    if value.assigned == SettingValue::Lines(Vec::new()) {
+    if parsed.value == SettingValue::Lines(Vec::new()) {
         return;
     }
     merged.settings.set(Setting {
         name,
         directive: resolved.directive(),
-        value: value.assigned,
+        value: parsed.value,
         origin: level.origin(entry.name.span),
         value_span: Some(entry.value.span),
-        overridden: overrode,
+        overridden,
     });
 }
 

@@ -53,7 +53,7 @@ fn secret(name: &'static str, secret: &Spanned<SecretRef>, derivation: Derivatio
     }
 }
 
-/// What all nodes of a deployment share.
+/// The derived settings that all nodes of a deployment share.
 pub(super) fn shared(
     spec: &RedisSpec,
     topology: Spanned<TopologyKind>,
@@ -155,8 +155,8 @@ pub(super) fn listening(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
     settings
 }
 
-/// The address others use first (it is also where outgoing connections start), then loopback for
-/// tools on the host itself.
+/// The host's address comes first, because it is also the source address of outgoing connections. Loopback follows, for
+/// local tools.
 fn bind(host: &Host) -> Vec<String> {
     let address = host.address.value.clone();
     if host.is_loopback() { vec![address] } else { vec![address, "127.0.0.1".to_owned()] }

@@ -1,4 +1,4 @@
-//! Looks up a directive of redis.conf, and whether the target has it.
+//! Looks up a directive of redis.conf, and checks that the target supports it.
 
 use super::config::ConfigContext;
 use super::resolve::{
@@ -82,7 +82,7 @@ pub(super) fn check_derived_available(
     Err(Box::new(diagnostic.owned_by(context.owner)))
 }
 
-/// Reports a directive that the build does not know.
+/// Reports a directive that needs a feature that the build lacks.
 fn missing_feature(
     directive: &'static Directive,
     last: &'static DirectiveFacts,
@@ -127,7 +127,7 @@ pub(super) fn other_engine_with(name: &str, context: ConfigContext<'_>) -> Optio
     let mut others =
         [Engine::Redis, Engine::Valkey].into_iter().filter(|other| *other != context.target.engine);
     others.find(|other| {
-        matches!(context.kind, super::config::ConfigScope::Server)
+        matches!(context.scope, super::config::ConfigScope::Server)
             && catalog::directive(*other, name).is_some()
     })
 }

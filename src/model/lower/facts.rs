@@ -77,7 +77,7 @@ fn catalog(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<(Version, 
                     _ => None,
                 });
                 let span = key.or(entry.map(|entry| entry.name.span)).unwrap_or(declared.span);
-                let code =
+                let rule =
                     if unknown_field.is_some() { builtin::UNKNOWN_KEY } else { builtin::INVALID_FIELD };
                 let title = match unknown_field {
                     Some(field) => format!("the facts of `{}` have no field `{field}`", problem.name),
@@ -85,7 +85,7 @@ fn catalog(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<(Version, 
                 };
                 let help =
                     "facts have `kind`, `default`, `runtime` and the other fields of schemas/directives.toml";
-                diagnostics.push(Diagnostic::new(code, span, title).help(help));
+                diagnostics.push(Diagnostic::new(rule, span, title).help(help));
             }
             None
         }

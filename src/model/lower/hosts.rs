@@ -4,6 +4,10 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
 use crate::model::topology::Host;
 use crate::spec::Spec;
 
+/// The length limits of DNS names (RFC 1035).
+const MAX_LABEL_BYTES: usize = 63;
+const MAX_HOSTNAME_BYTES: usize = 253;
+
 /// The hosts that have an address, sorted by name. Invalid addresses are reported.
 pub(super) fn hosts(spec: &Spec, diagnostics: &mut Diagnostics) -> Vec<Host> {
     let mut hosts = Vec::new();
@@ -30,15 +34,15 @@ fn address_error(address: &Spanned<String>) -> Option<&'static str> {
     {
         return Some("write only the address; ports are set in deployments");
     }
-    let label = |label: &str| {
-        (1..=63).contains(&label.len())
+    let is_valid_label = |label: &str| {
+        (1..=MAX_LABEL_BYTES).contains(&label.len())
             && !label.starts_with('-')
             && !label.ends_with('-')
             && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
     };
     let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();
     let numeric = labels.last().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));
-    if text.len() <= 253 && !numeric && labels.iter().all(|part| label(part)) {
+    if text.len() <= MAX_HOSTNAME_BYTES && !numeric && labels.iter().all(|part| is_valid_label(part)) {
         return None;
     }
     Some("write an IP address such as 10.0.1.11, or a host name")

@@ -16,13 +16,13 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
     }
     for (deployment, record) in spec.redis.iter().chain(spec.valkey.iter()) {
         let names = record.users.iter().flat_map(|(_, user)| user.keyspace_names());
-        lowering.diagnostics.extend(names.filter_map(|name| undefined(spec, &all, name, deployment)));
+        lowering.diagnostics.extend(names.filter_map(|name| check_reference(spec, &all, name, deployment)));
     }
     for keyspace in &all {
         let names = keyspace.spec.atomic_with.iter().flat_map(|names| &names.value);
         lowering
             .diagnostics
-            .extend(names.filter_map(|name| undefined(spec, &all, name, &keyspace.deployment)));
+            .extend(names.filter_map(|name| check_reference(spec, &all, name, &keyspace.deployment)));
     }
     all
 }
@@ -30,8 +30,8 @@ pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
 fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &KeyspaceSpec) -> Option<Keyspace> {
     let deployment = spec.deployment.clone().filter(|deployment| lowering.has_deployment(deployment))?;
     let key = spec.key.clone().filter(|_| !has_errors(lowering, name))?;
-    let kind = spec.r#type.unwrap_or(Spanned::new(DataType::String, name.span));
-    let default = if matches!(kind.value, DataType::String | DataType::Hash) {
+    let data_type = spec.r#type.unwrap_or(Spanned::new(DataType::String, name.span));
+    let default = if matches!(data_type.value, DataType::String | DataType::Hash) {
         Strategy::CacheAside
     } else {
         Strategy::None
@@ -39,15 +39,7 @@ fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &Keyspace
     let strategy = spec.strategy.unwrap_or(Spanned::new(default, name.span));
     let tags =
         spec.tags.iter().flat_map(|tags| &tags.value).map(|template| tag(template.clone(), &key)).collect();
-    Some(Keyspace {
-        name: name.clone(),
-        deployment,
-        key,
-        data_type: kind,
-        strategy,
-        tags,
-        spec: spec.clone(),
-    })
+    Some(Keyspace { name: name.clone(), deployment, key, data_type, strategy, tags, spec: spec.clone() })
 }
 
 /// Whether a key of the keyspace is misspelled or invalid. Rules would wrongly treat that key as unset.
@@ -71,7 +63,12 @@ fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate) -> Tag {
 }
 
 /// Reports a reference to a keyspace that is undefined or belongs to another deployment.
-fn undefined(spec: &Spec, all: &[Keyspace], name: &Spanned<String>, deployment: &str) -> Option<Diagnostic> {
+fn check_reference(
+    spec: &Spec,
+    all: &[Keyspace],
+    name: &Spanned<String>,
+    deployment: &str,
+) -> Option<Diagnostic> {
     let diagnostic = |problem: String| {
         Diagnostic::new(
             builtin::UNDEFINED_KEYSPACE,

@@ -55,14 +55,14 @@ fn deployment(
         target: &target,
         version_span: version.span,
         sources: lowering.sources,
-        kind: ConfigScope::Memcached,
+        scope: ConfigScope::Memcached,
     };
     let mut shared = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
     if let Some(config) = &spec.config {
         merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
     }
     let mut invalid = shared.invalid.clone();
-    let mut doubtful = BTreeSet::new();
+    let mut misread = BTreeSet::new();
     let mut nodes = Vec::new();
     for bare in &bare_nodes {
         let mut explicit = shared.clone();
@@ -75,7 +75,7 @@ fn deployment(
             }
         }
         let mut merged = explicit.clone();
-        let derived = (!lowering.existing).then(|| derived(bare, &lowering.hosts[bare.host.0]));
+        let derived = (!lowering.is_imported).then(|| derived(bare, &lowering.hosts[bare.host.0]));
         for setting in derived.into_iter().flatten() {
             derived::add_setting(
                 &mut merged,
@@ -88,7 +88,7 @@ fn deployment(
         }
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
         invalid.extend(merged.invalid);
-        doubtful.extend(merged.misread.into_keys());
+        misread.extend(merged.misread.into_keys());
         let port = merged.settings.get("port").and_then(|port| port.text()?.parse().ok());
         nodes.push(Node {
             id: bare.id.clone(),
@@ -118,7 +118,7 @@ fn deployment(
         nodes,
         spec: Arc::new(spec.clone()),
         invalid,
-        misread: doubtful,
+        misread,
     })
 }
 

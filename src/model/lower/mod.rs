@@ -46,7 +46,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         sources: &layers.sources,
         diagnostics,
         lossy: layers.is_partial,
-        existing: layers.is_imported,
+        is_imported: layers.is_imported,
         root: &layers.root,
         hosts,
         keyspaces: Vec::new(),
@@ -60,7 +60,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     let mut deployments = redis::deployments(&mut lowering);
     let sentinels = sentinels::sets(&mut lowering, &mut deployments);
     let memcached = memcached::deployments(&mut lowering);
-    let own = artifacts::custom_templates(&mut lowering, layers);
+    let templates = artifacts::custom_templates(&mut lowering, layers);
     lowering.report_names();
     if lowering.facts.incomplete {
         // Skip findings that are only caused by the missing facts.
@@ -77,7 +77,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         sentinels,
         memcached,
         keyspaces: lowering.keyspaces,
-        templates: own,
+        templates,
         monitoring: integrations.and_then(|all| all.monitoring).is_some_and(|on| on.value),
         mcp: integrations.and_then(|all| Some(all.mcp.clone()?.value)),
         lints: spec.lints.clone(),
@@ -93,7 +93,7 @@ struct Lowering<'a> {
     /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
     lossy: bool,
     /// The spec was built from an existing server's configuration, so nothing is derived.
-    existing: bool,
+    is_imported: bool,
     root: &'a RawTable,
     facts: LearnedCatalogs,
     /// The hosts that have an address, sorted by name.
@@ -154,16 +154,16 @@ impl Lowering<'_> {
             ("profiles", spec.profiles.is_some(), no_profile),
         ];
         let is_unreadable =
-            |key: &str, read: bool| !read && (self.lossy || self.has_raw_key(deployment, key));
+            |key: &str, decoded: bool| !decoded && (self.lossy || self.has_raw_key(deployment, key));
         let unreadable = unreadable
             .into_iter()
-            .find(|(key, read, partly_unreadable)| *partly_unreadable || is_unreadable(key, *read));
+            .find(|(key, decoded, partly_unreadable)| *partly_unreadable || is_unreadable(key, *decoded));
         unreadable.map(|(key, ..)| key.to_owned())
     }
 
     /// Whether a user has a password, rules or a state that could not be read.
     fn user_unreadable(&self, deployment: &Spanned<String>, name: &Spanned<String>, user: &UserSpec) -> bool {
-        let read = [
+        let decoded = [
             ("passwords", user.passwords.is_some()),
             ("rules", user.rules.is_some()),
             ("enabled", user.enabled.is_some()),
@@ -178,8 +178,8 @@ impl Lowering<'_> {
             return self.lossy;
         };
         // An unknown key may be a misspelling of any of them.
-        let has_unknown_key = record.entries.keys().any(|key| read.iter().all(|(known, _)| known != key));
-        read.iter().any(|(key, read)| !read && (has_unknown_key || record.get(key).is_some()))
+        let has_unknown_key = record.entries.keys().any(|key| decoded.iter().all(|(known, _)| known != key));
+        decoded.iter().any(|(key, decoded)| !decoded && (has_unknown_key || record.get(key).is_some()))
     }
 
     /// Whether a set of sentinels has an `auth` that could not be read.

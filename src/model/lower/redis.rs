@@ -56,7 +56,7 @@ fn deployment(
         target: &target,
         version_span,
         sources: lowering.sources,
-        kind: ConfigScope::Server,
+        scope: ConfigScope::Server,
     };
     let mut explicit = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
     if let Some(config) = &spec.config {
@@ -95,7 +95,7 @@ fn deployment(
     );
     let mut shared = explicit.clone();
     let mut derived_settings = derived::shared(spec, topology, replication.as_ref(), tls.as_ref());
-    derived_settings.retain(|_| !lowering.existing);
+    derived_settings.retain(|_| !lowering.is_imported);
     derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 
     let node_context = NodeContext {
@@ -349,7 +349,7 @@ fn node(
         target,
         version_span,
         sources: lowering.sources,
-        kind: ConfigScope::Server,
+        scope: ConfigScope::Server,
     };
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut node_explicit = MergedConfig::default();
@@ -378,10 +378,16 @@ fn node(
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
     let mut derived_settings = derived::listening(&inputs);
     derived_settings.extend(derived::announced(&inputs, topology.value, users));
-    derived_settings.retain(|_| !lowering.existing);
-    let mut own = node_explicit.clone();
-    derived::add(lowering, &mut own, &[&node_explicit, explicit], derived_settings, context);
-    Node { id: bare.id.clone(), host: bare.host, span: bare.span, port: bare.port, overrides: own.settings }
+    derived_settings.retain(|_| !lowering.is_imported);
+    let mut merged = node_explicit.clone();
+    derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
+    Node {
+        id: bare.id.clone(),
+        host: bare.host,
+        span: bare.span,
+        port: bare.port,
+        overrides: merged.settings,
+    }
 }
 
 #[cfg(test)]
@@ -397,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_settings_of_one_node_are_known() {
+    fn invalid_node_settings_are_recorded() {
         let compiled = compile_example(
             &spec("[\"a\", \"b\"]", "nodes.b.config.hz = \"often\"\nconfig.save = \"x\"\n"),
             &[],

@@ -9,7 +9,7 @@ use super::Lowering;
 use crate::diagnostic::{Diagnostic, Diagnostics, Rule, Span, Spanned, builtin, closest_match, quoted_list};
 use crate::spec::{Spec, literal_secret, literal_secrets};
 
-/// Longer lists of alternatives would drown the message.
+/// Longer lists of alternatives would make the message hard to read.
 pub(super) const MAX_LISTED_NAMES: usize = 12;
 /// How many further uses of an undefined name are shown.
 const MAX_RELATED_SPANS: usize = 3;
@@ -32,7 +32,7 @@ impl ReferenceKind {
         }
     }
 
-    fn undefined(self) -> &'static Rule {
+    fn undefined_rule(self) -> &'static Rule {
         match self {
             ReferenceKind::Host => builtin::UNDEFINED_HOST,
             ReferenceKind::Profile => builtin::UNDEFINED_PROFILE,
@@ -40,7 +40,7 @@ impl ReferenceKind {
         }
     }
 
-    fn unused(self) -> &'static Rule {
+    fn unused_rule(self) -> &'static Rule {
         match self {
             ReferenceKind::Host => builtin::UNUSED_HOST,
             ReferenceKind::Profile => builtin::UNUSED_PROFILE,
@@ -91,7 +91,8 @@ impl References {
             }
             for (name, span) in unused.into_iter().filter(|_| all_seen) {
                 let title = format!("nothing uses the {kind} `{name}`");
-                diagnostics.push(Diagnostic::new(kind.unused(), span, title).help("use it or remove it"));
+                diagnostics
+                    .push(Diagnostic::new(kind.unused_rule(), span, title).help("use it or remove it"));
             }
         }
     }
@@ -140,7 +141,7 @@ fn undefined(
 ) -> Option<Diagnostic> {
     let (first, others) = (spans.first()?, spans.iter().skip(1));
     let title = format!("`{name}` is not a declared {kind}");
-    let mut diagnostic = Diagnostic::new(kind.undefined(), *first, title);
+    let mut diagnostic = Diagnostic::new(kind.undefined_rule(), *first, title);
     for other in others.take(MAX_RELATED_SPANS) {
         diagnostic = diagnostic.related(*other, "also used here");
     }

@@ -50,7 +50,7 @@ pub(super) fn resolve(
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,
 ) -> Result<ResolvedName, String> {
-    match context.kind {
+    match context.scope {
         ConfigScope::Server => directive::resolve(name, context, diagnostics),
         ConfigScope::Sentinel(set, scope) => {
             sentinel_setting::resolve(name, set, scope, context, diagnostics)
@@ -65,7 +65,7 @@ pub(super) fn canonical_name(name: &str, context: ConfigContext<'_>) -> Option<&
         definition.within(target.versions).last().map_or(definition.name, |facts| facts.name)
     }
     let target = context.target;
-    match context.kind {
+    match context.scope {
         ConfigScope::Server => catalog::directive(target, name).map(|definition| newest(definition, target)),
         ConfigScope::Sentinel(..) => {
             sentinel::directive(target, name).map(|definition| newest(definition, target))
@@ -125,7 +125,7 @@ fn not_in_version<D, F>(
 ) -> Diagnostic {
     let target = context.target;
     let engine = target.engine.title();
-    let runs = match context.kind {
+    let runs = match context.scope {
         ConfigScope::Sentinel(..) => format!("the sentinels run {}", target.versions),
         _ => format!("`{}` runs {}", context.owner, target.versions),
     };
@@ -140,7 +140,7 @@ fn not_in_version<D, F>(
         (Some(facts), _) => {
             let (since, noun) = (short_version(facts.since), context.setting_noun());
             let qualifier =
-                if matches!(context.kind, ConfigScope::Sentinel(..)) { " of the sentinels" } else { "" };
+                if matches!(context.scope, ConfigScope::Sentinel(..)) { " of the sentinels" } else { "" };
             diagnostic(format!("`{}` needs {engine} {since}, and {runs}", name.value))
                 .help(format!("raise `version`{qualifier} to {since} or later, or remove the {noun}"))
         }
@@ -168,7 +168,7 @@ pub(super) fn short_version(version: Version) -> String {
 pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
     let target = context.target;
     let server = format!("a {} {} server", target.engine.title(), target.versions);
-    match (context.kind, unknown_directive("name", 1, target)) {
+    match (context.scope, unknown_directive("name", 1, target)) {
         (ConfigScope::Sentinel(..), _) => {
             "a sentinel refuses to start with it (\"Unrecognized sentinel configuration statement\")"
                 .to_owned()

@@ -163,7 +163,7 @@ pub(super) fn lines(
     Some(all)
 }
 
-/// Sentinel refuses to rename one command twice; it compares without regard to case.
+/// Sentinel refuses to rename one command twice; the comparison is case-insensitive.
 fn renamed_twice(raw: &RawSetting<'_>, command: &str, [span, first]: [Span; 2]) -> Diagnostic {
     let title = format!("`{}` renames `{command}` twice", raw.name.value);
     Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, span, title)

@@ -69,10 +69,10 @@ fn set(
         target: &target,
         version_span: version.span,
         sources: lowering.sources,
-        kind: ConfigScope::Server,
+        scope: ConfigScope::Server,
     };
     let sentinel_context =
-        ConfigContext { kind: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
+        ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
     let tls = spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
         has_plain_port: tls.port.is_some(),
         replication: tls
@@ -91,7 +91,7 @@ fn set(
         merge_config(&mut explicit, None, level, &server_config, context, lowering.diagnostics);
         merge_config(&mut global, None, level, &sentinel_config, sentinel_context, lowering.diagnostics);
     }
-    if !lowering.existing {
+    if !lowering.is_imported {
         enable_hostnames(lowering, &mut global, deployments, sentinel_context);
     }
 
@@ -110,11 +110,11 @@ fn set(
     };
     let mut invalid = explicit.invalid.clone();
     let mut nodes = Vec::new();
-    let mut own_global = BTreeMap::new();
+    let mut global_overrides = BTreeMap::new();
     for bare in &bare_nodes {
-        let (node, own) = sentinel(lowering, &node_context, bare, &mut invalid);
-        if !own.is_empty() {
-            own_global.insert(node.id.clone(), own);
+        let (node, overrides) = sentinel(lowering, &node_context, bare, &mut invalid);
+        if !overrides.is_empty() {
+            global_overrides.insert(node.id.clone(), overrides);
         }
         nodes.push(node);
     }
@@ -131,7 +131,7 @@ fn set(
         version_span: version.span,
         shared: Arc::new(shared.settings),
         global: global.settings,
-        global_overrides: own_global,
+        global_overrides,
         nodes,
         auth: spec.auth.as_ref().and_then(login),
         observer,
@@ -172,8 +172,9 @@ fn split(config: &ConfigTable, context: ConfigContext<'_>) -> (ConfigTable, Conf
         |name: &Spanned<String>| sentinel_setting::is_sentinel_directive(name, context);
     let (entries, server_config) =
         config.entries.iter().cloned().partition(|entry| is_sentinel_directive(&entry.name));
-    let (unset, others) = config.unset.iter().cloned().partition(|unset| is_sentinel_directive(&unset.name));
-    (ConfigTable { entries, unset }, ConfigTable { entries: server_config, unset: others })
+    let (unset, server_unset) =
+        config.unset.iter().cloned().partition(|unset| is_sentinel_directive(&unset.name));
+    (ConfigTable { entries, unset }, ConfigTable { entries: server_config, unset: server_unset })
 }
 
 /// Enables host names if watched deployments use them instead of addresses: sentinels must resolve and announce them.
@@ -274,21 +275,21 @@ fn sentinel(
 ) -> (Sentinel, Settings) {
     let SentinelSetContext { spec, name, context, tls, explicit, global, users } = *node_context;
     let node_spec = spec.nodes.get(&bare.id.0);
-    let mut own = MergedConfig::default();
-    let mut own_global = MergedConfig::default();
+    let mut overrides = MergedConfig::default();
+    let mut global_overrides = MergedConfig::default();
     if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
         let (sentinel_config, server_config) = split(&config.value, context);
         merge_config(
-            &mut own,
+            &mut overrides,
             Some(&explicit.settings),
             ConfigLevel::Node,
             &server_config,
             context,
             lowering.diagnostics,
         );
-        let context = ConfigContext { kind: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
+        let context = ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
         merge_config(
-            &mut own_global,
+            &mut global_overrides,
             Some(&global.settings),
             ConfigLevel::Node,
             &sentinel_config,
@@ -296,39 +297,39 @@ fn sentinel(
             lowering.diagnostics,
         );
     }
-    invalid.extend(own.invalid.iter().cloned());
-    invalid.append(&mut own_global.invalid);
+    invalid.extend(overrides.invalid.iter().cloned());
+    invalid.append(&mut global_overrides.invalid);
     let host = &lowering.hosts[bare.host.0];
-    if !lowering.existing {
-        derive_announce_ip(host, &mut own_global.settings, &global.settings, invalid);
+    if !lowering.is_imported {
+        derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
     }
     let data_dir = data_dir(spec, context.target, name, bare, host);
     let inputs =
         derived::NodeInputs { bare, host, tls: tls.zip(spec.tls.as_ref().map(|tls| &tls.value)), data_dir };
-    let node_explicit = own.clone();
+    let node_explicit = overrides.clone();
     let mut derived_settings = derived::listening(&inputs);
     derived_settings.extend(users.map(|span| derived::acl_file(&inputs.data_dir, span)));
-    derived_settings.retain(|_| !lowering.existing);
-    derived::add(lowering, &mut own, &[&node_explicit, explicit], derived_settings, context);
+    derived_settings.retain(|_| !lowering.is_imported);
+    derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
     let node = Sentinel {
         id: bare.id.clone(),
         host: bare.host,
         span: bare.span,
         port: bare.port,
-        overrides: own.settings,
+        overrides: overrides.settings,
     };
-    (node, own_global.settings)
+    (node, global_overrides.settings)
 }
 
 /// The address that a sentinel announces. By default, it announces the source address of its connections
 /// (`sentinelSendHello` in sentinel.c). On a host with several addresses, it may not listen on that one. An address
 /// set by hand, for example because of NAT, takes precedence.
-fn derive_announce_ip(host: &Host, own: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
+fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
     const NAME: &str = "announce-ip";
-    let written = own.get(NAME).is_some() || global.get(NAME).is_some();
+    let written = overrides.get(NAME).is_some() || global.get(NAME).is_some();
     if host.ip().is_some() && !written && !invalid.contains(NAME) {
         let address = &host.address;
-        own.set(derived::text(NAME, address.value.clone(), Derivation::HostAddress, address.span));
+        overrides.set(derived::text(NAME, address.value.clone(), Derivation::HostAddress, address.span));
     }
 }
 
@@ -356,7 +357,7 @@ fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &m
         target: &set.target,
         version_span: set.version_span,
         sources: lowering.sources,
-        kind: ConfigScope::Sentinel(&set.name, SentinelScope::Primary),
+        scope: ConfigScope::Sentinel(&set.name, SentinelScope::Primary),
     };
     let mut merged = MergedConfig::default();
     merge_config(&mut merged, None, ConfigLevel::Deployment, &table.settings, context, lowering.diagnostics);

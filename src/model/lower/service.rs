@@ -21,8 +21,8 @@ pub(super) fn service(
         if let Some(group) = &spec.group {
             service.group = Some(group.value.0.clone());
         }
-        if let Some(program) = &spec.program {
-            service.binary.clone_from(&program.value.0);
+        if let Some(binary) = &spec.program {
+            service.binary.clone_from(&binary.value.0);
         }
     }
     if let Some(dir) = install_dir {

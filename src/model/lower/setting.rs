@@ -16,7 +16,7 @@ use crate::servers::value::{
 use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret};
 
-/// The value of an entry, and whether it is forced in place of a derived one: `{ override = … }`.
+/// The value of an entry, and whether it overrides a derived value: `{ override = … }`.
 fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
     const OVERRIDE: &str = "override";
     match &entry.value.value {
@@ -29,7 +29,7 @@ fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
 
 #[derive(Debug)]
 pub(super) struct ParsedEntry {
-    pub(super) assigned: SettingValue,
+    pub(super) value: SettingValue,
     /// Whether it was written as `{ override = … }`.
     pub(super) forced: bool,
     /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
@@ -47,7 +47,7 @@ pub(super) fn value(
 ) -> Option<ParsedEntry> {
     let (node, forced) = unwrap_override(entry);
     let raw = RawSetting { name: &entry.name, node, context };
-    let parsed = |assigned| ParsedEntry { assigned, forced, is_suspect: false, misread: None };
+    let parsed = |value| ParsedEntry { value, forced, is_suspect: false, misread: None };
     if SecretRef::is_reference(node, resolved.is_secret()) {
         return raw.secret(resolved, diagnostics).map(|secret| parsed(SettingValue::Secret(secret)));
     }
@@ -58,14 +58,14 @@ pub(super) fn value(
             .push(literal_secret(Spanned::new(description.as_str(), node.span)).owned_by(context.owner));
         return None;
     }
-    let (assigned, is_suspect, misread) = match resolved {
+    let (value, is_suspect, misread) = match resolved {
         ResolvedName::Unchecked(_) => {
             return Some(parsed(SettingValue::Lines(verbatim_args(&written, context))));
         }
         ResolvedName::Directive(directive, facts) => {
-            let (assigned, is_suspect) =
+            let (value, is_suspect) =
                 DirectiveParser { raw, directive, facts }.parse(&written, diagnostics)?;
-            (assigned, is_suspect, None)
+            (value, is_suspect, None)
         }
         ResolvedName::Sentinel(directive, facts) => {
             let lines = sentinel_setting::lines(&raw, directive, facts, &written, diagnostics)?;
@@ -76,9 +76,9 @@ pub(super) fn value(
             (SettingValue::Lines(lines), false, misread)
         }
     };
-    // Leave out the consequences of a value that was not intended.
+    // Suppress follow-up diagnostics for a value that was probably not intended.
     let is_suspect = raw.report_placeholder(diagnostics) || is_suspect;
-    Some(ParsedEntry { is_suspect, misread, ..parsed(assigned) })
+    Some(ParsedEntry { is_suspect, misread, ..parsed(value) })
 }
 
 /// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
@@ -95,7 +95,7 @@ fn verbatim_args(written: &SpecValue<'_>, context: ConfigContext<'_>) -> Vec<Vec
         SpecValue::List(items) => items.iter().map(text).collect(),
         scalar => vec![text(scalar)],
     };
-    match (context.kind, written) {
+    match (context.scope, written) {
         (ConfigScope::Memcached, SpecValue::Bool(true)) => vec![Vec::new()],
         (ConfigScope::Memcached, SpecValue::Bool(false)) => Vec::new(),
         (ConfigScope::Memcached, _) => vec![vec![args.join(",")]],
@@ -290,7 +290,7 @@ impl<'a> RawSetting<'a> {
             self.source_text()
         );
         let mut diagnostic = Diagnostic::new(builtin::REINTERPRETED_VALUE, span, title);
-        let harmless = match self.context.kind {
+        let harmless = match self.context.scope {
             ConfigScope::Server => {
                 matches!(misread, Misread::Clamped { .. } | Misread::EmptyIsZero | Misread::NoEffect(_))
             }
@@ -320,16 +320,16 @@ struct DirectiveParser<'a> {
 }
 
 impl DirectiveParser<'_> {
-    /// The value, and whether a server reads it differently than written.
+    /// The value, and whether the server would misinterpret it.
     fn parse(&self, written: &SpecValue<'_>, diagnostics: &mut Diagnostics) -> Option<(SettingValue, bool)> {
         let RawSetting { name, node, context } = self.raw;
         let version = context.target.versions.last;
         let lines = self.raw.check_shape(to_conf_lines(self.directive, written, version), diagnostics)?;
         let folded = fold_lines(self.directive, &lines, context.target);
-        let is_new = |validation: &Validation| {
+        let is_unknown_enum_value = |validation: &Validation| {
             matches!(validation.rejection(), Some((_, ValueError::NotInEnum { .. })))
         };
-        if context.target.is_unknown() && folded.validations.iter().any(is_new) {
+        if context.target.is_unknown() && folded.validations.iter().any(is_unknown_enum_value) {
             let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), node.span);
             diagnostics.push(unverified_name("value", &value, context.target).owned_by(context.owner));
             let text = |arg: &Vec<u8>| String::from_utf8_lossy(arg).into_owned();
@@ -369,13 +369,13 @@ impl DirectiveParser<'_> {
         // Checks across directives still need these values, even if they are misinterpreted.
         let misread = !used_by_file_rules(self.directive.name)
             && folded.validations.iter().filter_map(Validation::misread).any(changed);
-        let assigned = match (folded.values.len(), self.facts.repeat) {
+        let value = match (folded.values.len(), self.facts.repeat) {
             (0, _) if lines.is_empty() => SettingValue::Values(Vec::new()),
             (0, _) => return None,
             (_, Repeat::Accumulate) => SettingValue::Values(folded.values),
             _ => SettingValue::Value(folded.values.into_iter().next_back()?),
         };
-        Some((assigned, misread))
+        Some((value, misread))
     }
 
     /// Checks `rename-command` lines in order, as a server reads them.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::PlacementHost;
 use crate::model::HostId;
 
-/// The distinct hosts of a list, each a site, in the order of the list. Machines and zones are numbered in order of
+/// The distinct hosts ("sites") of a host list, in list order. Machines and zones are numbered in order of
 /// appearance.
 #[derive(Debug)]
 pub(super) struct Sites {

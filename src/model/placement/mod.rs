@@ -1,5 +1,5 @@
-//! Places the nodes of a cluster: a pure function of the hosts, the numbers and the pins. The same input gives the
-//! same placement everywhere. This module assigns hosts, ports and hash slots; it does not resolve
+//! Places the nodes of a cluster: a pure function of the hosts, the shard and replica counts, and the pins. The same
+//! input gives the same placement everywhere. This module assigns hosts, ports and hash slots; it does not resolve
 //! names or decide how serious a problem is.
 //!
 //! The goals, in this order:
@@ -13,8 +13,8 @@
 //! round-robin. If that still leaves a replica with its primary (large shards in few zones), `separate` constructs an
 //! exact solution.
 //!
-//! A *site* is the index of a distinct host, and its *load* is its number of nodes. A (failure) *domain* is a machine or
-//! a zone. A *group* lists the sites of one shard.
+//! A *site* is the index of a distinct host, and its *load* is its number of nodes. A (failure) *domain* is a machine
+//! or a zone. A *group* lists the sites of one shard.
 
 mod hosts;
 mod loads;
@@ -51,7 +51,7 @@ pub(super) const MAX_SHARDS: u16 = 1000;
 pub(crate) struct PlacementHost<'a> {
     pub id: HostId,
     pub name: &'a str,
-    /// The address; hosts with one address are one machine.
+    /// The address; hosts with the same address are one machine.
     pub address: &'a str,
     /// The zone; without one, its machine is a zone of its own.
     pub zone: Option<&'a str>,
@@ -168,7 +168,7 @@ fn place_without_pins(sites: &Sites, shards: usize, size: usize) -> Vec<Vec<usiz
     groups
 }
 
-/// Orders shards by their primaries: first one for each site in the order of the spec, then the second ones.
+/// Orders shards so that their primaries cycle through the sites in spec order.
 fn interleave(sites: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
     let mut seen = vec![0usize; sites.len()];
     let mut keyed: Vec<_> = groups

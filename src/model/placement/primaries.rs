@@ -39,7 +39,7 @@ pub(super) fn colocated_pairs(domain: &[usize], groups: &[Vec<usize>]) -> usize 
     groups.iter().map(shared).sum()
 }
 
-/// The sites of a shard that share machine, then zone, with the fewest others; each once.
+/// The distinct sites of a shard with the fewest other shard members on their machine, and then in their zone.
 fn candidates(sites: &Sites, group: &[usize]) -> Vec<usize> {
     let colocated = |site: usize| {
         let shares = |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[site]).count();

@@ -21,14 +21,14 @@ pub(crate) enum PlacementProblem {
     SamePort { pin: Spanned<String>, other: Spanned<String>, port: Spanned<u16> },
     /// Two pinned primaries in one shard.
     TwoPrimaries { pin: Spanned<String>, other: Spanned<String>, shard: u16, role: Span },
-    /// More pinned replicas in a shard than it has.
+    /// More pinned replicas in a shard than `replicas` allows.
     TooManyReplicas {
         /// The superfluous pin.
         pin: Spanned<String>,
         /// The shard's other pinned replicas.
         others: Vec<Spanned<String>>,
         shard: u16,
-        /// The replicas of each shard.
+        /// The number of replicas per shard.
         replicas: u16,
         role: Span,
     },
@@ -42,7 +42,7 @@ pub(crate) enum PlacementProblem {
     },
     /// Slots assigned by two pins. The spans are those of their `slots` values.
     SharedSlots { pin: Spanned<String>, other: Spanned<String>, slots: Slots },
-    /// Slots that no pin has, although each shard's pin has slots.
+    /// Slots that are left unassigned when every shard has pinned slots.
     Uncovered {
         slots: Slots,
         /// The last pin with slots.

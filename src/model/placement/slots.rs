@@ -193,24 +193,24 @@ fn pin_with_most_slots(groups: &[Vec<SitedNode>]) -> Option<crate::diagnostic::S
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<String, &'static str> {
+    fn parse(text: &str) -> Result<String, &'static str> {
         text.parse::<Slots>().map(|slots| slots.to_string()).map_err(|error| error.reason)
     }
 
     #[test]
-    fn texts_are_read_sorted_and_joined() {
-        assert_eq!(read("0-5460"), Ok("0-5460".into()));
-        assert_eq!(read("7"), Ok("7".into()));
-        assert_eq!(read("200-300, 0-100,101"), Ok("0-101,200-300".into()));
+    fn parsed_ranges_are_sorted_and_merged() {
+        assert_eq!(parse("0-5460"), Ok("0-5460".into()));
+        assert_eq!(parse("7"), Ok("7".into()));
+        assert_eq!(parse("200-300, 0-100,101"), Ok("0-101,200-300".into()));
         assert_eq!("0-16383".parse::<Slots>().unwrap().count(), SLOT_COUNT);
     }
 
     #[test]
     fn invalid_slots_are_reported_with_their_range() {
         for text in ["", "a", "1-", "-1", "0-16384", "+1", "1--2", "0-5,", "99999"] {
-            assert!(read(text).unwrap_err().contains("0 to 16383"), "{text}");
+            assert!(parse(text).unwrap_err().contains("0 to 16383"), "{text}");
         }
-        assert!(read("5-4").unwrap_err().contains("smaller"));
+        assert!(parse("5-4").unwrap_err().contains("smaller"));
         let twice = "0-9,20,5".parse::<Slots>().unwrap_err();
         assert_eq!((twice.range, twice.reason), (7..8, "this slot is already listed"));
     }

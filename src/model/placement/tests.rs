@@ -126,7 +126,7 @@ fn assert_valid(fleet: &TestHosts, placement: &Placement, shards: u16, replicas:
     assert!(placement.shards.iter().all(|shard| shard.nodes.len() == size));
     let mut endpoints: Vec<_> = placement.nodes.iter().map(|n| (fleet.machine(n.host), n.port)).collect();
     let mut names: Vec<_> = placement.nodes.iter().map(|n| n.name.clone()).collect();
-    for list in [
+    for count in [
         endpoints.len(),
         {
             endpoints.sort();
@@ -139,7 +139,7 @@ fn assert_valid(fleet: &TestHosts, placement: &Placement, shards: u16, replicas:
             names.len()
         },
     ] {
-        assert_eq!(list, placement.nodes.len(), "{placement:?}");
+        assert_eq!(count, placement.nodes.len(), "{placement:?}");
     }
 }
 
@@ -182,7 +182,7 @@ fn every_small_list_is_separated_if_possible() {
         for counts in partitions(nodes, 4, nodes) {
             let list: Vec<usize> =
                 counts.iter().enumerate().flat_map(|(host, &n)| std::iter::repeat_n(host, n)).collect();
-            // Each host its own zone; two and two; three and one; one of its own; all in one.
+            // The zone of each of the four hosts; 0 means none.
             for zones in [
                 [0, 0, 0, 0],
                 [1, 1, 2, 2],
@@ -238,11 +238,11 @@ proptest! {
     }
 
     #[test]
-    fn regular_clusters_are_even(zones in 1..5usize, each in 1..5usize, rounds in 1..4usize, replicas in 1..4u16) {
+    fn uniform_clusters_are_balanced(zones in 1..5usize, each in 1..5usize, rounds in 1..4usize, replicas in 1..4u16) {
         let hosts: Vec<_> = (0..zones * each).map(|host| (host, 1 + host / each)).collect();
         let size = usize::from(replicas) + 1;
         let shards = u16::try_from(zones * each * rounds).unwrap();
-        // Two and two nodes in two zones cannot be split evenly.
+        // Skip shards so large that separating their replicas needs an uneven split.
         if size > zones * each || (size > zones && size > 2 && zones > 1) {
             return Ok(());
         }
@@ -357,7 +357,7 @@ fn a_cluster_on_one_machine_is_not_reported() {
 }
 
 #[test]
-fn lists_that_force_pairs_are_reported() {
+fn unavoidable_colocation_is_reported() {
     let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 0, 0, 1]);
     let problems = fleet.place_without_pins(2, 1).problems;
     assert!(

@@ -24,8 +24,8 @@ pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
 /// The rules for what a sentinel sends to the servers that it watches (every `redisAsyncCommand` of sentinel.c of
 /// 6.0.16, 6.2.14, 7.0.15, 7.2.6 and Valkey 8.0.1: the same set), and ROLE, which the Sentinel page on redis.io also
 /// lists. 6.x treats the subcommands as first arguments. Coordinated failover (`SENTINEL FAILOVER name COORDINATED`,
-/// observed on Valkey 9.1.2) also sends CLIENT PAUSE and FAILOVER to a healthy primary, and CLIENT UNPAUSE afterwards. The
-/// only channel is the one that sentinels use to find each other.
+/// observed on Valkey 9.1.2) also sends CLIENT PAUSE and FAILOVER to a healthy primary, and CLIENT UNPAUSE afterwards.
+/// The only channel is the one that sentinels use to find each other.
 pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if has_channels(version) {
@@ -67,9 +67,9 @@ pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: b
     rules
 }
 
-/// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on. No rule can allow `SENTINEL CONFIG GET`
-/// without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15: "Allowing first-arg of a
-/// subcommand is not supported").
+/// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on. No rule can allow
+/// `SENTINEL CONFIG GET` without `SENTINEL CONFIG SET`: a rule names a command and only one word after it (7.0.15:
+/// "Allowing first-arg of a subcommand is not supported").
 pub(crate) fn sentinel_observer_rules() -> Vec<AclRule> {
     let mut rules = vec![AclRule::ResetChannels, allow("info", None), allow("acl", Some("list"))];
     let subs = ["ckquorum", "config", "masters", "sentinels", "slaves"];

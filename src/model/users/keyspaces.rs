@@ -80,13 +80,13 @@ pub(super) fn rules(grants: &[Grant<'_>], target: &Target, in_cluster: bool) -> 
     let version = target.versions.first;
     let (mut keys, mut commands) = (BTreeMap::new(), BTreeMap::new());
     for grant in grants {
-        let needs = RequiredPermissions::new(*grant, target, in_cluster);
-        for (pattern, _) in needs.keys {
+        let required = RequiredPermissions::new(*grant, target, in_cluster);
+        for (pattern, _) in required.keys {
             // Patterns that only allow reading exist from 7.0 on.
             keys.entry(pattern).or_insert((grant.span, false)).1 |=
                 grant.writes || version < Version::new(7, 0, 0);
         }
-        for command in needs.commands {
+        for command in required.commands {
             commands.entry(command).or_insert(grant.span);
         }
     }

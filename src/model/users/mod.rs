@@ -1,5 +1,5 @@
-//! ACL users: combines the declared users with those for replication, Sentinel and drift. This module reads and
-//! checks rules for each version, computes the resulting permissions, and derives permissions from the topology. It does not
+//! ACL users: combines the declared users with those for replication, Sentinel and drift. This module reads and checks
+//! rules for each version, computes the resulting permissions, and derives permissions from the topology. It does not
 //! write ACL files.
 
 mod derived;
@@ -28,7 +28,7 @@ pub(crate) use problem::AclRuleError;
 pub(crate) use validate::password_hash;
 pub use validate::validate_rules;
 
-/// The user of connections without a login.
+/// The user of unauthenticated connections.
 const DEFAULT_USER: &str = "default";
 
 /// What the users of a deployment are derived from.
@@ -60,8 +60,8 @@ pub struct UserInputs<'a> {
 /// their built-in default user with all permissions.
 ///
 /// If users are declared but `default` is not, it is `off`. If the only users are those that servers log in as,
-/// `default` stays as it is without an ACL file: it has all permissions, with the password from `requirepass` if there is
-/// one. Rules that a server rejects are reported and left out.
+/// `default` stays as it is without an ACL file: it has all permissions, with the password from `requirepass` if there
+/// is one. Rules that a server rejects are reported and left out.
 pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let mut unowned = Diagnostics::default();
     let derived = derived_users(inputs, &mut unowned);
@@ -182,8 +182,8 @@ fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
     Spanned::new(if on { AclRule::On } else { AclRule::Off }, span)
 }
 
-/// The users that replicas and sentinels log in as; a single one if both use the same name. No permissions are derived for
-/// the default user.
+/// The users that replicas and sentinels log in as; a single one if both use the same name. No permissions are derived
+/// for the default user.
 fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let target = inputs.target;
     let (engine, version) = (target.engine, target.versions.first);

@@ -31,7 +31,7 @@ impl Permissions {
 
     /// Whether any selector allows the command.
     pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
-        self.all_selectors().any(|access| access.allows(name, sub))
+        self.all_selectors().any(|selector| selector.allows(name, sub))
     }
 }
 
@@ -83,29 +83,29 @@ pub fn evaluate_rules<'r>(
         root: AclSelector::new(&context),
         selectors: Vec::new(),
     };
-    let mut rights = new_user();
+    let mut permissions = new_user();
     for rule in rules {
         match rule {
-            AclRule::On => rights.enabled = true,
-            AclRule::Off => rights.enabled = false,
-            AclRule::NoPass => (rights.nopass, rights.has_password) = (true, false),
-            AclRule::ResetPass => (rights.nopass, rights.has_password) = (false, false),
+            AclRule::On => permissions.enabled = true,
+            AclRule::Off => permissions.enabled = false,
+            AclRule::NoPass => (permissions.nopass, permissions.has_password) = (true, false),
+            AclRule::ResetPass => (permissions.nopass, permissions.has_password) = (false, false),
             AclRule::AddHash(_) | AclRule::AddPassword(_) => {
-                (rights.nopass, rights.has_password) = (false, true);
+                (permissions.nopass, permissions.has_password) = (false, true);
             }
-            AclRule::Reset => rights = new_user(),
-            AclRule::ClearSelectors => rights.selectors.clear(),
+            AclRule::Reset => permissions = new_user(),
+            AclRule::ClearSelectors => permissions.selectors.clear(),
             AclRule::Selector(inner) => {
-                let mut access = AclSelector::new(&context);
+                let mut selector = AclSelector::new(&context);
                 for rule in inner {
-                    access.apply(rule);
+                    selector.apply(rule);
                 }
-                rights.selectors.push(access);
+                permissions.selectors.push(selector);
             }
-            other => rights.root.apply(other),
+            other => permissions.root.apply(other),
         }
     }
-    rights
+    permissions
 }
 
 impl AclSelector {
@@ -166,7 +166,7 @@ impl AclSelector {
         self.commands.is_empty() && self.first_arguments.is_empty()
     }
 
-    /// Whether both allow the same, however it is written.
+    /// Whether both grant the same permissions, however their rules are written.
     pub(crate) fn is_equivalent(&self, other: &AclSelector) -> bool {
         self.normalized_scope() == other.normalized_scope() && self.commands.is_same(&other.commands)
     }
@@ -259,12 +259,12 @@ impl AclSelector {
     }
 
     fn set_subcommand(&mut self, name: &str, sub: &str, allow: bool) {
-        let known_only = self.context.commands.has_subcommands;
-        if known_only && acl::command(self.context.catalog, name, Some(sub)).is_some() {
+        let has_subcommands = self.context.commands.has_subcommands;
+        if has_subcommands && acl::command(self.context.catalog, name, Some(sub)).is_some() {
             self.set_bit(name, Some(sub), allow);
         } else if allow {
             // On 6.x, this removes the whole command. Later versions keep it and ignore the argument.
-            if !known_only {
+            if !has_subcommands {
                 self.set_bit(name, None, false);
             }
             self.first_arguments.insert((name.to_owned(), sub.to_owned()));

@@ -52,15 +52,15 @@ pub(super) fn read(
     };
     rejected.retain(|rejection| !(has_modules && may_be_from_module(rejection)));
     rejected.retain(|rejection| {
-        let new = rejection.problem.unknown().filter(|_| inputs.target.is_unknown());
-        diagnostics.extend(new.map(|(noun, name)| {
+        let unverified = rejection.problem.unknown().filter(|_| inputs.target.is_unknown());
+        diagnostics.extend(unverified.map(|(noun, name)| {
             unverified_name(
                 noun,
                 &Spanned::new(name.to_owned(), source_map.spec_span(rejection.span)),
                 inputs.target,
             )
         }));
-        new.is_none()
+        unverified.is_none()
     });
     for rejection in &rejected {
         let title = format!(

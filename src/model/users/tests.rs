@@ -166,7 +166,7 @@ fn accepted_rules_depend_on_the_version() {
 #[test]
 fn passwords_in_rules_are_rejected() {
     let (users, found) = lower("redis", "7.2", "users.app.rules = \"on >hunter2 ~a <hunter3\"");
-    assert_eq!(found.iter().map(|(code, ..)| *code).collect::<Vec<_>>(), [builtin::LITERAL_SECRET; 2]);
+    assert_eq!(found.iter().map(|(rule, ..)| *rule).collect::<Vec<_>>(), [builtin::LITERAL_SECRET; 2]);
     assert_eq!(found[0].1, ">hunter2");
     assert!(found.iter().all(|(.., diagnostic)| !format!("{diagnostic:?}").contains("hunter")));
     assert!(!format!("{users:?}").contains("hunter"));

@@ -21,8 +21,8 @@ pub struct RejectedRule {
 }
 
 /// Every rule that a server of this version rejects in an ACL file, in order. `channels_open` is the value of
-/// `acl-pubsub-default`. Rules are checked as written by [`crate::servers::text::acl::write_rule`], so `%RW~a`, which 6.x does
-/// not know, counts as `~a`.
+/// `acl-pubsub-default`. Rules are checked as written by [`crate::servers::text::acl::write_rule`], so `%RW~a`, which
+/// 6.x does not know, counts as `~a`.
 pub fn validate_rules(
     rules: &[SpannedRule],
     catalog: impl Into<Catalog>,

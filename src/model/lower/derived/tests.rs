@@ -59,31 +59,31 @@ fn explicit_tls_is_reported_once_in_replicated_topologies() {
     assert_eq!(rule_names(&spec("7.2", REPLICATED, &node)), ["derived-by-hand"]);
 }
 
-const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }";
+const TLS_TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }";
 
 #[test]
 fn a_separate_tls_port_counts_up_with_the_plain_one() {
-    let table = TABLE.replace(" }", ", port = 7100 }");
-    let some = |ports: &[u16]| ports.iter().map(|port| Some(port.to_string())).collect::<Vec<_>>();
+    let table = TLS_TABLE.replace(" }", ", port = 7100 }");
+    let expected_ports = |ports: &[u16]| ports.iter().map(|port| Some(port.to_string())).collect::<Vec<_>>();
     let standalone = "topology = \"standalone\"\nport = 7000\nhosts = [\"a\", \"b\", \"a\"]";
-    assert_eq!(values(standalone, &table, "tls-port"), some(&[7100, 7100, 7101]));
+    assert_eq!(values(standalone, &table, "tls-port"), expected_ports(&[7100, 7100, 7101]));
     assert_eq!(rule_names(&spec("7.2", standalone, &table)), NONE);
     let cluster =
         "topology = \"cluster\"\nport = 7000\nhosts = [\"a\", \"b\"]\nshards = 3\nsurvives = \"nothing\"";
-    assert_eq!(values(cluster, &table, "tls-port"), some(&[7100, 7100, 7101]));
-    let last = TABLE.replace(" }", ", port = 65535 }");
+    assert_eq!(values(cluster, &table, "tls-port"), expected_ports(&[7100, 7100, 7101]));
+    let last = TLS_TABLE.replace(" }", ", port = 65535 }");
     assert_eq!(rule_names(&spec("7.2", standalone, &last)), ["invalid-value"]);
 }
 
 #[test]
 fn replication_uses_tls_if_there_are_replicas() {
     let standalone = "topology = \"standalone\"\nhosts = [\"a\", \"b\"]";
-    assert_eq!(values(standalone, TABLE, "tls-replication"), [None, None]);
+    assert_eq!(values(standalone, TLS_TABLE, "tls-replication"), [None, None]);
     let on = Some("true".to_owned());
-    assert_eq!(values(REPLICATED, TABLE, "tls-replication"), [on.clone(), on.clone()]);
-    let explicit = TABLE.replace(" }", ", replication = true }");
+    assert_eq!(values(REPLICATED, TLS_TABLE, "tls-replication"), [on.clone(), on.clone()]);
+    let explicit = TLS_TABLE.replace(" }", ", replication = true }");
     assert_eq!(values(standalone, &explicit, "tls-replication"), [on.clone(), on]);
-    // Without certificate checks, no authority is needed.
+    // Without certificate checks, no CA is needed.
     let open = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }";
     assert_eq!(rule_names(&spec("7.2", standalone, open)), NONE);
     assert_eq!(rule_names(&spec("7.2", REPLICATED, open)), ["incomplete-tls"]);
@@ -91,7 +91,7 @@ fn replication_uses_tls_if_there_are_replicas() {
 
 #[test]
 fn key_passwords_need_a_server_that_supports_them() {
-    let table = TABLE.replace(" }", ", key-file-password = { env = \"KEY\" } }");
+    let table = TLS_TABLE.replace(" }", ", key-file-password = { env = \"KEY\" } }");
     for (version, expected) in [("6.0", 1), ("6.2", 1), ("6.2.2", 0), ("7.2", 0)] {
         let compiled = compile_example(&spec(version, REPLICATED, &table), &[]);
         let relevant = compiled
@@ -107,7 +107,7 @@ fn key_passwords_need_a_server_that_supports_them() {
 #[test]
 fn missing_tls_settings_or_build_support_are_reported() {
     assert_eq!(
-        rule_names(&spec("7.2", REPLICATED, &format!("{TABLE}\nconfig.tls-replication = true"))),
+        rule_names(&spec("7.2", REPLICATED, &format!("{TLS_TABLE}\nconfig.tls-replication = true"))),
         NONE
     );
     assert_eq!(

@@ -29,8 +29,8 @@ fn sentinels_announce_the_address_of_their_host_by_default() {
     };
     assert_eq!(announced(""), ["announce-ip 10.0.0.1", "announce-ip 10.0.0.2"]);
     assert_eq!(announced("config.announce-ip = \"1.2.3.4\""), ["announce-ip 1.2.3.4", "announce-ip 1.2.3.4"]);
-    let own = "nodes.b.config.announce-ip = \"1.2.3.4\"";
-    assert_eq!(announced(own), ["announce-ip 10.0.0.1", "announce-ip 1.2.3.4"]);
+    let per_node = "nodes.b.config.announce-ip = \"1.2.3.4\"";
+    assert_eq!(announced(per_node), ["announce-ip 10.0.0.1", "announce-ip 1.2.3.4"]);
 }
 
 fn lines<'s>(settings: impl IntoIterator<Item = &'s Setting>) -> Vec<String> {
@@ -54,8 +54,9 @@ fn a_set_has_nodes_plain_directives_and_sentinel_settings() {
     assert_eq!(names(&set.nodes[0]), ["bind", "dir", "loglevel", "port"]);
     assert_eq!(lines(set.global.list()), ["deny-scripts-reconfig yes"]);
     assert!(set.global.get("sentinel-pass").unwrap().secret().is_some());
-    let own: Vec<_> = set.globals(&set.nodes[1]).into_iter().map(|setting| setting.name.as_str()).collect();
-    assert_eq!(own, ["announce-ip", "deny-scripts-reconfig", "sentinel-pass"]);
+    let per_node: Vec<_> =
+        set.globals(&set.nodes[1]).into_iter().map(|setting| setting.name.as_str()).collect();
+    assert_eq!(per_node, ["announce-ip", "deny-scripts-reconfig", "sentinel-pass"]);
 }
 
 #[test]
