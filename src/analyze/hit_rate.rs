@@ -8,6 +8,10 @@ use crate::live::{KeySample, SampledKey};
 /// The sizes to predict: (multiple of `maxmemory`, uncertainty with one sample, uncertainty with many). Uncertainties
 /// are percentage points, measured by `benches/hit_rate.rs`.
 const SIZES: [(f64, f64, f64); 4] = [(0.5, 3.0, 2.0), (0.75, 1.0, 1.0), (1.5, 3.0, 1.0), (2.0, 5.0, 1.0)];
+/// Two standard errors give a confidence level of about 95%.
+const STANDARD_ERRORS: f64 = 2.0;
+/// Lengthens the suggested measurement, in case the load changes.
+const DURATION_MARGIN: f64 = 1.5;
 /// The uncertainty for LFU.
 const LFU_ERROR: f64 = 2.0;
 /// Idle times are whole seconds, which is too coarse for keys that live shorter than this.
@@ -15,7 +19,7 @@ const MIN_SURVIVAL_SECONDS: f64 = 20.0;
 /// A larger simulated cache needs this many survival times to fill up.
 const MIN_SURVIVAL_TIMES_OBSERVED: f64 = 4.0;
 /// The fraction of `maxmemory` above which a cache counts as full.
-pub(super) const FULL: f64 = 0.9;
+pub(super) const FULL_FRACTION: f64 = 0.9;
 /// The fraction of keys that must be evictable and in database 0 for a sample to represent the cache.
 const NEARLY_ALL: f64 = 0.95;
 const MIN_SAMPLED_KEYS: usize = 1000;
@@ -55,9 +59,9 @@ pub struct Prediction {
 }
 
 impl Prediction {
-    /// How long to measure for a reliable prediction, with a margin for changing load.
+    /// How long to measure for a reliable prediction.
     pub(crate) fn minutes_needed(&self) -> f64 {
-        (1.5 * MIN_SURVIVAL_TIMES_OBSERVED * self.survival / 60.0).ceil()
+        (DURATION_MARGIN * MIN_SURVIVAL_TIMES_OBSERVED * self.survival / 60.0).ceil()
     }
 
     /// The prediction for two primaries together, weighted by their reads.
@@ -80,7 +84,7 @@ impl Prediction {
     }
 }
 
-/// The prediction for the primaries among some nodes, or why we cannot tell.
+/// The prediction for the primaries among some nodes, or why none is possible.
 pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, String>> {
     let primaries = nodes.iter().filter(|node| node.role() == LiveRole::Primary);
     let predictions: Vec<_> =
@@ -147,7 +151,7 @@ impl<'s> LruCache<'s> {
         )?;
         let was_full = number(&node.first, "used_memory")
             .zip(metrics.limit)
-            .is_some_and(|(used, limit)| used > FULL * limit);
+            .is_some_and(|(used, limit)| used > FULL_FRACTION * limit);
         require(was_full, "it was still filling up")?;
         let samples = node.samples.as_deref().unwrap_or_default();
         let last = samples.last().ok_or("no keys were sampled")?;
@@ -173,18 +177,19 @@ impl<'s> LruCache<'s> {
     fn predict(&self) -> Prediction {
         let (first, last) = (&self.samples[0], &self.samples[self.samples.len() - 1]);
         let survival = survival_seconds(last);
-        let watched = last.taken_at.duration_since(first.taken_at).as_secs_f64()
+        let observed_long_enough = last.taken_at.duration_since(first.taken_at).as_secs_f64()
             >= MIN_SURVIVAL_TIMES_OBSERVED * survival;
         // The measured hit rate is itself uncertain if there were few reads.
-        let sampling_error =
-            200.0 * (self.miss_ratio * (1.0 - self.miss_ratio) / (self.reads * self.seconds)).sqrt();
+        let sampling_error = 100.0
+            * STANDARD_ERRORS
+            * (self.miss_ratio * (1.0 - self.miss_ratio) / (self.reads * self.seconds)).sqrt();
         let estimate = |factor, lfu, miss_ratio: f64, error: f64| HitRateEstimate {
             factor,
             lfu,
             hit_rate: 100.0 * (1.0 - miss_ratio).clamp(0.0, 1.0),
             uncertainty: error.hypot(sampling_error),
         };
-        let estimates = if watched {
+        let estimates = if observed_long_enough {
             // Samples miss some reads. The known misses of the real cache correct for that.
             let scale = self.miss_ratio / replay(self.samples, 1.0, EvictionPolicy::Lru).max(1.0);
             let miss_ratio =
@@ -206,7 +211,7 @@ impl<'s> LruCache<'s> {
             hit_rate,
             memory: self.limit,
             survival,
-            observed_long_enough: watched,
+            observed_long_enough,
             estimates,
             reads: self.reads,
         }
@@ -283,7 +288,7 @@ mod tests {
     fn estimates_match_caches_of_these_sizes() {
         let (miss_ratio, samples) = simulate(KEYS);
         let actual_rates = SIZES.map(|(factor, ..)| 100.0 * (1.0 - simulate(factor * KEYS).0));
-        for (samples, watched) in [(&samples[..1], false), (&samples[..], true)] {
+        for (samples, observed_long_enough) in [(&samples[..1], false), (&samples[..], true)] {
             let reads = READS.into();
             let cache = LruCache {
                 samples,
@@ -296,7 +301,7 @@ mod tests {
                 expired: 0.0,
             };
             let prediction = cache.predict();
-            assert_eq!(prediction.observed_long_enough, watched);
+            assert_eq!(prediction.observed_long_enough, observed_long_enough);
             for (estimate, actual) in prediction.estimates.iter().zip(actual_rates) {
                 assert!(
                     (estimate.hit_rate - actual).abs() <= estimate.uncertainty,

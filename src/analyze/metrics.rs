@@ -3,7 +3,7 @@
 use super::NodeAnalysis;
 use super::node::{LiveRole, MeasuredNode, hits, misses, operations};
 
-/// With fewer reads between two readings, their hit rate is mostly chance.
+/// With fewer reads between two readings, their hit rate is mostly noise.
 pub(super) const MIN_READS: f64 = 1000.0;
 
 /// The metrics of a node or a deployment. Sizes are in bytes, rates per second. What cannot be computed is `None`.
@@ -51,7 +51,7 @@ impl Metrics {
         }
     }
 
-    /// The sum of the nodes that answered. Replicas hold the same data again, so only their clients count.
+    /// The sum of the nodes that answered. Replicas duplicate their primary's data, so only their clients count.
     pub(super) fn total(nodes: &[NodeAnalysis<'_>]) -> Self {
         let without = |roles: &[LiveRole]| -> Vec<Metrics> {
             nodes
@@ -82,7 +82,7 @@ impl Metrics {
         }
     }
 
-    /// Whether the hit rate is that since the start, because there were too few reads between the readings.
+    /// Whether the hit rate covers the whole uptime, because there were too few reads between the readings.
     pub(crate) fn is_since_start(&self) -> bool {
         self.recent.is_none_or(|(hits, misses)| hits + misses < MIN_READS)
     }

@@ -28,7 +28,7 @@ pub struct Analysis<'a> {
     pub name: &'a str,
     /// Totals over all nodes.
     pub metrics: Metrics,
-    /// The hit rate with more or less memory, or why we cannot tell. `None` if it has no primary.
+    /// The hit rate with more or less memory, or why it cannot be predicted. `None` if it has no primary.
     pub prediction: Option<Result<Prediction, String>>,
     pub nodes: Vec<NodeAnalysis<'a>>,
 }

@@ -80,8 +80,8 @@ impl MeasuredNode<'_> {
         let all = match &self.last.state {
             NodeState::Server(state) => vec![
                 ("config|get", state.settings.as_ref().err()),
-                ("cluster|info", state.cluster_info.as_ref().and_then(|answer| answer.as_ref().err())),
-                ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|answer| answer.as_ref().err())),
+                ("cluster|info", state.cluster_info.as_ref().and_then(|reply| reply.as_ref().err())),
+                ("cluster|nodes", state.cluster_nodes.as_ref().and_then(|reply| reply.as_ref().err())),
             ],
             NodeState::Sentinel(state) => {
                 let mut quorums = state.peers.values().filter_map(|peers| peers.quorum.as_ref().err());
@@ -90,7 +90,7 @@ impl MeasuredNode<'_> {
             }
             _ => Vec::new(),
         };
-        all.into_iter().filter_map(|(permission, refusal)| Some((permission, refusal?))).collect()
+        all.into_iter().filter_map(|(permission, error)| Some((permission, error?))).collect()
     }
 
     /// Whether all data needed to detect problems could be read.
@@ -123,11 +123,11 @@ impl MeasuredNode<'_> {
     pub(crate) fn diagnostic(&self, rule: &'static Rule, title: impl Into<String>) -> Diagnostic {
         let syntax =
             if self.role() == LiveRole::Memcached { Syntax::MemcachedFlags } else { Syntax::RedisConf };
-        let place = match self.declared {
+        let location = match self.declared {
             Some(declared) => Location::Span(declared.group_name().span),
             None => Location::Server { address: self.name.clone(), syntax },
         };
-        Diagnostic::at(rule, place, title).on_nodes([self.full_name()])
+        Diagnostic::at(rule, location, title).on_nodes([self.full_name()])
     }
 
     /// Like [`Self::diagnostic`], but located at `setting` if the spec sets it.
@@ -254,7 +254,7 @@ fn sampling_calls(reading: &Reading) -> (f64, f64) {
     (objects, (calls(reading, "ttl") + calls(reading, "type")).min(objects))
 }
 
-/// The hits of clients, without those of samples: OBJECT, TTL and TYPE count as hits, MEMORY USAGE does not.
+/// Keyspace hits, excluding our own sampling: OBJECT, TTL and TYPE count as hits, MEMORY USAGE does not.
 pub(super) fn hits(reading: &Reading) -> Option<f64> {
     let (objects, others) = sampling_calls(reading);
     let all = number(reading, "keyspace_hits").or(number(reading, "get_hits"))?;
@@ -265,7 +265,7 @@ pub(super) fn misses(reading: &Reading) -> Option<f64> {
     number(reading, "keyspace_misses").or(number(reading, "get_misses"))
 }
 
-/// The commands of clients, without those of samples and monitoring.
+/// Commands processed, excluding sampling and monitoring.
 pub(super) fn operations(reading: &Reading) -> Option<f64> {
     match reading.state {
         NodeState::Server(_) => {

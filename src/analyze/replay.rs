@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::live::{KeySample, SampledKey};
 
 /// The defaults of `maxmemory-samples` and `lfu-log-factor`, `EVPOOL_SIZE`, and `LFU_INIT_VAL`.
-const CANDIDATES: usize = 5;
+const EVICTION_SAMPLES: usize = 5;
 const LOG_FACTOR: f64 = 10.0;
 const POOL_SIZE: usize = 16;
 const INITIAL_COUNTER: f64 = 5.0;
@@ -106,7 +106,7 @@ impl SimulatedCache {
     }
 
     fn evict(&mut self, now: f64) {
-        for _ in 0..CANDIDATES {
+        for _ in 0..EVICTION_SAMPLES {
             let id = self.entries[self.random.usize(..self.entries.len())].id;
             if !self.pool.contains(&id) {
                 self.pool.push(id);

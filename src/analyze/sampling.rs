@@ -1,6 +1,6 @@
 //! Decides when to sample a primary's keys, and on which server.
 
-use super::hit_rate::{FULL, survival_seconds};
+use super::hit_rate::{FULL_FRACTION, survival_seconds};
 use super::{LiveRole, MeasuredNode};
 
 /// The minimum time between two samples of a server, which limits the load that they cause.
@@ -35,5 +35,5 @@ pub(crate) fn replica_to_sample(primary: &MeasuredNode<'_>, nodes: &[MeasuredNod
 }
 
 fn is_full_lru_cache(node: &MeasuredNode<'_>) -> bool {
-    node.policy().ends_with("lru") && node.memory().is_some_and(|(used, limit)| used > FULL * limit)
+    node.policy().ends_with("lru") && node.memory().is_some_and(|(used, limit)| used > FULL_FRACTION * limit)
 }

@@ -76,7 +76,7 @@ fn server(
         settings.extend(names.map(|name| (name, printed.clone())));
     }
     let users = DeclaredUsers::for_server(deployment, node, deployment.target.engine);
-    // Versions differ in the channels that a user has without a rule. Before 6.2 there were no rules for channels.
+    // Default channel permissions depend on the version. Channel rules were added in 6.2.
     let old = &deployment.target;
     let old = Identity { engine: old.engine, version: old.versions.last, ..identity.clone() };
     let were_open = old.version < Version::new(6, 2, 0) || channels_open(users.channels, &old);
@@ -153,7 +153,7 @@ fn sentinel(
         }
         watched.insert(watch.master_name.clone(), fields);
     }
-    let has_users = behaviour(set.target, version).is_some_and(|traits| traits.users);
+    let has_users = behaviour(set.target, version).is_some_and(|features| features.users);
     let users = DeclaredUsers::for_sentinel(set, sentinel, set.target.engine);
     SentinelState {
         info: BTreeMap::new(),

@@ -52,7 +52,7 @@ pub(super) fn add(
             let reason = format!("no copy of {host}{}", missing.join(&format!(", nor of {host}")));
             differences.push(Change::unreadable(Subject::Files, reason));
         }
-        // The working file says little without the rendered one.
+        // The working file cannot be interpreted without the rendered one.
         if files.rendered.is_none() {
             continue;
         }
@@ -142,11 +142,11 @@ impl FileComparison<'_> {
             }
             let live = row.facts.names().find_map(|name| printed.get(name));
             let Some(live) = live else { continue };
-            let known = differences
+            let existing = differences
                 .iter_mut()
                 .find(|change| change.subject == Subject::Setting(row.facts.name.to_owned()));
             let Some((source, in_file)) = self.drift_source(&row, live) else { continue };
-            match known {
+            match existing {
                 Some(difference) => difference.source = Some(source),
                 None => differences.extend(at_restart(&row, source, in_file)),
             }
@@ -172,11 +172,11 @@ impl FileComparison<'_> {
         else {
             return None;
         };
-        let shown = |value: &Value| ComparedValue::Text(value.to_string());
+        let to_text = |value: &Value| ComparedValue::Text(value.to_string());
         let wanted = self.canonical(row, wanted);
         let rendered = self.files.rendered.as_ref().map(|file| self.value_in(row, file));
         if let Some(rendered) = rendered.flatten().filter(|rendered| *rendered != wanted) {
-            return Some((DriftSource::NotRolledOut, shown(&rendered)));
+            return Some((DriftSource::NotRolledOut, to_text(&rendered)));
         }
         let working = self.value_in(row, self.files.working.as_ref()?)?;
         if working != wanted {
@@ -185,11 +185,11 @@ impl FileComparison<'_> {
                 Some(false) => DriftSource::Pending,
                 None => DriftSource::PendingOrRewritten,
             };
-            return Some((source, shown(&working)));
+            return Some((source, to_text(&working)));
         }
         let (engine, version) = (self.reported.identity.engine, self.reported.identity.version);
         let live = parse_config_get(row.directive, engine, version, live)?;
-        (live != working).then(|| (DriftSource::RunningOnly, shown(&working)))
+        (live != working).then(|| (DriftSource::RunningOnly, to_text(&working)))
     }
 
     /// The same for a secret, which only the working file contains.
@@ -200,15 +200,15 @@ impl FileComparison<'_> {
             Some(_) => return None,
             None => &[],
         };
-        let side = if in_file.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
+        let file_value = if in_file.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
         let wanted = match &row.expected {
             ExpectedValue::Secret(reference) => self.secret(reference)?,
             _ => Vec::new(),
         };
         if in_file != wanted {
-            return Some((DriftSource::PendingOrRewritten, side));
+            return Some((DriftSource::PendingOrRewritten, file_value));
         }
-        (in_file != live).then_some((DriftSource::RunningOnly, side))
+        (in_file != live).then_some((DriftSource::RunningOnly, file_value))
     }
 
     fn secret(&self, reference: &SecretRef) -> Option<Vec<u8>> {
@@ -271,7 +271,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn start_sh_writes_the_marks_that_are_read_here() {
+    fn markers_match_the_start_script() {
         let script = include_str!("../../templates/start.sh.j2");
         assert!(script.contains(&format!("\"{CHECKSUM_PREFIX}$sum\"")));
         assert!(script.contains(&format!("{}\\n", String::from_utf8_lossy(SECRETS_COMMENT))));

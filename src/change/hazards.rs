@@ -1,5 +1,5 @@
 //! Settings that must not be changed without a check: depending on the data and the clients, this could lose data, drop
-//! connections or let others in.
+//! connections or allow unauthorized access.
 
 use crate::model::Service;
 
@@ -48,8 +48,8 @@ fn to_non_empty(_: &str, wanted: &str) -> bool {
     !wanted.is_empty()
 }
 
-/// Whether a limit rises; 0 means no limit. Percentages cannot be compared with sizes.
-pub(super) fn rises(live: &str, wanted: &str) -> bool {
+/// 0 means no limit. Percentages cannot be compared with sizes.
+pub(super) fn limit_not_lowered(live: &str, wanted: &str) -> bool {
     let limit = |text: &str| text.parse().ok().map(|limit: u64| if limit == 0 { u64::MAX } else { limit });
     match (limit(live), limit(wanted)) {
         (Some(live), Some(wanted)) => wanted >= live,
@@ -57,7 +57,7 @@ pub(super) fn rises(live: &str, wanted: &str) -> bool {
     }
 }
 
-/// Whether the limit of open files allows this many clients, even if it was rendered for fewer. Servers do not report
+/// Whether the open file limit allows this many clients, even if it was rendered for fewer. Servers do not report
 /// the limit.
 fn fits_min_file_limit(clients: &str) -> bool {
     clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FILES <= Service::MIN_OPEN_FILES)
@@ -78,7 +78,7 @@ fn evicts_same_keys(live: &str, wanted: &str) -> bool {
 const HAZARDS: &[Hazard] = &[
     Hazard {
         settings: &["maxmemory"],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "if more memory is in use, the server evicts keys or refuses writes at once; compare `used_memory` in \
                   INFO memory",
     },
@@ -101,23 +101,23 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["maxclients"],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "if more clients are connected, new ones are refused; compare `connected_clients` in INFO clients",
     },
     Hazard {
         settings: &["maxclients"],
-        is_safe: |live, wanted| !rises(live, wanted) || fits_min_file_limit(wanted),
+        is_safe: |live, wanted| !limit_not_lowered(live, wanted) || fits_min_file_limit(wanted),
         warning: "the server refuses this if its limit of open files is too low: `Max open files` in /proc/PID/limits must \
                   be 32 more. If it is lower, roll out the rendered unit, which raises it, and restart the server instead",
     },
     Hazard {
         settings: &["timeout"],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "clients that are idle for longer are disconnected; see `idle` in CLIENT LIST",
     },
     Hazard {
         settings: &["maxmemory-clients", "client-query-buffer-limit", "proto-max-bulk-len"],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "clients that need more are disconnected; see `tot-mem` in CLIENT LIST",
     },
     Hazard {
@@ -127,7 +127,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["busy-reply-threshold"],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "clients get BUSY errors sooner while a script runs; see how long scripts take",
     },
     Hazard {
@@ -137,7 +137,7 @@ const HAZARDS: &[Hazard] = &[
             "cluster-link-sendbuf-limit",
             "replica-full-sync-buffer-limit",
         ],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "a lower limit can break links between the servers, or start failovers; make sure that all links are up and \
                   no sync is under way",
     },
@@ -183,7 +183,7 @@ const HAZARDS: &[Hazard] = &[
     },
     Hazard {
         settings: &["databases"],
-        is_safe: rises,
+        is_safe: limit_not_lowered,
         warning: "a server with keys in a database above the limit does not start; see INFO keyspace",
     },
     Hazard {

@@ -8,7 +8,7 @@ use crate::servers::catalog::Version;
 use crate::servers::catalog::memcached::{MemcachedOption, OptionFacts, StatFormat, option, options};
 use crate::servers::value::{option_value_from_stat, printed_option};
 
-use super::hazards::rises;
+use super::hazards::limit_not_lowered;
 use super::server;
 use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
@@ -119,27 +119,27 @@ impl MemcachedComparison<'_> {
     fn difference(&self, row: &ExpectedStat, rows: &BTreeMap<String, String>) -> Option<Change> {
         let subject = Subject::Setting(row.option.name.to_owned());
         let span = row.declared.as_ref().and_then(|_| {
-            let given = self.node.overrides.get(row.option.name)?;
-            given.origin.span()
+            let setting = self.node.overrides.get(row.option.name)?;
+            setting.origin.span()
         });
         let wanted = match (&row.declared, row.facts.default) {
             (Some(declared), _) => declared.clone(),
             (None, default) => default.unwrap_or_default().to_owned(),
         };
         let Some(live) = rows.get(row.name) else {
-            // Some builds lack the row. If the spec does not set the option, this is no difference.
+            // Some builds lack the row. If the spec does not set the option, this is not drift.
             row.declared.as_ref()?;
             let reason = "the server does not show it: its build may lack it";
             return Some(Change::unreadable(subject, reason).with_span(span));
         };
-        let shown = match is_same(&row.printed, live) {
+        let live_text = match is_same(&row.printed, live) {
             true if Self::is_turned_off(row, rows) => "off".to_owned(),
             true => return None,
             false => option_value_from_stat(row.facts, live),
         };
         let class = if row.declared.is_some() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
         let difference =
-            Change::new(subject, class, ComparedValue::Text(wanted.clone()), ComparedValue::Text(shown));
+            Change::new(subject, class, ComparedValue::Text(wanted.clone()), ComparedValue::Text(live_text));
         Some(difference.action(self.action(row, live, &wanted)).with_span(span))
     }
 
@@ -166,9 +166,14 @@ impl MemcachedComparison<'_> {
             found.push(("detail_enabled", "no", "yes", "stats detail off"));
         }
         let difference = |(name, wanted, live, command): (&str, &str, &str, &str)| {
-            let side = |text: &str| ComparedValue::Text(text.to_owned());
-            Change::new(Subject::Setting(name.to_owned()), ChangeClass::NotInSpec, side(wanted), side(live))
-                .action(Action::command([command]))
+            let to_value = |text: &str| ComparedValue::Text(text.to_owned());
+            Change::new(
+                Subject::Setting(name.to_owned()),
+                ChangeClass::NotInSpec,
+                to_value(wanted),
+                to_value(live),
+            )
+            .action(Action::command([command]))
         };
         found.into_iter().map(difference).collect()
     }
@@ -176,7 +181,7 @@ impl MemcachedComparison<'_> {
     /// The command that sets an option at runtime, or else a restart.
     fn action(&self, row: &ExpectedStat, live: &str, wanted: &str) -> Action {
         let Some(command) = row.facts.runtime else { return Action::Restart };
-        if command == "cache_memlimit" && !rises(live, &row.printed) {
+        if command == "cache_memlimit" && !limit_not_lowered(live, &row.printed) {
             let risk = "if more memory is in use, items are evicted; compare `bytes` in `stats`".to_owned();
             let commands = vec![ServerCommand::new([format!("{command} {wanted}").as_str()])];
             return Action::AfterCheck { risk, user: None, commands };
@@ -199,11 +204,11 @@ impl MemcachedComparison<'_> {
         Action::command([&command])
     }
 
-    /// The wanted value of an option.
+    /// The declared value of an option, or its default.
     fn wanted(&self, name: &str) -> String {
-        let given = self.node.overrides.get(name).and_then(|option| option.text());
+        let setting = self.node.overrides.get(name).and_then(|option| option.text());
         let default = || option(name).and_then(|option| option.at(self.reported.identity.version)?.default);
-        given.or_else(default).unwrap_or_default().to_owned()
+        setting.or_else(default).unwrap_or_default().to_owned()
     }
 }
 

@@ -17,7 +17,7 @@ mod sentinel;
 mod server;
 mod serving;
 mod settings;
-mod tally;
+mod totals;
 mod types;
 mod users;
 mod versions;
@@ -28,7 +28,7 @@ pub use diff::{DiffSide, diff};
 pub use files::HostFileReader;
 pub(crate) use secrets::SecretCache;
 pub(crate) use serving::refused_writes;
-pub(crate) use tally::DriftTotals;
+pub(crate) use totals::DriftTotals;
 pub use types::{Action, Change, ChangeClass, DriftSource, Subject};
 pub(crate) use types::{ComparedValue, PasswordArgument, ServerCommand};
 pub(crate) use versions::version_warnings;
@@ -64,7 +64,7 @@ pub struct DriftContext<'a> {
     pub secrets: &'a dyn SecretSource,
     /// Copies of the hosts' files, if there are any.
     pub copies: Option<HostFileReader<'a>>,
-    /// The current time, to check what expires.
+    /// The current time, for certificate expiry.
     pub now: time::OffsetDateTime,
 }
 
@@ -99,7 +99,7 @@ pub fn compare<'m>(
     reports
 }
 
-/// The differences of one node that show without comparing it with others.
+/// Compares a single node with the model. `group` has the checks that span nodes.
 fn compare_node(
     model: &Model,
     node: &AnyNode<'_>,

@@ -1,6 +1,6 @@
 //! The order in which the changes of one server can be made, and how they affect each other.
 
-use super::hazards::{ENABLE_AOF_FIRST, rises};
+use super::hazards::{ENABLE_AOF_FIRST, limit_not_lowered};
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::live::NodeState;
 use crate::model::AnyNode;
@@ -15,20 +15,22 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeS
         let Subject::Setting(name) = &change.subject else { continue };
         let (live, wanted) = (change.live.to_string(), change.wanted.to_string());
         match name.as_str() {
-            // A server refuses more clients than its limit of open files allows. The unit raises that limit.
-            "maxclients" if new_limit && rises(&live, &wanted) => change.action = Some(Action::Restart),
+            // A server refuses more clients than its open file limit allows. The unit raises that limit.
+            "maxclients" if new_limit && limit_not_lowered(&live, &wanted) => {
+                change.action = Some(Action::Restart)
+            }
             "appendonly" if restarts && wanted == "yes" => change.note = Some(ENABLE_AOF_FIRST.to_owned()),
             "rename-command" => change.action = Some(Action::restart_after_check(RENAME_COMMAND_RISK)),
             _ => {}
         }
     }
     if let Some(risk) = restart_data_loss(node, state).filter(|_| restarts) {
-        let side = |text: &str| ComparedValue::Text(text.to_owned());
+        let to_value = |text: &str| ComparedValue::Text(text.to_owned());
         let change = Change::new(
             Subject::Data,
             ChangeClass::Changed,
-            side("lost at the restart"),
-            side("in memory only"),
+            to_value("lost at the restart"),
+            to_value("in memory only"),
         );
         changes.push(change.action(Action::restart_after_check(risk)));
     }
@@ -65,7 +67,7 @@ fn restart_data_loss(node: &AnyNode<'_>, state: &NodeState) -> Option<&'static s
     }
 }
 
-/// Settings that are refused before others are set. TLS needs its files first. `appendonly` starts a child process, and while
+/// Settings that must be applied after the others. TLS needs its files first. `appendonly` starts a child process, and while
 /// that runs, it holds the sockets, so `bind` fails.
 const APPLY_LAST: [&str; 4] = ["appendonly", "tls-cluster", "tls-port", "tls-replication"];
 

@@ -1,4 +1,4 @@
-//! Compares a sentinel with the model: its version, its own settings, its users, and what it should not watch.
+//! Compares a sentinel with the model: its version, its own settings, its users, and undeclared primaries.
 
 use crate::diagnostic::Span;
 use crate::live::{Identity, LiveSettings, SentinelState};
@@ -27,7 +27,7 @@ pub(super) fn compare(
     let identity = &reported.identity;
     let mut differences = Vec::new();
     differences.extend(server::version(identity, &set.target, set.version_span));
-    // The facts about the directives are for another engine.
+    // The declared settings do not apply to a different engine.
     if identity.engine == set.target.engine {
         let comparison = SentinelComparison { set, sentinel, identity, secrets };
         comparison.settings(reported, &mut differences);
@@ -37,7 +37,7 @@ pub(super) fn compare(
     differences
 }
 
-/// Primaries that it watches although the spec does not say so.
+/// Reports monitored primaries that are not in the spec.
 fn unknown_primaries(
     model: &Model,
     set: &SentinelSet,
@@ -46,9 +46,9 @@ fn unknown_primaries(
 ) {
     let watched = match &reported.watched {
         Ok(watched) => watched,
-        Err(refusal) => {
+        Err(error) => {
             let subject = Subject::Watch("*".to_owned());
-            differences.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {refusal}")));
+            differences.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {error}")));
             return;
         }
     };
@@ -79,15 +79,15 @@ struct SentinelComparison<'s> {
 impl SentinelComparison<'_> {
     /// Compares what `SENTINEL CONFIG GET` shows: some of its own directives, and `loglevel` in newer versions.
     fn settings(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
-        let traits = behaviour(self.identity.engine, self.identity.version);
-        if !traits.is_some_and(|traits| traits.config_command) {
+        let features = behaviour(self.identity.engine, self.identity.version);
+        if !features.is_some_and(|features| features.config_command) {
             return;
         }
         let printed = match &reported.settings {
             Ok(printed) => printed,
-            Err(refusal) => {
+            Err(error) => {
                 let subject = Subject::Setting("*".to_owned());
-                differences.push(Change::unreadable(subject, format!("SENTINEL CONFIG GET: {refusal}")));
+                differences.push(Change::unreadable(subject, format!("SENTINEL CONFIG GET: {error}")));
                 return;
             }
         };
@@ -118,11 +118,11 @@ impl SentinelComparison<'_> {
                 let subject = Subject::Setting(facts.name.to_owned());
                 return Some(Change::unreadable(subject, missing(reference)).with_span(span));
             };
-            let side = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
+            let actual = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
             return (wanted.0 != live).then(|| {
                 let set = ServerCommand::new(["SENTINEL", "CONFIG", "SET", facts.name]);
                 let action = Action::Commands(vec![set.password("", reference)]);
-                changed(facts.name, span, ComparedValue::Secret, side, "").action(action)
+                changed(facts.name, span, ComparedValue::Secret, actual, "").action(action)
             });
         }
         let wanted = value_or_default(setting, facts);
@@ -149,18 +149,18 @@ impl SentinelComparison<'_> {
         let setting = self.set.setting(self.sentinel, LOGLEVEL);
         let wanted = loglevel(self.set, self.sentinel, self.identity.version)?;
         let span = setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));
-        let live_side = ComparedValue::Text(String::from_utf8_lossy(live).into_owned());
+        let actual = ComparedValue::Text(String::from_utf8_lossy(live).into_owned());
         let differs = wanted.as_bytes() != live;
-        differs.then(|| changed(LOGLEVEL, span, ComparedValue::Text(wanted.clone()), live_side, &wanted))
+        differs.then(|| changed(LOGLEVEL, span, ComparedValue::Text(wanted.clone()), actual, &wanted))
     }
 
     /// Compares its users, if the version has any. Users in `user` lines or an `aclfile` are not compared.
     fn users(&self, reported: &SentinelState, differences: &mut Vec<Change>) {
-        let traits = behaviour(self.identity.engine, self.identity.version);
+        let features = behaviour(self.identity.engine, self.identity.version);
         let setting = |name| self.set.setting(self.sentinel, name);
         let has_declared_users = !self.set.users.is_empty();
         let has_raw_users = ["user", "aclfile"].iter().any(|name| setting(name).is_some());
-        if (has_raw_users && !has_declared_users) || !traits.is_some_and(|traits| traits.users) {
+        if (has_raw_users && !has_declared_users) || !features.is_some_and(|features| features.users) {
             return;
         }
         match &reported.users {
@@ -169,9 +169,9 @@ impl SentinelComparison<'_> {
                     users::DeclaredUsers::for_sentinel(self.set, self.sentinel, self.identity.engine);
                 users::compare(&declared, self.identity, &lines.0, self.secrets, false, differences);
             }
-            Err(refusal) => {
+            Err(error) => {
                 let subject = Subject::User("*".to_owned());
-                differences.push(Change::unreadable(subject, format!("ACL LIST: {refusal}")));
+                differences.push(Change::unreadable(subject, format!("ACL LIST: {error}")));
             }
         }
     }

@@ -28,9 +28,9 @@ pub(super) fn compare(
             settings::SettingsComparison { deployment, node, identity, secrets }
                 .compare(printed, &mut changes);
         }
-        Err(refusal) => {
+        Err(error) => {
             let subject = Subject::Setting("*".to_owned());
-            changes.push(Change::unreadable(subject, format!("CONFIG GET: {refusal}")));
+            changes.push(Change::unreadable(subject, format!("CONFIG GET: {error}")));
         }
     }
     // If `requirepass` differs, the password of the default user does too. Report it only once.
@@ -43,9 +43,9 @@ pub(super) fn compare(
             let declared = users::DeclaredUsers::for_server(deployment, node, identity.engine);
             users::compare(&declared, identity, &lines.0, secrets, requirepass_differs, &mut changes);
         }
-        Err(refusal) => {
+        Err(error) => {
             let subject = Subject::User("*".to_owned());
-            changes.push(Change::unreadable(subject, format!("ACL LIST: {refusal}")));
+            changes.push(Change::unreadable(subject, format!("ACL LIST: {error}")));
         }
     }
     changes

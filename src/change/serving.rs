@@ -33,14 +33,14 @@ pub(crate) fn refused_writes(reported: &ServerState) -> Vec<(&'static str, Strin
         String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
     };
     let disk = || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
-    let mut refusals = Vec::new();
+    let mut errors = Vec::new();
     let stops_writes = setting("stop-writes-on-bgsave-error") == "yes" && !setting("save").is_empty();
     if stops_writes && field_is("rdb_last_bgsave_status", "err") {
         let fix = format!("{}; writes are accepted again after a successful `BGSAVE`", disk());
-        refusals.push(("MISCONF", "its last snapshot failed".to_owned(), fix));
+        errors.push(("MISCONF", "its last snapshot failed".to_owned(), fix));
     }
     if field_is("aof_enabled", "1") && field_is("aof_last_write_status", "err") {
-        refusals.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk()));
+        errors.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk()));
     }
     let replicas = (number(info, "min_slaves_good_slaves"), setting("min-replicas-to-write").parse().ok());
     if let (Some(linked), Some(wanted)) = replicas
@@ -50,15 +50,15 @@ pub(crate) fn refused_writes(reported: &ServerState) -> Vec<(&'static str, Strin
         let fix =
             "bring the missing replicas back, or set `min-replicas-to-write` as in the spec if it differs";
         let fix = fix.to_owned();
-        refusals.push(("NOREPLICAS", reason, fix));
+        errors.push(("NOREPLICAS", reason, fix));
     }
     if field_is("maxmemory_policy", "noeviction") && is_full(info) {
         let reason = "its data fills `maxmemory`, and `maxmemory-policy` is noeviction".to_owned();
         let fix = "raise `maxmemory` if the host has the memory, or delete keys that are no longer needed"
             .to_owned();
-        refusals.push(("OOM", reason, fix));
+        errors.push(("OOM", reason, fix));
     }
-    refusals
+    errors
 }
 
 /// A server that refuses writes with an error.

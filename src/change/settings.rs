@@ -13,7 +13,7 @@ use super::hazards::hazard;
 use super::secrets::{SecretCache, missing};
 use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 
-/// The lowest default limit of open files, that of macOS.
+/// The lowest default open file limit (macOS).
 const MIN_USUAL_FILE_LIMIT: u64 = 256;
 
 /// The note for a server without a password.
@@ -27,7 +27,7 @@ pub(super) struct SettingsComparison<'s> {
 }
 
 impl SettingsComparison<'_> {
-    /// Adds a change for each setting that differs. Settings that the catalogue does not know (of modules or patched
+    /// Adds a change for each setting that differs. Settings that the catalog does not know (of modules or patched
     /// builds) are not compared.
     pub(super) fn compare(&self, printed: &LiveSettings, changes: &mut Vec<Change>) {
         // The spec has settings for another engine.
@@ -55,20 +55,20 @@ impl SettingsComparison<'_> {
             let differs = !self.equals(row, value, live);
             differs.then(|| {
                 let action = action(row, live, value, self.identity.version);
-                setting_change(row, display(value), self.live_side(row, live), action)
+                setting_change(row, display(value), self.display_live(row, live), action)
             })
         };
         match &row.expected {
             // Without a reference, a secret can only be unset.
             ExpectedValue::Value(value) if row.directive.secret => {
                 let differs = !self.equals(row, value, live);
-                let side = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
+                let actual = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
                 differs.then(|| {
                     // CONFIG SET would remove all passwords of the default user, and let everyone in.
                     let users = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
                     let action =
                         if users { Action::Restart } else { action(row, live, value, self.identity.version) };
-                    setting_change(row, ComparedValue::Absent, side, action)
+                    setting_change(row, ComparedValue::Absent, actual, action)
                 })
             }
             ExpectedValue::Value(value) => compare_value(value),
@@ -99,8 +99,7 @@ impl SettingsComparison<'_> {
         matches!((read(&printed), read(live)), (Some(wanted), Some(live)) if wanted == live)
     }
 
-    /// The live value, as people write it.
-    fn live_side(&self, row: &ConfigRow<'_>, live: &[u8]) -> ComparedValue {
+    fn display_live(&self, row: &ConfigRow<'_>, live: &[u8]) -> ComparedValue {
         let value = parse_config_get(row.directive, self.identity.engine, self.identity.version, live);
         ComparedValue::Text(match value {
             Some(value) => self.display(row, &value),
@@ -108,7 +107,7 @@ impl SettingsComparison<'_> {
         })
     }
 
-    /// A value as people write it. Classes of events are shown as servers print them, with `A` for most of them.
+    /// Formats a value for reports. Keyspace events are shown as servers print them, abbreviated with `A`.
     fn display(&self, row: &ConfigRow<'_>, value: &Value) -> String {
         match value {
             Value::Events(_) => {
@@ -130,13 +129,13 @@ impl SettingsComparison<'_> {
             }
             _ => {
                 let set = ServerCommand::new(["CONFIG", "SET", row.facts.name]).password("", reference);
-                // With declared users, the ACL file decides who gets in.
+                // With declared users, the ACL file controls access.
                 if row.directive.name == "requirepass" && !is_set && self.deployment.users.is_empty() {
                     return Some(missing_requirepass(row, set));
                 }
                 let action = guarded_action(row, "", "a password", set);
-                let side = if is_set { ComparedValue::Secret } else { ComparedValue::Absent };
-                Some(setting_change(row, ComparedValue::Secret, side, action))
+                let actual = if is_set { ComparedValue::Secret } else { ComparedValue::Absent };
+                Some(setting_change(row, ComparedValue::Secret, actual, action))
             }
         }
     }
@@ -179,7 +178,7 @@ fn unreported(row: &ConfigRow<'_>) -> Option<Change> {
     Some(difference)
 }
 
-/// `maxclients` is lowered at the start to what the limit of open files leaves: 32 below it (`CONFIG_MIN_RESERVED_FDS`
+/// `maxclients` is capped at startup to the open file limit minus 32 (`CONFIG_MIN_RESERVED_FDS`
 /// and `adjustOpenFilesLimit`, server.c). Servers do not report this. It is assumed if the limit would be a usual one:
 /// a power of two or a multiple of 1000.
 fn lowered_maxclients(wanted: &Value, live: &[u8], difference: Change) -> Change {
@@ -202,13 +201,13 @@ fn action(row: &ConfigRow<'_>, live: &[u8], wanted: &Value, version: Version) ->
     let Ok(printed) = String::from_utf8(wanted.printed(row.directive, version)) else {
         return Action::Restart;
     };
-    // CONFIG SET accepts sizes as people write them.
+    // CONFIG SET accepts sizes with units.
     let argument = if matches!(wanted, Value::Bytes(_)) { wanted.to_string() } else { printed.clone() };
     let command = ServerCommand::new(["CONFIG", "SET", row.facts.name, &argument]);
     guarded_action(row, &String::from_utf8_lossy(live), &printed, command)
 }
 
-/// Settings that a running server turns off, but not on ("cannot be enabled at runtime", Redis 8.10.2).
+/// Settings that a running server can disable, but not enable ("cannot be enabled at runtime", Redis 8.10.2).
 const DISABLE_ONLY: [&str; 1] = ["key-memory-histograms"];
 
 /// A command if the setting can be changed at runtime, and a check first if the change is not safe.

@@ -100,13 +100,13 @@ impl fmt::Display for Subject {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum ChangeClass {
-    /// The spec has another value.
+    /// The spec has a different value.
     Changed,
     /// The spec does not set it, and it is not the server's default.
     NotInSpec,
     /// The server matches the spec, but a file on its host does not, so the next start would change the server.
     AtRestart,
-    /// An expected change, such as a failover or a limit of the machine. It counts as drift only if asked for.
+    /// An expected change, such as a failover or a limit of the machine. It is drift only with `--deny moved`.
     #[strum(serialize = "moved")]
     Expected,
     /// It could not be read or compared.
@@ -131,9 +131,9 @@ impl ChangeClass {
         matches!(self, ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart)
     }
 
-    /// Whether it counts as drift. With `deny_moved`, expected changes do too.
-    pub(crate) const fn counts_as_drift(self, deny_moved: bool) -> bool {
-        self.is_drift() || (deny_moved && matches!(self, ChangeClass::Expected))
+    /// Whether it counts as drift. With `deny_expected`, expected changes do too.
+    pub(crate) const fn counts_as_drift(self, deny_expected: bool) -> bool {
+        self.is_drift() || (deny_expected && matches!(self, ChangeClass::Expected))
     }
 }
 
@@ -235,9 +235,9 @@ impl Action {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerCommand {
-    /// Its words, without quoting.
+    /// The command name and arguments, unquoted.
     pub words: Vec<String>,
-    /// A password, which is the last word.
+    /// A password, which is the last argument.
     pub password: Option<PasswordArgument>,
     /// Passwords that it removes and that later commands add again. It must not run if one of them is missing.
     pub required_secrets: Vec<SecretRef>,
@@ -245,10 +245,10 @@ pub struct ServerCommand {
     pub without_login: bool,
 }
 
-/// A word with a password that is looked up when the command runs.
+/// An argument with a password that is looked up when the command runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PasswordArgument {
-    /// The start of the word.
+    /// Precedes the password: `>` or `#` in ACL rules, otherwise empty.
     pub prefix: &'static str,
     pub reference: SecretRef,
 }
@@ -268,7 +268,7 @@ impl ServerCommand {
         self.words.iter().take(length).map(String::as_str).collect::<Vec<_>>().join(" ")
     }
 
-    /// Adds a password as the last word.
+    /// Adds a password as the last argument.
     pub(super) fn password(self, prefix: &'static str, reference: &SecretRef) -> Self {
         ServerCommand { password: Some(PasswordArgument { prefix, reference: reference.clone() }), ..self }
     }

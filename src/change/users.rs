@@ -30,7 +30,7 @@ pub(super) struct ExpectedUser {
     /// Why a password is not known on this machine.
     missing: Option<String>,
     rules_without_passwords: Vec<AclRule>,
-    /// Where its passwords are, with their hashes if this machine has them.
+    /// Its password references, with their hashes if this machine has them.
     passwords: Vec<(UserPassword, Option<String>)>,
 }
 
@@ -52,12 +52,11 @@ pub(super) struct DeclaredUsers<'d> {
     pub(super) channels: Option<&'d Setting>,
     /// Where the deployment or set is declared.
     pub(super) span: Span,
-    /// The catalogue for the server's engine.
+    /// The catalog for the server's engine.
     pub(super) catalog: Catalog,
 }
 
 impl<'d> DeclaredUsers<'d> {
-    /// The users of a server.
     pub(super) fn for_server(deployment: &'d Deployment, node: &'d Node, engine: Engine) -> Self {
         DeclaredUsers {
             users: &deployment.users,
@@ -68,7 +67,6 @@ impl<'d> DeclaredUsers<'d> {
         }
     }
 
-    /// The users of a sentinel.
     pub(super) fn for_sentinel(set: &'d SentinelSet, sentinel: &'d Sentinel, engine: Engine) -> Self {
         DeclaredUsers {
             users: &set.users,
@@ -168,8 +166,8 @@ impl AclComparison {
             let mut notes = permission_notes;
             let differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
             notes.extend(differ.then(|| "its passwords differ".to_owned()));
-            let lets_in = name == DEFAULT_USER && is_open(&actual) && !is_open(&wanted);
-            notes.extend(lets_in.then(|| ANONYMOUS_ACCESS.to_owned()));
+            let allows_anonymous_access = name == DEFAULT_USER && is_open(&actual) && !is_open(&wanted);
+            notes.extend(allows_anonymous_access.then(|| ANONYMOUS_ACCESS.to_owned()));
             let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
             let add_separately =
@@ -182,7 +180,7 @@ impl AclComparison {
                 .action(action)
                 .with_span(declared.span)
                 .note(notes.join("; "));
-            let difference = Change { allows_anonymous_access: lets_in, ..difference };
+            let difference = Change { allows_anonymous_access, ..difference };
             return std::iter::once(difference).chain(missing).chain(unknown).collect();
         }
         if declared.missing.is_some() || skip_passwords || same_passwords {
@@ -221,15 +219,15 @@ impl AclComparison {
         wanted: &EffectiveUser,
         actual: &EffectiveUser,
     ) -> Vec<ServerCommand> {
-        let is_since = |major, minor| self.version >= Version::new(major, minor, 0);
+        let is_at_least = |major, minor| self.version >= Version::new(major, minor, 0);
         let mut words = vec!["ACL", "SETUSER", name, "resetkeys"];
         let has_extra_passwords = declared.missing.is_none() && !actual.hashes.is_subset(&wanted.hashes);
         let resets = has_extra_passwords || actual.permissions.nopass != wanted.permissions.nopass;
         words.extend(resets.then_some("resetpass"));
         // The state of a new user, as after `reset`.
         let channels = if self.channels_open { "allchannels" } else { "resetchannels" };
-        words.extend(is_since(6, 2).then_some([channels, "sanitize-payload"]).into_iter().flatten());
-        words.extend(is_since(7, 0).then_some("clearselectors"));
+        words.extend(is_at_least(6, 2).then_some([channels, "sanitize-payload"]).into_iter().flatten());
+        words.extend(is_at_least(7, 0).then_some("clearselectors"));
         words.push("-@all");
         let resets = resets || declared.rules.contains(&AclRule::Reset);
         let command = with_rules(&words, declared);
@@ -309,10 +307,10 @@ fn access_differences(wanted: &AclSelector, actual: &AclSelector) -> Vec<String>
     let lacking: Vec<String> = actual.missing_commands(wanted).collect();
     let mut notes = Vec::new();
     if !extra.is_empty() {
-        notes.push(format!("it may also run {}", listed(&extra)));
+        notes.push(format!("it may also run {}", abbreviated_list(&extra)));
     }
     if !lacking.is_empty() {
-        notes.push(format!("it may not run {}", listed(&lacking)));
+        notes.push(format!("it may not run {}", abbreviated_list(&lacking)));
     }
     if notes.is_empty() {
         notes.push("its keys, channels or databases differ".to_owned());
@@ -321,7 +319,7 @@ fn access_differences(wanted: &AclSelector, actual: &AclSelector) -> Vec<String>
 }
 
 /// The first names, and how many more there are.
-pub(super) fn listed(names: &[String]) -> String {
+pub(super) fn abbreviated_list(names: &[String]) -> String {
     let shown = &names[..names.len().min(MAX_LISTED_COMMANDS)];
     match names.len() - shown.len() {
         0 => shown.join(", "),
@@ -395,7 +393,7 @@ fn built_in_user(declared: &DeclaredUsers<'_>, version: Version, secrets: &Secre
     ExpectedUser { rules, span: Some(span), missing: reason, rules_without_passwords, passwords }
 }
 
-/// Where a password is, with its hash if this machine has it.
+/// A password reference, with its hash if this machine has it.
 fn with_hash(password: &UserPassword, secrets: &SecretCache<'_>) -> (UserPassword, Option<String>) {
     let secret = secrets.get(&password.secret);
     (password.clone(), secret.and_then(|secret| password_hash(password, &secret)))
@@ -466,26 +464,26 @@ fn may_disconnect(declared: &ExpectedUser, wanted: &EffectiveUser, actual: &Effe
     can_log_in && !(keeps_login && keeps_permissions)
 }
 
-/// The users of the server with their rules, or why these cannot be parsed; and why users may be missing in the list.
+/// Returns each user with its rules or a parse error, and a reason if the list may be incomplete.
 #[expect(clippy::type_complexity, reason = "the only caller destructures it")]
 fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, String>)>, Option<String>) {
     let file = AclFile::parse(lines.join(&b'\n'));
-    let broken = file.errors().count();
+    let invalid_lines = file.errors().count();
     let users: Vec<_> = file
         .users()
         .map(|(_, user)| {
             let name = String::from_utf8_lossy(&user.name.value).into_owned();
-            let bad = user.rules.errors.len();
-            let rules = match bad {
+            let invalid_rules = user.rules.errors.len();
+            let rules = match invalid_rules {
                 0 => Ok(user.rules.without_spans()),
-                _ => Err(format!("{} of ACL LIST cannot be parsed", pluralize(bad, "rule"))),
+                _ => Err(format!("{} of ACL LIST cannot be parsed", pluralize(invalid_rules, "rule"))),
             };
             (name, rules)
         })
         .collect();
     let incomplete = users.is_empty() || users.len() != lines.len();
-    let reason =
-        incomplete.then(|| format!("{} of ACL LIST cannot be parsed", pluralize(broken.max(1), "line")));
+    let reason = incomplete
+        .then(|| format!("{} of ACL LIST cannot be parsed", pluralize(invalid_lines.max(1), "line")));
     (users, reason)
 }
 
@@ -529,9 +527,9 @@ fn create(name: &str, declared: &ExpectedUser) -> Vec<ServerCommand> {
 fn with_all_passwords(command: ServerCommand, name: &str, declared: &ExpectedUser) -> Vec<ServerCommand> {
     let references: Vec<&UserPassword> = declared.passwords.iter().map(|(reference, _)| reference).collect();
     let Some((first, others)) = references.split_first() else { return vec![command] };
-    let needs = others.iter().map(|reference| reference.secret.clone()).collect();
+    let required_secrets = others.iter().map(|reference| reference.secret.clone()).collect();
     let command =
-        ServerCommand { required_secrets: needs, ..command.password(password_prefix(first), &first.secret) };
+        ServerCommand { required_secrets, ..command.password(password_prefix(first), &first.secret) };
     let others = others.iter().map(|reference| add_password(name, reference));
     std::iter::once(command).chain(others).collect()
 }

@@ -12,13 +12,13 @@ use crate::servers::catalog::vulnerability::exposure;
 use crate::servers::catalog::{Engine, Target, Version, directive, supported_minors};
 use crate::spec::Date;
 
-/// A warning for each version with serious known vulnerabilities, and for each with settings that the catalogue lacks.
+/// A warning for each version with serious known vulnerabilities, and for each with settings that the catalog lacks.
 pub(crate) fn version_warnings(
     model: &Model,
     today: Date,
     states: &[(AnyNode<'_>, NodeState)],
 ) -> Vec<Diagnostic> {
-    let mut running: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, NodeState)>> = BTreeMap::new();
+    let mut by_version: BTreeMap<(Engine, Version), Vec<&(AnyNode<'_>, NodeState)>> = BTreeMap::new();
     for entry @ (_, state) in states {
         let identity = match state {
             NodeState::Server(reported) => &reported.identity,
@@ -28,13 +28,13 @@ pub(crate) fn version_warnings(
         };
         // Forks have their own version numbers.
         if identity.fork.is_none() {
-            running.entry((identity.engine, identity.version)).or_default().push(entry);
+            by_version.entry((identity.engine, identity.version)).or_default().push(entry);
         }
     }
     let is_allowed =
         |node: &AnyNode<'_>| lint_level(model, today, exposed_version::RULE, node.owner()).is_none();
     let mut warnings = Vec::new();
-    for ((engine, version), states) in running {
+    for ((engine, version), states) in by_version {
         let reported: Vec<_> = states.iter().copied().filter(|(node, _)| !is_allowed(node)).collect();
         warnings.extend(
             vulnerability_warning(engine, version, &reported)
@@ -99,7 +99,7 @@ fn uses(server: &ServerState, name: &str) -> bool {
     value.is_some_and(|value| !matches!(value, b"" | b"0" | b"no"))
 }
 
-/// The number of settings that the catalogue lacks, if the version is newer than all in the catalogue.
+/// The number of settings that the catalog lacks, if the version is newer than all in the catalog.
 fn count_unknown_settings(target: &Target, version: Version, server: &ServerState) -> usize {
     let is_known = supported_minors(target).last().is_none_or(|newest| version <= newest.range.last);
     let Ok(settings) = &server.settings else { return 0 };

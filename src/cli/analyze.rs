@@ -55,7 +55,7 @@ pub(super) struct AnalyzeArgs {
     format: LiveFormat,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 
     #[command(flatten)]
     pub(super) access: ConnectionArgs,
@@ -66,7 +66,7 @@ pub(super) fn run(args: &AnalyzeArgs, output: &mut Output) -> Exit {
     if args.spec.as_ref().is_some_and(|path| path.to_string_lossy().contains("://")) {
         return output.usage_error("to analyze a server without a spec, write `--url` before its URL");
     }
-    match args.spec.as_ref().map(|path| compile_checked(path, &args.reading, output)).transpose() {
+    match args.spec.as_ref().map(|path| compile_checked(path, &args.file_access, output)).transpose() {
         Ok(spec) => run_on(args, spec.as_ref(), output),
         Err(exit) => exit,
     }
@@ -97,7 +97,7 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
         duration: args.time,
         sample_keys: !args.watch,
         hot_keys: args.hot_keys,
-        limits: args.access.limits(),
+        timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };
     let seconds = usize::try_from(args.time.as_secs()).unwrap_or(0).max(1);
@@ -118,7 +118,7 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
             output.clear();
         }
         match args.format {
-            // `out` would neutralize the workflow commands.
+            // `print` would neutralize the workflow commands.
             LiveFormat::Github => output.print_verbatim(text),
             _ => output.print(text),
         }

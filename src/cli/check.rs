@@ -50,7 +50,7 @@ pub(super) struct CheckArgs {
     deny: Option<String>,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 /// How findings are printed.
@@ -77,7 +77,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     if args.fix && args.specs.iter().any(|path| is_stdin(path)) {
         return output.usage_error("`--fix` cannot change standard input: pass the path of the spec");
     }
-    let policy = args.reading.policy();
+    let policy = args.file_access.policy();
     let mut results = Vec::new();
     for path in &args.specs {
         let input = match Input::detect(path, policy) {
@@ -129,7 +129,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             output.print(report::json::render_all(&reports, &fixed));
         }
         CheckFormat::Junit => output.print(render_ci(CiFormat::Junit)),
-        // `out` would neutralize the workflow commands.
+        // `print` would neutralize the workflow commands.
         CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
         CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
     }

@@ -27,7 +27,7 @@ pub(super) struct DiffArgs {
     changes: ChangesArgs,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 /// How changes are reported.
@@ -44,7 +44,7 @@ pub(super) struct ChangesArgs {
 
 pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
     let mut load = |path: &Path, render: fn(Compiled) -> Result<RenderedSpec, CompareError>| {
-        let (reader, name) = ConfinedReader::for_revision_or_path(path, args.reading.policy())
+        let (reader, name) = ConfinedReader::for_revision_or_path(path, args.file_access.policy())
             .map_err(|error| output.usage_error(&error.to_string()))?;
         render(compile(&name, &reader, today())).map_err(|error| {
             let exit = print_error(error, output);
@@ -55,7 +55,7 @@ pub(super) fn run(args: &DiffArgs, output: &mut Output) -> Exit {
     let old = load(&args.old, RenderedSpec::ignoring_rules);
     match old.and_then(|old| Ok((old, load(&args.new, RenderedSpec::new)?))) {
         Ok((old, new)) => {
-            print_diff(&diff(old.as_rendered(), new.as_rendered()), &new, &args.changes, output)
+            print_diff(&diff(old.as_diff_side(), new.as_diff_side()), &new, &args.changes, output)
         }
         Err(exit) => exit,
     }
@@ -70,7 +70,7 @@ pub(super) fn print_diff(
     let report = DiffReport { diff, model: &new.model, sources: &new.sources };
     let text = report::diff::emit(&report, args.format, output.color_out());
     match args.format {
-        // GitHub must see the commands.
+        // `print` would neutralize the workflow commands.
         DiffFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }

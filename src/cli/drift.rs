@@ -62,14 +62,14 @@ pub(super) struct DriftArgs {
     files: Option<PathBuf>,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 
     #[command(flatten)]
     pub(super) access: ConnectionArgs,
 }
 
 pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
-    match compile_checked(&args.spec, &args.reading, output) {
+    match compile_checked(&args.spec, &args.file_access, output) {
         Ok(spec) => run_on(args, &spec, output),
         Err(exit) => exit,
     }
@@ -81,10 +81,10 @@ pub(super) type CheckedSpec = (Checked<Model>, Sources);
 /// Compiles a spec, or prints its errors. Lints do not count, and are not repeated here.
 pub(super) fn compile_checked(
     path: &Path,
-    reading: &FileAccessArgs,
+    file_access: &FileAccessArgs,
     output: &mut Output,
 ) -> Result<CheckedSpec, Exit> {
-    let mut compiled = reading.compile_spec(path);
+    let mut compiled = file_access.compile_spec(path);
     if let Some(model) = compiled.take_checked() {
         return Ok((model, compiled.sources));
     }
@@ -117,7 +117,7 @@ fn compare(
         return Err(Abort::Usage(format!("there is no folder {}", dir.display())));
     }
     let baseline = baseline::read(args, output)?;
-    let asked_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let queried_at = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let drift_options = DriftOptions {
         copies_dir: args.files.as_deref(),
         baseline: baseline.as_ref().map(|(_, baseline)| baseline),
@@ -126,7 +126,7 @@ fn compare(
     let progress = Progress::start("checking servers", selected.len(), std::io::stderr().is_terminal());
     let drift = detect(model, &selected, &access, drift_options, || progress.step());
     progress.finish();
-    let deny_moved = args.deny.is_some();
+    let deny_expected = args.deny.is_some();
     let report = DriftReport {
         model,
         sources,
@@ -138,28 +138,28 @@ fn compare(
             sources: &baseline.sources,
             diagnostics: &drift.baseline_warnings,
         }),
-        deny_expected: deny_moved,
-        queried_at: asked_at,
+        deny_expected,
+        queried_at,
     };
     let options = HumanOptions { color: output.color_out(), width: output.width(), verbose: args.verbose };
-    let tally = DriftTotals::new(&drift.nodes, deny_moved);
+    let totals = DriftTotals::new(&drift.nodes, deny_expected);
     if let Some(path) = &args.write_baseline {
         output.print(report::drift::unchecked(&report, options));
         baseline::write(path, drift_options.baseline, &report, output)?;
-        return Ok(if tally.unknown() > 0 { Exit::Unchecked } else { Exit::Clean });
+        return Ok(if totals.unknown() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
     let text = report::drift::emit(&report, args.format, options);
     match args.format {
-        // `out` would neutralize the workflow commands.
+        // `print` would neutralize the workflow commands.
         LiveFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }
     output.eprint(report::drift::warnings(&report));
-    Ok(exit(&tally))
+    Ok(exit(&totals))
 }
 
-fn exit(tally: &DriftTotals) -> Exit {
-    match (tally.unknown(), tally.drift) {
+fn exit(totals: &DriftTotals) -> Exit {
+    match (totals.unknown(), totals.drift) {
         (1.., _) => Exit::Unchecked,
         (0, 1..) => Exit::Findings,
         (0, 0) => Exit::Clean,

@@ -28,14 +28,14 @@ pub(super) struct GraphArgs {
     live: bool,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 
     #[command(flatten)]
     access: ConnectionArgs,
 }
 
 pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
-    let (model, _) = match compile_checked(&args.spec, &args.reading, output) {
+    let (model, _) = match compile_checked(&args.spec, &args.file_access, output) {
         Ok(spec) => spec,
         Err(exit) => return exit,
     };
@@ -43,12 +43,12 @@ pub(super) fn run(args: &GraphArgs, output: &mut Output) -> Exit {
         duration: Duration::from_secs(1),
         sample_keys: false,
         hot_keys: false,
-        limits: args.access.limits(),
+        timeouts: args.access.timeouts(),
         concurrency: args.access.parallel.into(),
     };
     let nodes = match args.live.then(|| selected_endpoints(&model, &[], &args.access)) {
         Some(Ok(endpoints)) => measure(&endpoints, options, || ()),
-        Some(Err(why)) => return output.usage_error(&why),
+        Some(Err(error)) => return output.usage_error(&error),
         None => Vec::new(),
     };
     output.print(draw(&model, &analyze(&nodes, Some(&model), today()), args.format));

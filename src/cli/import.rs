@@ -65,7 +65,7 @@ pub(super) struct ImportArgs {
     report: bool,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 pub(super) fn run(args: &ImportArgs, output: &mut Output) -> Exit {
@@ -76,7 +76,7 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> Result<Exit, String> {
     for path in args.out.iter().chain(&args.secrets) {
         check_new(path)?;
     }
-    let (mut servers, unread_files) = read_servers(&args.files, args.reading.policy())?;
+    let (mut servers, unread_files) = read_servers(&args.files, args.file_access.policy())?;
     output.warnings(&unread_files);
     let exit = if args.live.is_empty() { Exit::Clean } else { read_live(args, &mut servers, output)? };
     if servers.is_empty() {

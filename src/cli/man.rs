@@ -31,7 +31,7 @@ pub(super) fn run(args: &ManArgs, output: &mut Output) -> Exit {
     }
 }
 
-/// Built, so that subcommands know their full names.
+/// `build` fills in the full names of subcommands.
 fn root_command() -> Command {
     let mut command = Cli::command().disable_help_subcommand(true);
     command.build();

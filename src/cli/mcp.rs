@@ -1,4 +1,4 @@
-//! `cachewright mcp`: commands that only read, as tools of the Model Context Protocol. A call becomes a command line.
+//! `cachewright mcp`: serves the read-only commands as Model Context Protocol tools. A call becomes a command line.
 
 use std::collections::BTreeMap;
 use std::error::Error;

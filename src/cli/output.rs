@@ -72,7 +72,7 @@ impl Output {
         terminal_size::terminal_size().map(|(width, _)| usize::from(width.0))
     }
 
-    /// Writes results.
+    /// Prints sanitized text to standard output.
     pub(super) fn print(&mut self, text: impl AsRef<str>) {
         let text = sanitize_output(text.as_ref(), self.color_out());
         self.write(text.as_bytes());
@@ -112,7 +112,7 @@ impl Output {
         }
     }
 
-    /// Writes messages about the results.
+    /// Prints sanitized text to standard error.
     pub(super) fn eprint(&mut self, text: impl AsRef<str>) {
         let text = sanitize_output(text.as_ref(), self.color_err());
         if self.captured.is_some() {
@@ -143,7 +143,7 @@ impl Output {
     /// The exit code of the process.
     pub(super) fn finish(mut self, exit: Exit) -> ExitCode {
         let exit = match self.stdout_error {
-            // `cachewright catalog | head` needs no more output.
+            // A closed pipe, as in `cachewright catalog | head`, is not an error.
             None | Some(io::ErrorKind::BrokenPipe) => exit,
             Some(kind) => {
                 self.eprint(format!("error: cannot write to standard output: {kind}\n"));

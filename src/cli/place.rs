@@ -26,11 +26,11 @@ pub(super) struct PlaceArgs {
     write: Option<PathBuf>,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
-    let input = Input::spec(&args.spec, args.reading.policy());
+    let input = Input::spec(&args.spec, args.file_access.policy());
     let compiled =
         if args.write.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
     output.diagnostics(&compiled);

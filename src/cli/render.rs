@@ -42,7 +42,7 @@ pub(super) struct RenderArgs {
     with_secrets: bool,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -61,7 +61,7 @@ impl From<LayoutArg> for Layout {
 }
 
 pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
-    let mut compiled = args.reading.compile_spec(&args.spec);
+    let mut compiled = args.file_access.compile_spec(&args.spec);
     output.diagnostics(&compiled);
     if compiled.unreadable {
         return Exit::Usage;
@@ -72,7 +72,7 @@ pub(super) fn run(args: &RenderArgs, output: &mut Output) -> Exit {
     let Some(model) = compiled.take_checked() else { return Exit::Findings };
     let secrets = match args.with_secrets.then(LocalSecrets::read).transpose() {
         Ok(secrets) => secrets,
-        Err(why) => return output.usage_error(&why),
+        Err(error) => return output.usage_error(&error),
     };
     let secrets = secrets.as_ref().map(|secrets| secrets as &dyn SecretSource);
     let options = RenderOptions { secrets, layout: args.layout.into() };

@@ -20,11 +20,12 @@ pub(super) struct SchemaArgs {
     out: Option<PathBuf>,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
-    let learned = match args.spec.as_deref().map(|spec| learned(spec, &args.reading, output)).transpose() {
+    let learned = match args.spec.as_deref().map(|spec| learned(spec, &args.file_access, output)).transpose()
+    {
         Ok(learned) => learned.unwrap_or_default(),
         Err(exit) => return exit,
     };
@@ -40,13 +41,13 @@ pub(super) fn run(args: &SchemaArgs, output: &mut Output) -> Exit {
                 .eprint(format!("wrote {0}; in a spec, `#:schema {0}` on the first line\n", path.display()));
             Exit::Clean
         }
-        Err(why) => output.usage_error(&why),
+        Err(error) => output.usage_error(&error),
     }
 }
 
 /// The catalogs that a spec extends with `facts` files.
-fn learned(spec: &Path, reading: &FileAccessArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
-    let compiled = reading.compile_spec(spec);
+fn learned(spec: &Path, file_access: &FileAccessArgs, output: &mut Output) -> Result<Vec<Catalog>, Exit> {
+    let compiled = file_access.compile_spec(spec);
     let Some(model) = compiled.model.as_ref().filter(|_| !compiled.diagnostics.has_errors()) else {
         output.diagnostics(&compiled);
         return Err(if compiled.unreadable { Exit::Usage } else { Exit::Findings });

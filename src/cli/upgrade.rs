@@ -39,7 +39,7 @@ pub(super) struct UpgradeArgs {
     changes: ChangesArgs,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 pub(super) fn run(args: &UpgradeArgs, output: &mut Output) -> Exit {
@@ -71,7 +71,7 @@ fn read_input(args: &UpgradeArgs) -> Result<Input, String> {
     if args.write && is_stdin(&args.spec) {
         return Err("`--write` cannot change standard input: pass the path of the spec".to_owned());
     }
-    let input = Input::detect(&args.spec, args.reading.policy())?;
+    let input = Input::detect(&args.spec, args.file_access.policy())?;
     let is_spec = input.servers.is_empty();
     if is_spec && args.release.is_some() {
         return Err("`--version` is for configuration files: a spec has its versions".to_owned());

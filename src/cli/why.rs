@@ -26,11 +26,11 @@ pub(super) struct WhyArgs {
     directive: Option<String>,
 
     #[command(flatten)]
-    reading: FileAccessArgs,
+    file_access: FileAccessArgs,
 }
 
 pub(super) fn run(args: &WhyArgs, output: &mut Output) -> Exit {
-    let compiled = args.reading.compile_spec(&args.spec);
+    let compiled = args.file_access.compile_spec(&args.spec);
     let secrets = compiled.secrets();
     let redaction = Redaction::new(&compiled.sources, &secrets);
     let exit = match compiled.model.as_ref().map(|model| explain(args, &compiled, model, &redaction)) {

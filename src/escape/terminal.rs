@@ -79,7 +79,7 @@ fn is_workflow_command(line: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic() || matches!(c, '-' | '_'))
 }
 
-/// The length of the colour code at the start of a text, or 0. Backgrounds, black and hidden text are not accepted: they
+/// The length of the colour code at the start of `text`, or 0. Backgrounds, black and hidden text are not accepted: they
 /// could hide something.
 fn color_code_len(text: &str) -> usize {
     let Some(rest) = text.strip_prefix("\u{1b}[") else { return 0 };
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn printable_output_keeps_colours_but_no_commands() {
+    fn sanitized_output_keeps_colors_but_no_commands() {
         let text = "\u{1b}[1m\u{1b}[91merror\u{1b}[0m\tx\u{1b}[2J\u{1b}[8mhidden\u{1b}[40m\u{9b}m\n";
         assert_eq!(
             sanitize_output(text, true),

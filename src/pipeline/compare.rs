@@ -47,7 +47,7 @@ impl RenderedSpec {
         Self::new(compiled)
     }
 
-    pub(crate) fn as_rendered(&self) -> DiffSide<'_> {
+    pub(crate) fn as_diff_side(&self) -> DiffSide<'_> {
         DiffSide { model: &self.model, files: &self.artifacts }
     }
 }
@@ -131,7 +131,7 @@ impl UpgradePreview {
     /// What changes on the servers of the previewed input.
     pub(crate) fn diff(&self, input: &Input) -> Diff<'_> {
         let Some(old) = &self.old else { return Diff::default() };
-        let (old, new) = (old.as_rendered(), self.new.as_rendered());
+        let (old, new) = (old.as_diff_side(), self.new.as_diff_side());
         if input.servers.is_empty() {
             return diff(old, new);
         }

@@ -10,7 +10,7 @@ use crate::servers::value::StartupError;
 use crate::spec::{Date, Layers};
 
 /// Checks the files of one server, for a version or for the newest one that accepts them. If none does, the one with
-/// the fewest errors counts.
+/// the fewest errors is used.
 pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Date) -> Compiled {
     if let Some(release) = requested.or(files.release) {
         return Compiled {
@@ -29,7 +29,7 @@ pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Da
     };
     let releases = engines.iter().flat_map(minors);
     let mut best: Option<(usize, Compiled)> = None;
-    // Why newer versions do not start.
+    // Why the newest version rejects the files.
     let mut newest_error = None;
     for (engine, versions) in releases {
         let release = Release { engine, versions };
@@ -113,23 +113,23 @@ pub(super) fn compile(files: &ServerFiles, Release { engine, versions }: Release
 
 /// Adds the lines that a server rejects and that have no error yet, such as those that a later line overrides.
 fn report_rejected_lines(files: &ServerFiles, target: &Target, diagnostics: &mut Diagnostics) {
-    let reader = if files.kind == ConfigKind::Sentinel { ServerMode::Sentinel } else { ServerMode::Server };
+    let mode = if files.kind == ConfigKind::Sentinel { ServerMode::Sentinel } else { ServerMode::Server };
     for (id, doc) in &files.docs {
         let errors = diagnostics.iter().filter(|diagnostic| !diagnostic.rule.is_lint());
         let spans = errors.filter_map(Diagnostic::span);
         let reported: Vec<Span> = spans.filter(|span| span.source == *id).collect();
-        let verdict = validate_conf(doc, target, reader);
+        let validation = validate_conf(doc, target, mode);
         let is_new = |line: &&LineVerdict| {
             let content = doc.lines()[line.line - 1].content;
             !reported.iter().any(|other| content.start <= other.start && other.start < content.end)
         };
-        let rejected = verdict.lines.iter().filter(is_new);
+        let rejected = validation.lines.iter().filter(is_new);
         let rejected: Vec<Diagnostic> = rejected.filter_map(|line| diagnose_line(*id, line, files)).collect();
         diagnostics.extend(rejected);
-        if verdict.combinations.contains(&StartupError::UsersAndAclFile) {
+        if validation.combinations.contains(&StartupError::UsersAndAclFile) {
             let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
-            let place = Location::Named(files.sources.get(*id).name.clone());
-            diagnostics.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, place, title));
+            let location = Location::Named(files.sources.get(*id).name.clone());
+            diagnostics.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, location, title));
         }
     }
 }

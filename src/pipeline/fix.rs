@@ -18,7 +18,7 @@ const MAX_ROUNDS: usize = 100;
 /// Specs with their fixes applied.
 #[derive(Debug, Default)]
 pub(crate) struct FixOutcome {
-    /// The specs with the remaining findings.
+    /// The specs with the remaining diagnostics.
     pub compiled: Vec<Compiled>,
     /// What was fixed, in that order.
     pub fixed: Vec<FixedDiagnostics>,
@@ -95,9 +95,9 @@ pub(crate) fn edit_and_fix(
         .filter(|diagnostic| unsupported.contains(&diagnostic.rule))
         .filter_map(|diagnostic| fixer.resolve(&Edit::Remove { span: diagnostic.span()? }, &new.compiled[0]))
         .collect();
-    let without_refused =
+    let without_unsupported =
         if removals.is_empty() { None } else { fixer.apply(&new, &removals).compiled.pop() };
-    Some(EditedSpec { old: old.compiled.pop()?, new, without_unsupported: without_refused })
+    Some(EditedSpec { old: old.compiled.pop()?, new, without_unsupported })
 }
 
 /// Reads edited files from memory, and all others from `files`.
@@ -352,7 +352,7 @@ mod tests {
     const HEAD: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n";
 
     #[test]
-    fn an_example_with_a_certain_fix_has_no_finding_afterwards() {
+    fn safe_fixes_resolve_their_examples() {
         let mut seen = 0;
         for rule in Rule::offline() {
             let example = rule.failing();
@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shared_layer_stays_right_for_all_specs_of_the_run() {
+    fn a_shared_layer_stays_valid_for_all_specs() {
         let base = "format = 1\nhosts.a.address = '127.0.0.1'\n[profiles.p.config]\nmasterauth.env = 'P'\nslave-priority = 1\n";
         let spec_for = |engine: &str| {
             format!(
@@ -509,7 +509,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_and_guesses_are_not_changed() {
+    fn secrets_and_unsafe_fixes_are_skipped() {
         let spec = format!(
             "{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
              [redis.s.config]\nmaxmemory-polcy = \"noeviction\"\nmasterauth = \"hunter2\"\n\

@@ -70,16 +70,16 @@ pub fn import(
         .zip(&targets)
         .map(|(files, target)| ImportedInstance::read(files, *target, &mut secrets))
         .collect();
-    let mut fleet = build_skeleton(name, &instances);
+    let mut draft = build_skeleton(name, &instances);
     let mut used = BTreeSet::new();
-    collect_spans(&fleet.root, &mut used);
-    if let Some(model) = compile_table(&fleet.root, &sources, today).model {
-        add_settings(&mut fleet, &instances, &model, &mut used, today);
+    collect_spans(&draft.root, &mut used);
+    if let Some(model) = compile_table(&draft.root, &sources, today).model {
+        add_settings(&mut draft, &instances, &model, &mut used, today);
     }
     let is_lost_password =
         |span: &Span| sources.line(*span).to_lowercase().contains("pas") && !used.contains(span);
     let removed = repair::make_valid(
-        &mut fleet,
+        &mut draft,
         &sources,
         errors.iter().map(|(_, span)| span).any(is_lost_password),
         today,
@@ -87,8 +87,8 @@ pub fn import(
     let classifier = lines::LineClassifier { servers, used, secrets: &secrets.spans, errors, removed };
     let lines: Vec<LineReport> = servers.iter().flat_map(|files| classifier.report(files)).collect();
     let notes = review_notes(&instances, release, &lines);
-    fleet.comments.insert("format".to_owned(), notes.join("\n"));
-    Ok(ImportedSpec { text: format::to_toml(&fleet.root, &fleet.comments), secrets, lines, notes })
+    draft.comments.insert("format".to_owned(), notes.join("\n"));
+    Ok(ImportedSpec { text: format::to_toml(&draft.root, &draft.comments), secrets, lines, notes })
 }
 
 /// Warnings to review before the spec is rolled out.
@@ -154,7 +154,7 @@ fn compile_table(root: &RawTable, sources: &Sources, today: Date) -> Compiled {
 
 /// Adds the settings that the skeleton does not derive: shared ones to the deployment, the others to their nodes.
 fn add_settings(
-    fleet: &mut SpecDraft,
+    draft: &mut SpecDraft,
     instances: &[ImportedInstance<'_>],
     model: &Model,
     used: &mut BTreeSet<Span>,
@@ -162,7 +162,7 @@ fn add_settings(
 ) {
     // By deployment: the settings of each node.
     let mut by_deployment: BTreeMap<(&str, String), Vec<(String, RawTable)>> = BTreeMap::new();
-    for ((engine, name, id), index) in &fleet.nodes {
+    for ((engine, name, id), index) in &draft.nodes {
         let instance = &instances[*index];
         let deployment = model
             .deployments
@@ -188,7 +188,7 @@ fn add_settings(
         let mut shared = shared_settings(&nodes);
         // With a shared `data-dir`, nodes on the same host would move into subdirectories of it.
         let data_dir = |settings: &RawTable| settings.get("data-dir").map(|node| node.value.clone());
-        let hosts = fleet.root.get("hosts").map(|node| &node.value);
+        let hosts = draft.root.get("hosts").map(|node| &node.value);
         let is_host = |id: &String| matches!(hosts, Some(RawValue::Table(hosts)) if hosts.get(id).is_some());
         if nodes.iter().any(|(id, settings)| !is_host(id) || data_dir(settings) != data_dir(&shared)) {
             shared.entries.remove("data-dir");
@@ -198,7 +198,7 @@ fn add_settings(
                 "users" | "data-dir" | "replication" => &[engine, &name, key],
                 _ => &[engine, &name, "config", key],
             };
-            set_path_with_span(&mut fleet.root, path, value.value.value.clone(), value.value.span);
+            set_path_with_span(&mut draft.root, path, value.value.value.clone(), value.value.span);
         }
         for (id, settings) in &nodes {
             for (key, entry) in &settings.entries {
@@ -210,21 +210,21 @@ fn add_settings(
                     for (user, entry) in &users.entries {
                         let path = [engine, &name, "users", user.as_str()];
                         set_path_with_span(
-                            &mut fleet.root,
+                            &mut draft.root,
                             &path,
                             entry.value.value.clone(),
                             entry.value.span,
                         );
                     }
                     let comment = "the servers have different users: these are the users of all of them";
-                    fleet.comments.insert(format!("{engine}.{name}.users"), comment.to_owned());
+                    draft.comments.insert(format!("{engine}.{name}.users"), comment.to_owned());
                     continue;
                 }
                 let path: &[&str] = match key.as_str() {
                     "data-dir" => &[engine, &name, "nodes", id, key],
                     _ => &[engine, &name, "nodes", id, "config", key],
                 };
-                set_path_with_span(&mut fleet.root, path, entry.value.value.clone(), entry.value.span);
+                set_path_with_span(&mut draft.root, path, entry.value.value.clone(), entry.value.span);
             }
         }
     }

@@ -41,7 +41,7 @@ pub(crate) struct MeasureOptions {
     pub(crate) duration: Duration,
     pub(crate) sample_keys: bool,
     pub(crate) hot_keys: bool,
-    pub(crate) limits: Timeouts,
+    pub(crate) timeouts: Timeouts,
     pub(crate) concurrency: usize,
 }
 
@@ -51,9 +51,9 @@ pub(crate) fn measure<'m>(
     options: MeasureOptions,
     on_tick: impl Fn(),
 ) -> Vec<MeasuredNode<'m>> {
-    let limits = options.limits;
+    let timeouts = options.timeouts;
     let first = run_concurrently(endpoints.iter(), options.concurrency, async |endpoint| {
-        live::read(&endpoint.server.clone()?, limits).await
+        live::read(&endpoint.server.clone()?, timeouts).await
     });
     let nodes =
         endpoints.iter().zip(first.into_iter().map(or_unknown)).map(|(endpoint, first)| MeasuredNode {
@@ -72,7 +72,7 @@ pub(crate) fn measure<'m>(
         options.hot_keys && node.role() == LiveRole::Primary && node.hot_keys.is_ok()
     };
     for (index, started) in measurement.query(tracks_hot_keys, async |server, _| {
-        live::start_hot_key_tracking(server, options.duration, limits).await
+        live::start_hot_key_tracking(server, options.duration, timeouts).await
     }) {
         measurement.nodes[index].hot_keys = started.map(|()| Vec::new());
     }
@@ -86,12 +86,12 @@ pub(crate) fn measure<'m>(
         on_tick();
     }
     for (index, reading) in
-        measurement.query(|node| node.error().is_none(), async |server, _| live::read(server, limits).await)
+        measurement.query(|node| node.error().is_none(), async |server, _| live::read(server, timeouts).await)
     {
         measurement.nodes[index].last = or_unknown(reading);
     }
     for (index, tracked) in
-        measurement.query(tracks_hot_keys, async |server, _| live::hot_keys(server, limits).await)
+        measurement.query(tracks_hot_keys, async |server, _| live::hot_keys(server, timeouts).await)
     {
         measurement.nodes[index].hot_keys = tracked;
     }
@@ -133,7 +133,7 @@ impl<'m> Measurement<'_, 'm> {
             let (server, node) = sampling::replica_to_sample(node, &self.nodes)
                 .and_then(|index| Some((self.endpoints[index].server.as_ref().ok()?, &self.nodes[index])))
                 .unwrap_or((server, node));
-            live::sample(server, node.server().ok_or(Error::Timeout)?, previous, self.options.limits).await
+            live::sample(server, node.server().ok_or(Error::Timeout)?, previous, self.options.timeouts).await
         });
         for (index, sample) in taken {
             match (&mut self.nodes[index].samples, sample) {

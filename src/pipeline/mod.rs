@@ -68,7 +68,7 @@ impl Compiled {
         is_empty || self.diagnostics.iter().any(|diagnostic| missing.contains(&diagnostic.rule))
     }
 
-    /// Renders custom templates in memory, without secrets, and adds their errors to the findings.
+    /// Renders custom templates in memory, without secrets, and adds their errors to the diagnostics.
     pub fn try_templates(&mut self) {
         if self.model.as_ref().is_none_or(|model| model.templates.is_empty()) {
             return;
@@ -85,7 +85,7 @@ impl Compiled {
         self.secrets_with(&Diagnostics::default())
     }
 
-    /// The same as [`Compiled::secrets`], with those from additional findings.
+    /// The same as [`Compiled::secrets`], with those from additional diagnostics.
     pub(crate) fn secrets_with(&self, extra: &Diagnostics) -> Vec<Span> {
         if self.diagnostics.is_empty() && extra.is_empty() {
             return Vec::new();
@@ -112,7 +112,7 @@ impl Compiled {
     }
 }
 
-/// The findings for errors in custom templates and artifacts. Each cause appears once.
+/// The diagnostics for errors in custom templates and artifacts. Each cause appears once.
 pub(crate) fn template_diagnostics(errors: &[RenderError]) -> Diagnostics {
     let diagnostics =
         errors.iter().filter_map(|error| Some(error.diagnostic()?.clone().owned_by(&error.deployment)));
@@ -135,7 +135,7 @@ pub fn compile(path: &Path, reader: &dyn ReadText, today: Date) -> Compiled {
     compile_modified(path, reader, today, |_| ())
 }
 
-/// Compiles the spec at `path` with a change that is made after it was decoded.
+/// Compiles the spec at `path` after applying `change` to its decoded form.
 pub(crate) fn compile_modified(
     path: &Path,
     reader: &dyn ReadText,
@@ -147,7 +147,7 @@ pub(crate) fn compile_modified(
     compile_layers(layers, diagnostics, Some(reader), today, change)
 }
 
-/// Compiles merged layers. Without a reader, the spec names no other files.
+/// Compiles merged layers. Without a reader, templates and facts files are not loaded.
 fn compile_layers(
     mut layers: Layers,
     mut diagnostics: Diagnostics,
@@ -162,7 +162,7 @@ fn compile_layers(
         spec::read_facts(spec, &mut layers, reader, &mut diagnostics);
     }
     let model = decoded.map(|spec| model::lower(&spec, &layers, &mut diagnostics));
-    // The model has everything by now, and the layers of a large fleet take a lot of memory.
+    // The layers are no longer needed, and take a lot of memory for a large fleet.
     drop(layers.root);
     if let Some(model) = &model {
         diagnostics.append(check::check(model));
@@ -179,7 +179,7 @@ fn compile_layers(
     }
 }
 
-/// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one finding
+/// Sorts diagnostics by location. An error in a profile is found in every deployment that uses it; these become one diagnostic
 /// that names them.
 fn merge_duplicates(mut diagnostics: Diagnostics) -> Diagnostics {
     diagnostics.sort();
@@ -243,21 +243,21 @@ mod tests {
                     [redis.s]\nversion = \"6.2\"\ntopology = \"standalone\"\n";
         let config =
             "[redis.s.config]\nmaxmemory-clients = \"10%\"\nsave = [\n  \"900 1\",\n  \"sixty 1\",\n]\n";
-        let codes = |hosts: &str| -> Vec<&str> {
+        let rule_names = |hosts: &str| -> Vec<&str> {
             let compiled = compile_example(&format!("{head}{hosts}{config}"), &[]);
             compiled.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect()
         };
-        assert_eq!(codes("hosts = [\"a\"]\n"), ["unavailable-directive", "invalid-value"]);
-        assert_eq!(codes(""), ["missing-key", "unavailable-directive", "invalid-value"]);
+        assert_eq!(rule_names("hosts = [\"a\"]\n"), ["unavailable-directive", "invalid-value"]);
+        assert_eq!(rule_names(""), ["missing-key", "unavailable-directive", "invalid-value"]);
         // The misspelled key is read as the missing one.
         assert_eq!(
-            codes("host = \"a\"\n"),
+            rule_names("host = \"a\"\n"),
             ["unknown-key", "wrong-type", "unavailable-directive", "invalid-value"]
         );
     }
 
     #[test]
-    fn an_error_in_a_profile_is_one_finding_that_names_the_deployments() {
+    fn a_profile_error_is_reported_once_for_all_deployments() {
         let deployment = |name: &str, port: u16| {
             format!(
                 "[redis.{name}]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
@@ -278,12 +278,13 @@ mod tests {
     }
 
     #[test]
-    fn findings_of_several_deployments_at_one_place_are_merged() {
+    fn diagnostics_at_the_same_span_are_merged() {
         let span =
             compile_example("format = 1\n", &[]).diagnostics.iter().find_map(Diagnostic::span).unwrap();
-        let of = |title: &str| Diagnostic::new(builtin::INVALID_FIELD, span, title);
-        assert_eq!(merge_duplicates([of("a"), of("b")].into_iter().collect()).len(), 1);
-        let both = merge_duplicates([of("a"), of("b").owned_by("s")].into_iter().collect());
+        let invalid_field = |title: &str| Diagnostic::new(builtin::INVALID_FIELD, span, title);
+        assert_eq!(merge_duplicates([invalid_field("a"), invalid_field("b")].into_iter().collect()).len(), 1);
+        let both =
+            merge_duplicates([invalid_field("a"), invalid_field("b").owned_by("s")].into_iter().collect());
         assert_eq!(both.iter().map(|diagnostic| diagnostic.notes.len()).collect::<Vec<_>>(), [1]);
     }
 

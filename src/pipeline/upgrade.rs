@@ -1,4 +1,4 @@
-//! The edits that give deployments another engine or version.
+//! Computes the spec edits that move deployments to a different engine or version.
 
 use std::collections::BTreeSet;
 

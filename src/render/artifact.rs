@@ -52,7 +52,7 @@ pub enum InstallPolicy {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretSlot {
     pub secret: SecretRef,
-    pub place: SecretLocation,
+    pub location: SecretLocation,
     /// Whether the rendered file contains the value. If not, `start.sh` adds it.
     pub filled: bool,
 }
@@ -90,7 +90,7 @@ impl Serialize for SecretSlot {
 
         let mut record = serializer.serialize_struct("SecretSlot", 3)?;
         record.serialize_field("secret", &self.secret.to_string())?;
-        record.serialize_field("place", &self.place.to_string())?;
+        record.serialize_field("place", &self.location.to_string())?;
         record.serialize_field("filled", &self.filled)?;
         record.end()
     }

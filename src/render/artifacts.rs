@@ -10,27 +10,27 @@ use super::artifact::InstallPolicy;
 use super::data::{Architecture, FORMAT, GroupData, HostData, PerArchitecture, PerDeployment, PerNode};
 use super::renderer::{FileLocation, Renderer};
 
-/// `wanted` selects deployments by directory, and global artifacts by the first component of their path.
-pub(super) fn emit(renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
+/// `is_selected` filters deployments by directory, and global artifacts by the first component of their path.
+pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bool) {
     let model = renderer.model;
     if model.templates.artifacts.is_empty() {
         return;
     }
-    let is_wanted_global = |artifact: &CustomArtifact| {
+    let is_selected_global = |artifact: &CustomArtifact| {
         artifact.per == ArtifactScope::Architecture
-            && wanted(artifact.path.split('/').next().unwrap_or_default())
+            && is_selected(artifact.path.split('/').next().unwrap_or_default())
     };
-    let needs_all = model.templates.artifacts.iter().any(is_wanted_global);
-    let architecture = Architecture::new(model, |dir| needs_all || wanted(dir));
+    let needs_all = model.templates.artifacts.iter().any(is_selected_global);
+    let architecture = Architecture::new(model, |dir| needs_all || is_selected(dir));
     for artifact in &model.templates.artifacts {
         match artifact.per {
-            ArtifactScope::Architecture if is_wanted_global(artifact) => {
+            ArtifactScope::Architecture if is_selected_global(artifact) => {
                 for_architecture(renderer, artifact, &architecture);
             }
             ArtifactScope::Architecture | ArtifactScope::User => {}
             ArtifactScope::Node | ArtifactScope::Deployment => {
-                let chosen = architecture.all().filter(|group| wanted(&group.folder));
-                for group in chosen.filter(|group| artifact.applies_to(group.kind, &group.name)) {
+                let selected = architecture.all().filter(|group| is_selected(&group.folder));
+                for group in selected.filter(|group| artifact.applies_to(group.kind, &group.name)) {
                     if artifact.per == ArtifactScope::Node {
                         for_nodes(renderer, artifact, group);
                     } else {
@@ -44,7 +44,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
 
 /// Every deployment and set of sentinels, with the kind of its servers.
 pub(super) fn servers(model: &Model) -> Vec<(ArtifactEngine, &str)> {
-    let redis = model.deployments.iter().map(|d| (super::data::engine_of(d), d.name.value.as_str()));
+    let redis = model.deployments.iter().map(|d| (super::data::artifact_engine(d), d.name.value.as_str()));
     let memcached = model.memcached.iter().map(|d| (ArtifactEngine::Memcached, d.name.value.as_str()));
     let sentinels = model.sentinels.iter().map(|set| (ArtifactEngine::Sentinel, set.name.value.as_str()));
     redis.chain(memcached).chain(sentinels).collect()
@@ -89,6 +89,6 @@ fn add(renderer: &mut Renderer<'_>, artifact: &CustomArtifact, location: FileLoc
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, artifact.mode, text.into_bytes(), Vec::new());
         }
-        Err(problem) => renderer.fail(location, problem),
+        Err(error) => renderer.fail(location, error),
     }
 }

@@ -9,7 +9,7 @@ use crate::servers::text::conf::push_directive;
 
 use super::artifact::SecretSlot;
 
-/// Adds the line of a directive, with its line break, to a configuration file.
+/// Appends a directive and a newline, quoting arguments as needed.
 pub(super) fn push_line<A: AsRef<[u8]>>(
     text: &mut String,
     name: &str,
@@ -20,12 +20,12 @@ pub(super) fn push_line<A: AsRef<[u8]>>(
     Ok(())
 }
 
-/// Adds a comment, without `#`, on a line of its own.
+/// Appends `# COMMENT` as a single line.
 pub(super) fn push_comment(text: &mut String, comment: &str) {
     text.extend(["# ", &one_line(comment), "\n"]);
 }
 
-/// A part of a configuration file under a heading; the order is that of the file.
+/// A section of a configuration file. Sections are written in `Ord` order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ConfSection {
     /// A section of the stock redis.conf.

@@ -42,11 +42,10 @@ fn add(
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());
         }
-        Err(problem) => renderer.fail(location, problem),
+        Err(error) => renderer.fail(location, error),
     }
 }
 
-/// The client binary of an engine.
 pub(crate) const fn client_binary(engine: Engine) -> &'static str {
     match engine {
         Engine::Valkey => "valkey-cli",

@@ -3,6 +3,7 @@
 use minijinja::Value;
 use minijinja::value::Serde;
 
+use super::artifact::PUBLIC_MODE;
 use super::data::PerUser;
 use super::renderer::Renderer;
 use crate::model::identifier;
@@ -12,7 +13,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     let model = renderer.model;
     for data in PerUser::all(model) {
         let path = format!("clients/python/{}.py", identifier(&data.user));
-        renderer.try_add_global(&path, 0o644, renderer.templates.render("clients/python.py.j2", &data));
+        renderer.try_add_global(&path, PUBLIC_MODE, renderer.templates.render("clients/python.py.j2", &data));
         for artifact in
             model.templates.artifacts.iter().filter(|artifact| artifact.per == ArtifactScope::User)
         {

@@ -50,8 +50,8 @@ pub(super) fn script(
         let Some(node) = deployment.nodes.get(index) else { continue };
         nodes += 1;
         let host = renderer.model.host(node.host);
-        let meeting = meet_address(deployment, node);
-        let meet_host = meeting.address.as_deref().unwrap_or(&host.address.value);
+        let meet = meet_address(deployment, node);
+        let meet_host = meet.address.as_deref().unwrap_or(&host.address.value);
         names |= meet_host.parse::<std::net::IpAddr>().is_err();
         let number = |number: u16| number.to_string();
         arms.push_str(&case_arm(
@@ -61,8 +61,8 @@ pub(super) fn script(
                 ("host", &host.address.value),
                 ("port", &number(node.port)),
                 ("meet_host", meet_host),
-                ("meet_port", &number(meeting.port)),
-                ("meet_bus", &meeting.bus.map(number).unwrap_or_default()),
+                ("meet_port", &number(meet.port)),
+                ("meet_bus", &meet.bus.map(number).unwrap_or_default()),
                 ("shard", &number(shard.id.0)),
                 ("slots", &format_slots(&shard.slots)),
             ],
@@ -86,11 +86,11 @@ pub(super) fn script(
 
 fn migration(deployment: &Deployment) -> &'static str {
     let target = &deployment.target;
-    let is_known = |sub: &&str| {
+    let is_supported = |sub: &&str| {
         acl::command(target.engine, "cluster", Some(sub))
             .is_some_and(|command| command.at(target.versions.first).is_some())
     };
-    ["migrateslots", "migration"].into_iter().find(is_known).unwrap_or_default()
+    ["migrateslots", "migration"].into_iter().find(is_supported).unwrap_or_default()
 }
 
 /// Slots as CLUSTER NODES prints them.

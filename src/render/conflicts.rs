@@ -28,7 +28,7 @@ pub(super) fn find(
         return errors;
     }
     for file in files {
-        let problem = if counts[file.path.as_str()] > 1 {
+        let kind = if counts[file.path.as_str()] > 1 {
             RenderErrorKind::DuplicatePath
         } else if let Some(parent) = parents(&file.path).find(|parent| counts.contains_key(parent)) {
             RenderErrorKind::ParentIsFile { file: parent.to_owned() }
@@ -38,9 +38,9 @@ pub(super) fn find(
             continue;
         };
         let (artifact, deployment, node) = (file.path.clone(), file.deployment.clone(), file.node.clone());
-        errors.push(RenderError { artifact, deployment, node, problem });
+        errors.push(RenderError { artifact, deployment, node, kind });
     }
-    errors.dedup_by(|a, b| a.problem == b.problem);
+    errors.dedup_by(|a, b| a.kind == b.kind);
     errors
 }
 
@@ -74,7 +74,7 @@ fn custom_conflicts(declared: &[(String, Span)], files: &PathCounts<'_>) -> Vec<
             artifact: path.clone(),
             deployment,
             node: None,
-            problem: RenderErrorKind::Custom(Box::new(diagnostic)),
+            kind: RenderErrorKind::Custom(Box::new(diagnostic)),
         })
     };
     declared.iter().filter_map(clash).collect()

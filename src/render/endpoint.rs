@@ -25,9 +25,9 @@ pub(super) fn text(value: &SettingValue) -> Option<String> {
 
 /// On a node with a plaintext and a TLS port, the one that replication does not use.
 pub(super) fn other_port(deployment: &Deployment, node: &Node) -> Option<u16> {
-    let link = deployment.replication_port(node);
+    let replication_port = deployment.replication_port(node);
     let ports = [Some(node.port), port_setting(deployment, node, "tls-port")];
-    ports.into_iter().flatten().find(|port| *port != link)
+    ports.into_iter().flatten().find(|port| *port != replication_port)
 }
 
 /// The arguments of `CLUSTER MEET` for a node.

@@ -7,7 +7,7 @@ use super::artifact::SecretLocation;
 
 /// Why a file could not be rendered. It never holds a secret's value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{artifact}: {problem}")]
+#[error("{artifact}: {kind}")]
 pub struct RenderError {
     /// The path of the file; `*` means every node, if the error is in something that they share.
     pub artifact: String,
@@ -15,13 +15,13 @@ pub struct RenderError {
     pub deployment: String,
     /// The node, if the error concerns only one.
     pub node: Option<NodeId>,
-    pub problem: RenderErrorKind,
+    pub kind: RenderErrorKind,
 }
 
 impl RenderError {
     /// The diagnostic, if the error is in a custom template or artifact.
     pub fn diagnostic(&self) -> Option<&Diagnostic> {
-        match &self.problem {
+        match &self.kind {
             RenderErrorKind::Custom(diagnostic) => Some(diagnostic),
             _ => None,
         }
@@ -37,8 +37,8 @@ pub enum RenderErrorKind {
     CarriageReturn { secret: SecretRef },
     #[error("the secret {secret} is not a SHA-256, which has 64 digits, 0 to 9 and a to f")]
     InvalidHash { secret: SecretRef },
-    #[error("the secret {secret} for `{place}` is not there, or is empty")]
-    MissingSecret { secret: SecretRef, place: SecretLocation },
+    #[error("the secret {secret} for `{location}` is not there, or is empty")]
+    MissingSecret { secret: SecretRef, location: SecretLocation },
     #[error("`{directive}` is a secret, but the spec contains its value")]
     LiteralSecret { directive: String },
     #[error("`{}` cannot be the name of a file or folder", .name.escape_debug())]

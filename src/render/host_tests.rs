@@ -21,8 +21,7 @@ fn model(spec: &str) -> Checked<Model> {
 
 fn render_by_host(spec: &str) -> Result<Vec<Artifact>, Vec<RenderErrorKind>> {
     let options = RenderOptions { layout: Layout::Host, ..RenderOptions::default() };
-    render_all(&model(spec), &options)
-        .map_err(|errors| errors.into_iter().map(|error| error.problem).collect())
+    render_all(&model(spec), &options).map_err(|errors| errors.into_iter().map(|error| error.kind).collect())
 }
 
 fn text(spec: &str, path: &str) -> String {
@@ -31,7 +30,7 @@ fn text(spec: &str, path: &str) -> String {
     String::from_utf8(artifact.unwrap_or_else(|| panic!("no {path}")).bytes.to_vec()).unwrap()
 }
 
-/// The values of some keys of a unit, in the order of the unit.
+/// The lines of `unit` that set one of `keys`, in file order.
 fn lines_for(unit: &str, keys: &[&str]) -> Vec<String> {
     let wanted = |line: &&str| line.split_once('=').is_some_and(|(key, _)| keys.contains(&key));
     unit.lines().filter(wanted).map(str::to_owned).collect()
@@ -128,7 +127,7 @@ fn configured_dirs_are_writable() {
 }
 
 #[test]
-fn low_ports_and_modules() {
+fn low_ports_and_modules_relax_the_sandbox() {
     let keys = ["AmbientCapabilities", "CapabilityBoundingSet", "MemoryDenyWriteExecute"];
     assert_eq!(unit("", &keys), ["CapabilityBoundingSet=", "MemoryDenyWriteExecute=yes"]);
     let text =
@@ -152,7 +151,7 @@ fn unit_uses_declared_user_binary_and_install_dir() {
 }
 
 #[test]
-fn memcached_as_a_service() {
+fn memcached_unit_reflects_its_options() {
     let spec = "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\", \"b\", \"c\"]\nport = 90\n\
                 config = { conn-limit = 9000, lock-memory = true, pidfile = \"/run/m/x.pid\", daemon = true }\n";
     let unit = text(spec, "m/a/memcached-m-90.service");
@@ -176,7 +175,7 @@ fn memcached_as_a_service() {
 
 /// Fedora's memcached.service must build the same arguments from the variables as memcached.argv has.
 #[test]
-fn fedoras_unit_gives_the_same_arguments() {
+fn sysconfig_yields_the_same_arguments_as_argv() {
     let spec = "[memcached.m]\nversion = \"1.6\"\nhosts = [\"a\", \"b\", \"c\"]\n\
                 config = { user = \"www\", conn-limit = 9000, memory-limit = 100, threads = 2, D = \"'\" }\n";
     let file = EnvFile::parse(text(spec, "m/a/memcached.sysconfig"));
@@ -225,7 +224,7 @@ fn kernel_settings_are_the_same_for_all_servers_of_a_machine() {
 }
 
 #[test]
-fn a_server_that_disables_huge_pages_needs_no_comment_on_them() {
+fn huge_pages_are_mentioned_only_without_disable_thp() {
     assert!(!text(STANDALONE, "s/a/sysctl.conf").contains("hugepage"));
     let enabled = format!("{STANDALONE}config.disable-thp = false\n");
     assert!(text(&enabled, "s/a/sysctl.conf").contains("hugepage"));
@@ -264,9 +263,9 @@ fn host_and_deployment_cannot_share_a_dir() {
     let spec = format!("{HOSTS}{REPLICATED}").replace("[redis.s]", "[redis.a]");
     let name = "a".to_owned();
     assert_eq!(render_by_host(&spec).unwrap_err(), [RenderErrorKind::HostDirConflict { name }]);
-    // Without a file of the whole deployment there is nothing to share.
-    let alone = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.a]");
-    assert!(render_by_host(&alone).is_ok());
+    // A standalone deployment has no deployment-level files, so nothing conflicts.
+    let standalone = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.a]");
+    assert!(render_by_host(&standalone).is_ok());
 }
 
 #[test]
@@ -274,12 +273,12 @@ fn a_path_cannot_be_both_file_and_dir() {
     let spec = format!("{HOSTS}{REPLICATED}")
         .replace("a = {", "\"bootstrap.sh\" = {")
         .replace("\"a\"", "\"bootstrap.sh\"");
-    let problems: Vec<RenderErrorKind> = render_all(&model(&spec), &RenderOptions::default())
+    let errors: Vec<RenderErrorKind> = render_all(&model(&spec), &RenderOptions::default())
         .unwrap_err()
         .into_iter()
-        .map(|error| error.problem)
+        .map(|error| error.kind)
         .collect();
-    assert_eq!(problems, [RenderErrorKind::ParentIsFile { file: "s/bootstrap.sh".to_owned() }]);
+    assert_eq!(errors, [RenderErrorKind::ParentIsFile { file: "s/bootstrap.sh".to_owned() }]);
     assert!(render_by_host(&spec).is_ok());
     let manifest = format!("{HOSTS}{STANDALONE}").replace("[redis.s]", "[redis.\"manifest.json\"]");
     assert!(render_all(&model(&manifest), &RenderOptions::default()).is_err());

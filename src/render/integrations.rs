@@ -7,7 +7,10 @@ use crate::model::{AnyNode, Deployment, EffectiveConfig, Model, NodeGroup, Topol
 use crate::spec::{McpSpec, SecretRef};
 
 const MODE: u32 = 0o644;
-/// The official Redis MCP server, in the version whose options we know.
+/// The server defaults of `maxclients` and `min-replicas-max-lag`.
+const DEFAULT_MAX_CLIENTS: i64 = 10_000;
+const DEFAULT_MAX_LAG_SECONDS: i64 = 10;
+/// The official Redis MCP server, pinned so that its options do not change.
 const REDIS_MCP: &str = "redis-mcp-server==0.5.1";
 
 pub(super) fn emit(renderer: &mut Renderer<'_>) {
@@ -18,7 +21,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     if !model.monitoring {
         return;
     }
-    // An exporter has one login, and that of sentinels differs from that of servers.
+    // Sentinels need their own exporter, because an exporter has only one set of credentials.
     let kind = |node: &AnyNode<'_>| match node {
         AnyNode::Server(..) => "redis",
         AnyNode::Sentinel(..) => "sentinel",
@@ -62,10 +65,11 @@ fn target(model: &Model, node: &AnyNode<'_>) -> Value {
 /// What the alerts of a deployment depend on.
 fn thresholds(model: &Model, deployment: &Deployment) -> Value {
     let nodes = || EffectiveConfig::for_group(NodeGroup::from_deployment(deployment));
-    let has_policy = |start| {
-        nodes().any(|node| node.enum_value("maxmemory-policy").is_some_and(|word| word.starts_with(start)))
+    let has_policy = |prefix| {
+        nodes()
+            .any(|node| node.enum_value("maxmemory-policy").is_some_and(|policy| policy.starts_with(prefix)))
     };
-    let lowest = |name| {
+    let min_positive = |name| {
         nodes().filter_map(|node| i64::try_from(node.number(name)?).ok()).filter(|number| *number > 0).min()
     };
     let replicas = (0..deployment.nodes.len())
@@ -82,8 +86,8 @@ fn thresholds(model: &Model, deployment: &Deployment) -> Value {
         "evicts_only_expiring": has_policy("volatile"),
         "persists": nodes().any(|node| node.persists() == Some(true)),
         "cluster": matches!(deployment.topology, Topology::Cluster { .. }),
-        "max_clients": lowest("maxclients").unwrap_or(10_000),
-        "max_lag": lowest("min-replicas-max-lag").unwrap_or(10),
+        "max_clients": min_positive("maxclients").unwrap_or(DEFAULT_MAX_CLIENTS),
+        "max_lag": min_positive("min-replicas-max-lag").unwrap_or(DEFAULT_MAX_LAG_SECONDS),
         "replicas": replicas,
         "sentinels": sentinels,
     })

@@ -10,7 +10,7 @@ use super::MANIFEST;
 use super::artifact::{Artifact, InstallPolicy, PUBLIC_MODE, SecretSlot};
 use super::bytes::sha256_hex;
 
-/// The version of the manifest's own format. Fields may be added within it.
+/// The version of the manifest's own format. Adding fields does not change it.
 pub(super) const FORMAT: u32 = 1;
 
 /// Engine and version of each deployment and set of sentinels, by the directory of its files.

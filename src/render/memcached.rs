@@ -19,7 +19,7 @@ struct MemcachedConfContext<'a> {
     spec: &'a str,
     deployment: &'a str,
     node: &'a str,
-    /// The options, one per line, each with its line break.
+    /// The options, one per line, newline-terminated.
     options: &'a str,
     /// Whether the options set `user`. Debian's unit needs one, so otherwise the template adds it.
     has_user: bool,
@@ -34,8 +34,8 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
         let argv = FileLocation { file: "memcached.argv", ..conf };
         let args = match arguments(node) {
             Ok(args) => args,
-            Err(problem) => {
-                renderer.fail(argv, problem);
+            Err(error) => {
+                renderer.fail(argv, error);
                 continue;
             }
         };
@@ -59,7 +59,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
             Ok(text) => {
                 renderer.add(conf, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
             }
-            Err(problem) => renderer.fail(conf, problem),
+            Err(error) => renderer.fail(conf, error),
         }
         let unit = memcached_unit::file_name(deployment, node);
         let others = [
@@ -78,7 +78,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Memcached) {
                         Vec::new(),
                     );
                 }
-                Err(problem) => renderer.fail(location, problem),
+                Err(error) => renderer.fail(location, error),
             }
         }
     }
@@ -88,24 +88,24 @@ pub(super) fn value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
     node.overrides.get(name)?.text()
 }
 
-/// The command line: one argument per option, sorted by name. Those after `-o` are joined into one argument, which
+/// The command line: one argument per option, sorted by name. Extended (`-o`) options share one argument, which
 /// comes last.
 fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     let mut options: Vec<_> =
         node.overrides.arguments().map(|(name, value)| (name, value, catalog::option(name))).collect();
-    options.sort_by_key(|(_, _, known)| !known.is_some_and(must_come_first));
+    options.sort_by_key(|(_, _, option)| !option.is_some_and(must_come_first));
     let (mut args, mut extended) = (Vec::new(), Vec::new());
-    for (name, value, known) in options {
-        match known.map(|known| known.spelling) {
+    for (name, value, option) in options {
+        match option.map(|option| option.spelling) {
             Some(OptionSyntax::Extended) => extended.push((name, value)),
-            // An unknown option. Those after `-o` have no dash in their names.
+            // An unknown option. Extended (`-o`) options have no dash in their names.
             None if !name.contains('-') => extended.push((name, value)),
             Some(OptionSyntax::Flag { short, long: None }) => {
                 args.push(format!("-{short}{}", value.unwrap_or_default()));
             }
-            Some(OptionSyntax::Flag { long: Some(long), .. }) if known.is_some_and(is_counter) => {
-                let times = value.and_then(|value| value.parse().ok()).unwrap_or(1);
-                args.extend(std::iter::repeat_n(format!("--{long}"), times));
+            Some(OptionSyntax::Flag { long: Some(long), .. }) if option.is_some_and(is_counter) => {
+                let count = value.and_then(|value| value.parse().ok()).unwrap_or(1);
+                args.extend(std::iter::repeat_n(format!("--{long}"), count));
             }
             Some(OptionSyntax::Flag { long: Some(long), .. }) => args.push(flag(long, value)?),
             None => args.push(flag(name, value)?),

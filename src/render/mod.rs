@@ -112,31 +112,31 @@ pub fn render_file(
     Ok(files.into_iter().find(|file| file.path == path))
 }
 
-/// `wanted` selects deployments and Sentinel sets by their directory.
+/// `is_selected` filters deployments and Sentinel sets by their directory.
 fn render_selected<'a>(
     model: &'a Model,
     options: &RenderOptions<'a>,
-    wanted: impl Fn(&str) -> bool,
+    is_selected: impl Fn(&str) -> bool,
 ) -> Result<Vec<Artifact>, Vec<RenderError>> {
     let mut renderer = Renderer::new(model, options)?;
-    for deployment in model.deployments.iter().filter(|deployment| wanted(&deployment.name)) {
+    for deployment in model.deployments.iter().filter(|deployment| is_selected(&deployment.name)) {
         server_conf::emit(&mut renderer, deployment);
         users_acl::emit(&mut renderer, deployment);
         bootstrap::emit(&mut renderer, deployment);
         unit::emit(&mut renderer, deployment);
     }
-    for set in model.sentinels.iter().filter(|set| wanted(&sentinel_conf::dir_name(set))) {
+    for set in model.sentinels.iter().filter(|set| is_selected(&sentinel_conf::dir_name(set))) {
         sentinel_conf::emit(&mut renderer, set);
         users_acl::emit_sentinels(&mut renderer, set);
         unit::emit_sentinels(&mut renderer, set);
     }
-    for deployment in model.memcached.iter().filter(|deployment| wanted(&deployment.name)) {
+    for deployment in model.memcached.iter().filter(|deployment| is_selected(&deployment.name)) {
         memcached::emit(&mut renderer, deployment);
     }
-    sysctl::SysctlFiles::new(model).emit(&mut renderer, &wanted);
+    sysctl::SysctlFiles::new(model).emit(&mut renderer, &is_selected);
     clients::emit(&mut renderer);
     integrations::emit(&mut renderer);
-    artifacts::emit(&mut renderer, &wanted);
+    artifacts::emit(&mut renderer, &is_selected);
     renderer.finish()
 }
 

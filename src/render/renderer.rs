@@ -41,8 +41,8 @@ pub(super) struct FileLocation<'a> {
 
 impl<'a> Renderer<'a> {
     pub(super) fn new(model: &'a Model, options: &RenderOptions<'a>) -> Result<Self, Vec<RenderError>> {
-        let failed = |problem| {
-            vec![RenderError { artifact: "*".to_owned(), deployment: String::new(), node: None, problem }]
+        let failed = |kind| {
+            vec![RenderError { artifact: "*".to_owned(), deployment: String::new(), node: None, kind }]
         };
         Ok(Renderer {
             model,
@@ -120,13 +120,13 @@ impl<'a> Renderer<'a> {
     ) {
         match rendered {
             Ok(text) => self.add_global(path, mode, text),
-            Err(problem) => self.fail_global(path, problem),
+            Err(kind) => self.fail_global(path, kind),
         }
     }
 
-    pub(super) fn fail_global(&mut self, path: &str, problem: RenderErrorKind) {
+    pub(super) fn fail_global(&mut self, path: &str, kind: RenderErrorKind) {
         let (artifact, deployment) = (path.to_owned(), String::new());
-        self.errors.push(RenderError { artifact, deployment, node: None, problem });
+        self.errors.push(RenderError { artifact, deployment, node: None, kind });
     }
 
     /// Records where the spec declares a path, for reporting conflicts.
@@ -134,17 +134,17 @@ impl<'a> Renderer<'a> {
         self.declared.push((path, span));
     }
 
-    pub(super) fn fail(&mut self, location: FileLocation<'_>, problem: RenderErrorKind) {
+    pub(super) fn fail(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: self.path(location),
             deployment: location.dir.to_owned(),
             node: location.node.cloned(),
-            problem,
+            kind,
         });
     }
 
     /// Adds an error in a file that every node of a deployment has, once.
-    pub(super) fn fail_all(&mut self, location: FileLocation<'_>, problem: RenderErrorKind) {
+    pub(super) fn fail_all(&mut self, location: FileLocation<'_>, kind: RenderErrorKind) {
         self.errors.push(RenderError {
             artifact: match self.hosts {
                 Some(_) => format!("*/{}/*/{}", location.dir, location.file),
@@ -152,7 +152,7 @@ impl<'a> Renderer<'a> {
             },
             deployment: location.dir.to_owned(),
             node: None,
-            problem,
+            kind,
         });
     }
 

@@ -37,9 +37,9 @@ impl SecretResolver<'_> {
     pub(super) fn fill(
         self,
         reference: &SecretRef,
-        place: SecretLocation,
+        location: SecretLocation,
     ) -> Result<(Option<Secret>, SecretSlot), RenderErrorKind> {
-        let slot = |filled| SecretSlot { secret: reference.clone(), place: place.clone(), filled };
+        let slot = |filled| SecretSlot { secret: reference.clone(), location: location.clone(), filled };
         match self.0 {
             None => Ok((None, slot(false))),
             // An empty password counts as missing: it would leave a server open to everyone.
@@ -49,7 +49,7 @@ impl SecretResolver<'_> {
                     Err(RenderErrorKind::CarriageReturn { secret: reference.clone() })
                 }
                 Some(secret) => Ok((Some(secret), slot(true))),
-                None => Err(RenderErrorKind::MissingSecret { secret: reference.clone(), place }),
+                None => Err(RenderErrorKind::MissingSecret { secret: reference.clone(), location }),
             },
         }
     }
@@ -60,9 +60,9 @@ pub(crate) fn password_hash(password: &UserPassword, secret: &Secret) -> Option<
     if !password.hashed {
         return Some(sha256_hex(&secret.0));
     }
-    let is_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    let is_hex_digit = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
     let hash = String::from_utf8(secret.0.clone()).ok()?;
-    (hash.len() == 64 && hash.as_bytes().iter().all(is_digit)).then_some(hash)
+    (hash.len() == 64 && hash.as_bytes().iter().all(is_hex_digit)).then_some(hash)
 }
 
 #[cfg(test)]

@@ -20,9 +20,9 @@ struct SentinelConf<'a> {
     spec: &'a str,
     set: &'a str,
     node: &'a str,
-    /// The plain directives, in sections, each line with its line break.
+    /// The plain directives, in sections, newline-terminated.
     directives: String,
-    /// Sentinel's own settings that hold for all deployments.
+    /// The global `sentinel` directives.
     global: String,
     /// The watched deployments, by name.
     watches: &'a [MonitorSection],
@@ -32,7 +32,7 @@ struct SentinelConf<'a> {
 #[derive(Debug, Clone, Serialize)]
 struct MonitorSection {
     deployment: String,
-    /// Its lines, each with its line break.
+    /// Its lines, newline-terminated.
     directives: String,
 }
 
@@ -47,34 +47,34 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
     let all_nodes = FileLocation { dir: &dir, node: None, file: FILE };
     let options =
         WriteOptions { resolver: renderer.resolver, rewrite: RewriteQuoting::for_target(&set.target) };
-    let (shared, problems) = block(&set.shared, options);
-    for problem in problems {
-        renderer.fail_all(all_nodes, problem);
+    let (shared, errors) = block(&set.shared, options);
+    for error in errors {
+        renderer.fail_all(all_nodes, error);
     }
     let (mut watches, mut watch_secrets) = (Vec::new(), Vec::new());
     let mut deployments: Vec<_> = renderer.model.deployments.iter().collect();
     deployments.sort_by_key(|deployment| &deployment.name.value);
     for (deployment, primary, watch) in deployments.into_iter().filter_map(|d| watched_by(d, set)) {
         match monitor_section(renderer, set, deployment, primary, watch) {
-            Ok((part, secrets)) => {
-                watches.push(part);
+            Ok((section, secrets)) => {
+                watches.push(section);
                 watch_secrets.extend(secrets);
             }
-            Err(problem) => renderer.fail_all(all_nodes, problem),
+            Err(error) => renderer.fail_all(all_nodes, error),
         }
     }
     let (spec, name) = (one_line(&renderer.model.name), one_line(&set.name));
     for sentinel in &set.nodes {
         let location = FileLocation { node: Some(&sentinel.id), ..all_nodes };
-        let (overrides, problems) = block(&sentinel.overrides, options);
-        for problem in problems {
-            renderer.fail(location, problem);
+        let (overrides, errors) = block(&sentinel.overrides, options);
+        for error in errors {
+            renderer.fail(location, error);
         }
         let (directives, mut secrets) = shared.render_with(&overrides);
         let global = match global(renderer, set, sentinel) {
             Ok(lines) => lines,
-            Err(problem) => {
-                renderer.fail(location, problem);
+            Err(error) => {
+                renderer.fail(location, error);
                 continue;
             }
         };
@@ -92,7 +92,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
         };
         match renderer.templates.render("sentinel.conf.j2", &data) {
             Ok(text) => renderer.add(location, InstallPolicy::Merge, GROUP_MODE, text.into_bytes(), secrets),
-            Err(problem) => renderer.fail(location, problem),
+            Err(error) => renderer.fail(location, error),
         }
     }
 }

@@ -11,10 +11,10 @@ use super::block::{push_comment, push_line};
 use super::error::RenderErrorKind;
 use super::secret::SecretResolver;
 
-/// Lines as they were added, and the secrets that belong in them.
+/// Accumulates `sentinel` directives and the secrets that they need.
 #[derive(Debug, Default)]
 pub(super) struct SentinelLines {
-    /// The lines, each with its line break.
+    /// The lines, newline-terminated.
     pub(super) text: String,
     /// The secrets, in the order of their lines.
     pub(super) secrets: Vec<SecretSlot>,
@@ -39,7 +39,6 @@ impl SentinelLines {
         Ok(())
     }
 
-    /// Adds one line.
     pub(super) fn words(&mut self, words: &[&str]) -> Result<(), RenderErrorKind> {
         let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
         let option = words.first().copied().unwrap_or_default();
@@ -53,9 +52,9 @@ impl SentinelLines {
         prefix: &[&str],
         reference: &SecretRef,
     ) -> Result<(), RenderErrorKind> {
-        let place = SecretLocation::Sentinel(prefix.join(" "));
-        let what = place.to_string();
-        let (secret, slot) = resolver.fill(reference, place)?;
+        let location = SecretLocation::Sentinel(prefix.join(" "));
+        let what = location.to_string();
+        let (secret, slot) = resolver.fill(reference, location)?;
         self.secrets.push(slot);
         let Some(secret) = secret else {
             push_comment(&mut self.text, &format!("{what}: secret {reference}, left out"));

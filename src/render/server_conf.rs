@@ -25,7 +25,7 @@ struct ServerConf<'a> {
     deployment: &'a str,
     node: &'a str,
     file: &'a str,
-    /// The directives, in sections, each line with its line break.
+    /// The directives, in sections, newline-terminated.
     directives: &'a str,
 }
 
@@ -36,16 +36,16 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let dir = deployment.name.value.as_str();
     let rewrite = RewriteQuoting::for_target(&deployment.target);
     let options = WriteOptions { resolver: renderer.resolver, rewrite };
-    let (shared, problems) = block(&deployment.shared, options);
-    for problem in problems {
-        renderer.fail_all(FileLocation { dir, node: None, file }, problem);
+    let (shared, errors) = block(&deployment.shared, options);
+    for error in errors {
+        renderer.fail_all(FileLocation { dir, node: None, file }, error);
     }
     let (spec, name) = (one_line(&renderer.model.name), one_line(dir));
     for node in &deployment.nodes {
         let location = FileLocation { dir, node: Some(&node.id), file };
-        let (overrides, problems) = block(&node.overrides, options);
-        for problem in problems {
-            renderer.fail(location, problem);
+        let (overrides, errors) = block(&node.overrides, options);
+        for error in errors {
+            renderer.fail(location, error);
         }
         let (directives, secrets) = shared.render_with(&overrides);
         start_script::emit(renderer, deployment, node, &secrets);
@@ -58,12 +58,11 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
         };
         match renderer.templates.render("redis.conf.j2", data) {
             Ok(text) => renderer.add(location, InstallPolicy::Merge, GROUP_MODE, text.into_bytes(), secrets),
-            Err(problem) => renderer.fail(location, problem),
+            Err(error) => renderer.fail(location, error),
         }
     }
 }
 
-/// The name of an engine's configuration file.
 pub(crate) fn conf_file(engine: Engine) -> &'static str {
     if engine == Engine::Valkey { "valkey.conf" } else { "redis.conf" }
 }
@@ -80,9 +79,9 @@ pub(super) enum RewriteQuoting {
     /// It quotes and escapes them.
     Correct,
     /// It writes `requirepass` without quotes: 6.0 (`rewriteConfigRequirepassOption` in config.c of 6.0.16; seen
-    /// on a server of it); 6.2.14 and later quote it.
+    /// on a running server); 6.2.14 and later quote it.
     BareRequirepass,
-    /// It quotes every text but escapes nothing: Valkey 8.1.1, as seen on a server; 8.0.1 and 9.1.2 escape.
+    /// It quotes every string but escapes nothing: Valkey 8.1.1, as seen on a server; 8.0.1 and 9.1.2 escape.
     Unescaped,
 }
 
@@ -113,15 +112,15 @@ pub(super) fn block<'m>(
     settings: &'m Settings,
     options: WriteOptions<'_>,
 ) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
-    let (mut block, mut problems) = (ConfBlock::default(), Vec::new());
+    let (mut block, mut errors) = (ConfBlock::default(), Vec::new());
     for setting in settings.list().filter(|setting| !is_server_managed(setting)) {
         let mut text = String::new();
         match write(&mut text, setting, options) {
             Ok(secrets) => block.add(section(setting), &setting.name, text, secrets),
-            Err(problem) => problems.push(problem),
+            Err(error) => errors.push(error),
         }
     }
-    (block, problems)
+    (block, errors)
 }
 
 fn section(setting: &Setting) -> ConfSection {

@@ -27,7 +27,7 @@ pub(super) enum NodeKind {
     Alone,
     /// A member of a replicated deployment.
     Peer,
-    /// A server whose role is in the cluster's own file, and never in its configuration.
+    /// A server whose role is in its `cluster-config-file`, never in its configuration.
     ClusterNode,
 }
 
@@ -37,7 +37,7 @@ struct StartScript {
     /// A description of the deployment or Sentinel set, for the header.
     what: String,
     starts: NodeKind,
-    /// Variables and their values, each line with its line break.
+    /// Shell variable assignments, one per line.
     facts: String,
     /// The arms of the `case` that updates the port in a saved `replicaof` line.
     links: String,
@@ -89,7 +89,7 @@ fn add(
     });
     match text {
         Ok(text) => renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text, Vec::new()),
-        Err(problem) => renderer.fail(location, problem),
+        Err(error) => renderer.fail(location, error),
     }
 }
 
@@ -108,7 +108,7 @@ fn link_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -
     format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
 }
 
-/// The other nodes that may hold the same data, a line each: all others, and in a cluster those of the same shard.
+/// The addresses of the other nodes in the replication group or shard, one per line.
 fn peers(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
     let members: Vec<&Node> = match &deployment.topology {
         Topology::Standalone => return String::new(),
@@ -134,7 +134,7 @@ fn with_passwords(slots: &[SecretSlot], users: &[User], filled: bool) -> Vec<Sec
     let passwords = users.into_iter().flat_map(|user| {
         user.passwords.iter().map(move |password| SecretSlot {
             secret: password.value.secret.clone(),
-            place: SecretLocation::for_password(&user.name.value, &password.value),
+            location: SecretLocation::for_password(&user.name.value, &password.value),
             filled,
         })
     });
@@ -208,7 +208,7 @@ fn port_changes<'d>(
     renderer: &Renderer<'_>,
     deployments: impl Iterator<Item = &'d Deployment>,
 ) -> Vec<PortChange> {
-    let (mut known, mut changes) = (Vec::new(), Vec::new());
+    let (mut in_use, mut changes) = (Vec::new(), Vec::new());
     for deployment in deployments {
         for node in &deployment.nodes {
             let host = renderer.model.host(node.host).address.value.as_str();
@@ -216,12 +216,12 @@ fn port_changes<'d>(
             let announced = announced.as_deref().filter(|address| *address != host);
             for address in std::iter::once(host).chain(announced) {
                 let (old, new) = (other_port(deployment, node), deployment.replication_port(node));
-                known.push((address.to_owned(), new));
+                in_use.push((address.to_owned(), new));
                 changes.extend(old.map(|old| PortChange { address: address.to_owned(), old, new }));
             }
         }
     }
-    changes.retain(|change| !known.contains(&(change.address.clone(), change.old)));
+    changes.retain(|change| !in_use.contains(&(change.address.clone(), change.old)));
     changes
 }
 

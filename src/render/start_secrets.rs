@@ -38,17 +38,17 @@ impl StartSecrets {
         let mut parts = StartSecrets::default();
         for slot in slots.iter().filter(|slot| !slot.filled) {
             let number = secret_number(&mut numbered, &slot.secret);
-            match &slot.place {
+            match &slot.location {
                 SecretLocation::User(name) | SecretLocation::UserHash(name) => {
-                    let is_hash = matches!(slot.place, SecretLocation::UserHash(_));
+                    let is_hash = matches!(slot.location, SecretLocation::UserHash(_));
                     let call = format!("{} {number}", if is_hash { "as_hash" } else { "hashed" });
                     match users.iter_mut().find(|(user, _)| user == name) {
                         Some((_, calls)) => calls.push(call),
                         None => users.push((name, vec![call])),
                     }
                 }
-                place => {
-                    let (quoting, words) = (quoting(place, rewrite), shell_word(&place.to_string())?);
+                location => {
+                    let (quoting, words) = (quoting(location, rewrite), shell_word(&location.to_string())?);
                     // Writing to a String cannot fail, here and below.
                     let _ = writeln!(parts.lines, "    line {quoting} {words} {number}");
                 }
@@ -102,8 +102,8 @@ fn secret_number<'s>(numbered: &mut Vec<&'s SecretRef>, secret: &'s SecretRef) -
 }
 
 /// How the server quotes the secret when it rewrites its file. This limits the characters that it may contain.
-fn quoting(place: &SecretLocation, rewrite: RewriteQuoting) -> &'static str {
-    match (place, rewrite) {
+fn quoting(location: &SecretLocation, rewrite: RewriteQuoting) -> &'static str {
+    match (location, rewrite) {
         (SecretLocation::Sentinel(_), _) => "bare",
         (SecretLocation::Directive(name), RewriteQuoting::BareRequirepass) if name == "requirepass" => "bare",
         (_, RewriteQuoting::Unescaped) => "unescaped",

@@ -25,7 +25,7 @@ struct Sysconfig<'a> {
     spec: &'a str,
     deployment: &'a str,
     node: &'a str,
-    /// The variables, each line with its line break.
+    /// The variables, newline-terminated.
     variables: &'a str,
 }
 

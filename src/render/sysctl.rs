@@ -1,6 +1,6 @@
 //! sysctl.conf: the kernel settings that the servers of a machine need, and those that the spec declares.
 //!
-//! All servers of a machine install their file in the same directory, and the last value of a setting counts. So the files
+//! All servers of a machine install their file in the same directory, and the last value of a setting wins. So the files
 //! are the same for all nodes of a machine.
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ struct SysctlContext<'a> {
     host: &'a str,
     /// The settings, each with its reason above it.
     settings: &'a str,
-    /// Whether a server of the machine cannot keep huge pages off by itself.
+    /// Whether a server of the machine does not disable transparent huge pages itself.
     huge_pages: bool,
 }
 
@@ -41,22 +41,22 @@ struct KernelNeeds<'m> {
     /// The largest listen backlog, and its deployment.
     backlog: Option<(u64, &'m str)>,
     /// A deployment whose servers fork.
-    forks: Option<&'m str>,
+    forking_deployment: Option<&'m str>,
     /// Whether any server does not disable transparent huge pages itself.
     huge_pages: bool,
 }
 
 impl<'m> KernelNeeds<'m> {
     fn require_backlog(&mut self, length: u64, deployment: &'m str) {
-        let longest =
+        let takes_precedence =
             |(other, other_deployment): (u64, &str)| (other, deployment) > (length, other_deployment);
-        if !self.backlog.is_some_and(longest) {
+        if !self.backlog.is_some_and(takes_precedence) {
             self.backlog = Some((length, deployment));
         }
     }
 
     fn require_overcommit(&mut self, name: &'m str) {
-        self.forks = Some(self.forks.map_or(name, |other| other.min(name)));
+        self.forking_deployment = Some(self.forking_deployment.map_or(name, |other| other.min(name)));
     }
 }
 
@@ -127,7 +127,7 @@ impl<'m> SysctlFiles<'m> {
         let needs = self.needs.get(self.model.machine(host)).cloned().unwrap_or_default();
         match text(renderer, self.model.host(host), &needs) {
             Ok(text) => renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text, Vec::new()),
-            Err(problem) => renderer.fail(location, problem),
+            Err(error) => renderer.fail(location, error),
         }
     }
 }
@@ -138,7 +138,7 @@ fn backlog(node: &Node) -> u64 {
 
 fn text(renderer: &Renderer<'_>, host: &Host, needs: &KernelNeeds<'_>) -> Result<String, RenderErrorKind> {
     let mut settings: BTreeMap<String, (String, String)> = BTreeMap::new();
-    if let Some(name) = needs.forks {
+    if let Some(name) = needs.forking_deployment {
         // linuxOvercommitMemoryWarning in server.c and syscheck.c.
         let reason = format!(
             "{name} forks for snapshots and replicas, which the kernel may refuse although the copy needs little memory; the server warns without this"

@@ -85,7 +85,7 @@ fn lowered(text: &'static str) -> (Spec, Model) {
     (spec, model)
 }
 
-fn at<T>(value: T) -> Spanned<T> {
+fn spanned<T>(value: T) -> Spanned<T> {
     Spanned::new(value, Span::default())
 }
 
@@ -110,11 +110,11 @@ fn text(value: &str) -> SettingValue {
 
 fn user(name: &str, passwords: &[&str], rules: &str) -> User {
     let passwords =
-        passwords.iter().map(|name| at(UserPassword { secret: env(name), hashed: false })).collect();
+        passwords.iter().map(|name| spanned(UserPassword { secret: env(name), hashed: false })).collect();
     User::new(
-        at(name.into()),
+        spanned(name.into()),
         passwords,
-        read_rules(rules).without_spans().into_iter().map(at).collect(),
+        read_rules(rules).without_spans().into_iter().map(spanned).collect(),
         None,
     )
 }
@@ -178,7 +178,7 @@ fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
     let mut own = Settings::default();
     own.set(setting(Engine::Redis, "dir", text("/var/lib/sentinel main")));
     SentinelSet {
-        name: at("main".into()),
+        name: spanned("main".into()),
         service: model::Service::package_defaults(Engine::Redis, "sentinels-main"),
         target,
         version_span: Span::default(),
@@ -197,7 +197,10 @@ fn sentinel_set(spec: &Spec, target: Target) -> SentinelSet {
             port: 26379,
             overrides: own,
         }],
-        auth: Some(Login { user: Some(at("sentinel".into())), password: at(env("SENTINEL_PASSWORD")) }),
+        auth: Some(Login {
+            user: Some(spanned("sentinel".into())),
+            password: spanned(env("SENTINEL_PASSWORD")),
+        }),
         observer: None,
         users: Vec::new(),
         tls: None,
@@ -210,7 +213,7 @@ fn memcached(spec: &Spec) -> model::Memcached {
     let versions = "1.6.18".parse().unwrap();
     let build = catalog::Build { tls: false, defrag: false, systemd: false, modules: catalog::Modules::NONE };
     model::Memcached {
-        name: at("fragments".into()),
+        name: spanned("fragments".into()),
         service: model::Service::package_defaults(Engine::Memcached, "fragments"),
         target: Target::new(Engine::Memcached, versions, build),
         version_span: Span::default(),
@@ -392,8 +395,8 @@ fn a_single_file_matches_the_full_rendering() {
     }
 }
 
-/// The lines of a configuration file as its own reader gives them, sorted.
-fn read_back(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
+/// The name and arguments of each directive, sorted.
+fn parse_directives(bytes: &[u8]) -> Vec<(String, Vec<Vec<u8>>)> {
     let doc = ConfDoc::parse(bytes.to_vec());
     assert_eq!(doc.errors().count(), 0);
     let line = |directive: &crate::servers::text::conf::ConfDirective| {
@@ -427,7 +430,7 @@ fn conf_files_parse_back_to_the_model() {
                     && file.node.as_ref() == Some(&node.id)
                     && (file.path.ends_with("redis.conf") || file.path.ends_with("valkey.conf"))
             });
-            assert_eq!(read_back(&found.unwrap().bytes), expected);
+            assert_eq!(parse_directives(&found.unwrap().bytes), expected);
             compared += 1;
         }
     }
@@ -435,7 +438,7 @@ fn conf_files_parse_back_to_the_model() {
 }
 
 #[test]
-fn the_users_file_reads_back() {
+fn users_file_round_trips() {
     let options = RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() };
     let path = "sessions/b/users.acl";
     let bytes = render_file(&checked(shop()), &options, path).unwrap().unwrap().bytes;
@@ -449,7 +452,7 @@ fn the_users_file_reads_back() {
 }
 
 #[test]
-fn memcached_reads_the_same_from_both_files() {
+fn memcached_conf_and_argv_have_the_same_arguments() {
     let argv = file("fragments/a/memcached.argv");
     let conf = MemcachedConfFile::parse(file("fragments/a/memcached.conf"));
     assert_eq!(conf.errors(), []);
@@ -494,7 +497,7 @@ fn unrepresentable_secrets_are_named_but_not_shown() {
 }
 
 #[test]
-fn redis_6_0_would_write_a_password_without_its_quotes() {
+fn redis_6_0_rejects_a_password_that_needs_quotes() {
     let mut model = shop();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     sessions.target.versions = "6.0.16".parse().unwrap();
@@ -531,8 +534,8 @@ fn deployment_credentials_override_those_of_the_set() {
         .collect();
     let expected = ["sentinel auth-pass sessions value-of-env:OWN", "sentinel auth-user sessions someone"];
     assert_eq!(lines, expected);
-    let places: Vec<String> = file.secrets.iter().map(|slot| slot.place.to_string()).collect();
-    assert_eq!(places, ["sentinel sentinel-pass", "sentinel auth-pass sessions"]);
+    let locations: Vec<String> = file.secrets.iter().map(|slot| slot.location.to_string()).collect();
+    assert_eq!(locations, ["sentinel sentinel-pass", "sentinel auth-pass sessions"]);
 }
 
 #[test]
@@ -556,12 +559,12 @@ fn names_cannot_traverse_paths_or_inject_lines() {
         model.deployments[1].name.value = name.into();
         let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
         let unsafe_name = RenderErrorKind::UnsafeName { name: name.into() };
-        assert!(errors.iter().all(|error| error.problem == unsafe_name), "{errors:?}");
+        assert!(errors.iter().all(|error| error.kind == unsafe_name), "{errors:?}");
     }
     let mut model = shop();
     model.name = "a\nport 1".into();
     for artifact in files(model).iter().filter(|artifact| artifact.path.ends_with("redis.conf")) {
-        assert!(!read_back(&artifact.bytes).contains(&("port".into(), vec![b"1".to_vec()])));
+        assert!(!parse_directives(&artifact.bytes).contains(&("port".into(), vec![b"1".to_vec()])));
     }
 }
 
@@ -572,7 +575,7 @@ fn duplicate_paths_are_an_error() {
     duplicate.nodes.truncate(1);
     model.deployments.push(duplicate);
     let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
-    assert!(errors.iter().all(|error| error.problem == RenderErrorKind::DuplicatePath));
+    assert!(errors.iter().all(|error| error.kind == RenderErrorKind::DuplicatePath));
 }
 
 #[test]
@@ -594,12 +597,12 @@ fn roles_are_skipped_and_literal_secrets_rejected() {
 
 #[test]
 fn passwords_come_after_rules_that_reset_them() {
-    let place = |rules: &str| users_acl::password_index(&read_rules(rules).without_spans());
-    assert_eq!(place("on ~a +get"), 1);
-    assert_eq!(place("~a on"), 0);
-    assert_eq!(place(""), 0);
-    assert_eq!(place("on resetpass ~a"), 2);
-    assert_eq!(place("on ~a nopass +get"), 3);
+    let index = |rules: &str| users_acl::password_index(&read_rules(rules).without_spans());
+    assert_eq!(index("on ~a +get"), 1);
+    assert_eq!(index("~a on"), 0);
+    assert_eq!(index(""), 0);
+    assert_eq!(index("on resetpass ~a"), 2);
+    assert_eq!(index("on ~a nopass +get"), 3);
 }
 
 fn is_script(file: &Artifact) -> bool {
@@ -615,7 +618,6 @@ fn scripts_are_valid_sh() {
     }
 }
 
-/// Without shellcheck, nothing is checked, and the output says so. Where servers are required, shellcheck is too.
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn shellcheck_finds_nothing_in_the_scripts() {

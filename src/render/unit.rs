@@ -37,7 +37,7 @@ struct ServerUnit<'a> {
     description: &'a str,
     /// `notify`, `forking` or `exec`.
     kind: &'a str,
-    /// Where a server in the background writes its process ID.
+    /// Where a daemonized server writes its process ID.
     pid_file: Option<String>,
     user: &'a str,
     /// `None` for the primary group of the user.
@@ -79,7 +79,7 @@ struct UnitServer<'a> {
     service: &'a Service,
     /// Secrets that are not settings. The unit must let start.sh read their files.
     secrets: Vec<&'a SecretRef>,
-    running: EffectiveConfig<'a>,
+    config: EffectiveConfig<'a>,
     bus_links: u64,
     sentinel: bool,
 }
@@ -88,7 +88,7 @@ struct UnitServer<'a> {
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     let engine = deployment.target.engine;
     for node in &deployment.nodes {
-        let running = EffectiveConfig::for_server(deployment, node);
+        let config = EffectiveConfig::for_server(deployment, node);
         let server = UnitServer {
             dir: &deployment.name,
             what: one_line(&deployment.name),
@@ -104,7 +104,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
                 .map(|password| &password.value.secret)
                 .collect(),
             bus_links: deployment.bus_links(),
-            running,
+            config,
             sentinel: false,
         };
         add(renderer, &server);
@@ -123,8 +123,8 @@ pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
             id: &sentinel.id,
             port: sentinel.port,
             service: &set.service,
-            secrets: secrets_of_sentinel(renderer.model, set, sentinel),
-            running: EffectiveConfig::for_sentinel(set, sentinel),
+            secrets: sentinel_secrets(renderer.model, set, sentinel),
+            config: EffectiveConfig::for_sentinel(set, sentinel),
             bus_links: 0,
             sentinel: true,
         };
@@ -147,15 +147,15 @@ fn add(renderer: &mut Renderer<'_>, server: &UnitServer<'_>) {
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, PUBLIC_MODE, text.into_bytes(), Vec::new());
         }
-        Err(problem) => renderer.fail(location, problem),
+        Err(error) => renderer.fail(location, error),
     }
 }
 
 fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
-    let (running, service) = (&server.running, server.service);
+    let (config, service) = (&server.config, server.service);
     let (spec, node) = (one_line(&renderer.model.name), one_line(&server.id.0));
     // systemd starts services in `/`.
-    let dir = running.text("dir").unwrap_or("/");
+    let dir = config.text("dir").unwrap_or("/");
     let data = if dir.starts_with('/') { dir.to_owned() } else { normalize("/", dir) };
     let word = |what: &str, word: &str| {
         quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(what, cause))
@@ -167,15 +167,15 @@ fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<Strin
     let description = description(server)?;
     let unrepresentable = |cause| RenderErrorKind::unrepresentable("dir", cause);
     let dirs =
-        UnitDirs::new(Some(&data), written_dirs(running), read_paths(server)).map_err(unrepresentable)?;
-    let kind = service_type(running);
-    let pid_file = running.text("pidfile").filter(|_| kind == "forking");
+        UnitDirs::new(Some(&data), written_dirs(config), read_paths(server)).map_err(unrepresentable)?;
+    let kind = service_type(config);
+    let pid_file = config.text("pidfile").filter(|_| kind == "forking");
     let pid_file = pid_file.map(|path| escape_value(&normalize(&data, path)));
     let pid_file =
         pid_file.transpose().map_err(|cause| RenderErrorKind::unrepresentable("pidfile", cause))?;
-    let clients = number_setting(running, "maxclients").unwrap_or_default();
-    let saves = saves_at_stop(running) && !server.sentinel;
-    let stop = if saves { Some("infinity".to_owned()) } else { stop_timeout(running) };
+    let clients = number_setting(config, "maxclients").unwrap_or_default();
+    let saves = saves_on_shutdown(config) && !server.sentinel;
+    let stop = if saves { Some("infinity".to_owned()) } else { stop_timeout(config) };
     let data = ServerUnit {
         file: &server.unit,
         spec: &spec,
@@ -193,7 +193,7 @@ fn render_unit(renderer: &Renderer<'_>, server: &UnitServer<'_>) -> Result<Strin
         saves,
         files: (clients + Service::RESERVED_FILES + server.bus_links).max(Service::MIN_OPEN_FILES),
         clients,
-        privileges: privileges(running),
+        privileges: privileges(config),
         sentinel: server.sentinel,
     };
     renderer.templates.render("server.service.j2", data)
@@ -213,7 +213,7 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
 }
 
 fn description(server: &UnitServer<'_>) -> Result<String, RenderErrorKind> {
-    let (engine, port) = (server.running.group.target.engine.title(), server.port);
+    let (engine, port) = (server.config.group.target.engine.title(), server.port);
     let text = if server.sentinel {
         format!("{engine} Sentinel of {} on port {port}", server.what)
     } else {
@@ -236,7 +236,7 @@ fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
 }
 
 /// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).
-fn saves_at_stop(server: &EffectiveConfig<'_>) -> bool {
+fn saves_on_shutdown(server: &EffectiveConfig<'_>) -> bool {
     let on_sigterm = |word| server.has_flag("shutdown-on-sigterm", word);
     on_sigterm("save") || (server.saves_snapshots() && !on_sigterm("nosave"))
 }
@@ -254,11 +254,7 @@ fn written_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
 }
 
 /// The passwords that a sentinel accepts or logs in with.
-fn secrets_of_sentinel<'m>(
-    model: &'m Model,
-    set: &'m SentinelSet,
-    sentinel: &Sentinel,
-) -> Vec<&'m SecretRef> {
+fn sentinel_secrets<'m>(model: &'m Model, set: &'m SentinelSet, sentinel: &Sentinel) -> Vec<&'m SecretRef> {
     let watched = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
         Topology::Sentinel { watch, .. } if watch.set.value == set.name.value => Some(watch.settings.list()),
         _ => None,
@@ -271,9 +267,9 @@ fn secrets_of_sentinel<'m>(
 
 /// The paths that start.sh and the server must be able to read.
 fn read_paths(server: &UnitServer<'_>) -> Vec<String> {
-    let Service { binary: program, install_dir, .. } = server.service;
-    let mut paths = vec![program.clone(), install_dir.clone()];
-    for setting in server.running.settings() {
+    let Service { binary, install_dir, .. } = server.service;
+    let mut paths = vec![binary.clone(), install_dir.clone()];
+    for setting in server.config.settings() {
         collect_paths(setting, &mut paths);
     }
     let secrets = server.secrets.iter().filter_map(|secret| secret_file(secret));

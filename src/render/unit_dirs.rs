@@ -50,18 +50,18 @@ impl UnitDirs {
             }
         }
         let all = || data.iter().chain(&written);
-        let at_home = |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_in(path, home));
-        let at_tmp = |path: &String| ["/tmp", "/var/tmp"].iter().any(|tmp| is_in(path, tmp));
+        let is_in_home = |path: &String| ["/home", "/root", "/run/user"].iter().any(|home| is_in(path, home));
+        let is_in_tmp = |path: &String| ["/tmp", "/var/tmp"].iter().any(|tmp| is_in(path, tmp));
         Ok(UnitDirs {
             state,
             runtime: (!runtime.is_empty()).then(|| runtime.join(" ")),
             writable: if writable.is_empty() { None } else { Some(write_path_list(&writable)?) },
-            protect_home: match (all().any(at_home), read.iter().any(at_home)) {
+            protect_home: match (all().any(is_in_home), read.iter().any(is_in_home)) {
                 (true, _) => "no",
                 (false, true) => "read-only",
                 (false, false) => "yes",
             },
-            private_tmp: if all().chain(&read).any(at_tmp) { "no" } else { "yes" },
+            private_tmp: if all().chain(&read).any(is_in_tmp) { "no" } else { "yes" },
         })
     }
 }
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn paths_are_normalized() {
-        for (path, short) in [
+        for (path, expected) in [
             ("/a/b.c", "/a/b.c"),
             ("/a..b/c", "/a..b/c"),
             ("/", "/"),
@@ -160,7 +160,7 @@ mod tests {
             ("/var/run/a", "/run/a"),
             ("/var/runner", "/var/runner"),
         ] {
-            assert_eq!(normalize("/base", path), short);
+            assert_eq!(normalize("/base", path), expected);
         }
     }
 

@@ -26,7 +26,7 @@ fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl I
     }
     let location = FileLocation { dir, node: None, file: "users.acl" };
     let mut users: Vec<&User> = users.iter().collect();
-    // `default` is what clients are until they log in, so it comes first.
+    // `default`, the user of unauthenticated connections, comes first.
     users.sort_by_key(|user| (user.name.value != "default", user.name.value.as_str()));
     let (mut bytes, mut secrets) = (Vec::new(), Vec::new());
     for user in users {
@@ -36,7 +36,7 @@ fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl I
                 bytes.push(b'\n');
                 secrets.extend(slots);
             }
-            Err(problem) => renderer.fail_all(location, problem),
+            Err(error) => renderer.fail_all(location, error),
         }
     }
     let bytes = Bytes::from(bytes);

@@ -127,6 +127,6 @@ fn not_measured(node: &MeasuredNode<'_>) -> Vec<String> {
     let others = node
         .failed_requests()
         .into_iter()
-        .map(|(permission, refusal)| format!("what needs `+{permission}`: {refusal}"));
+        .map(|(permission, error)| format!("what needs `+{permission}`: {error}"));
     others.chain(keys).chain(hot).collect()
 }

@@ -84,7 +84,7 @@ impl UpgradeMessage {
 struct DeploymentSection<'a> {
     /// Most severe first.
     messages: Vec<UpgradeMessage>,
-    parts: Vec<ChangeGroup<'a>>,
+    groups: Vec<ChangeGroup<'a>>,
 }
 
 /// Groups the diff by deployment, and within one by the nodes that have the same changes.
@@ -95,15 +95,15 @@ fn sections<'a>(report: &DiffReport<'a>) -> BTreeMap<String, DeploymentSection<'
         sections.entry(name).or_default().messages.push(message);
     }
     for (name, change) in &diff.deployments {
-        let parts = &mut sections.entry(name.clone()).or_default().parts;
-        match parts.first_mut() {
-            Some(part) => part.changes.push(change),
-            None => parts.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
+        let groups = &mut sections.entry(name.clone()).or_default().groups;
+        match groups.first_mut() {
+            Some(group) => group.changes.push(change),
+            None => groups.push(ChangeGroup { nodes: Vec::new(), changes: vec![change] }),
         }
     }
     for (name, indexes) in by_deployment(diff.nodes.iter().map(|changed| changed.node.group_dir())) {
-        let blocks = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
-        sections.entry(name).or_default().parts.extend(blocks.into_iter().map(|block| ChangeGroup {
+        let shared_groups = shared_changes(|index| diff.nodes[index].changes.as_slice(), &indexes, |_| true);
+        sections.entry(name).or_default().groups.extend(shared_groups.into_iter().map(|block| ChangeGroup {
             nodes: block.nodes.iter().map(|index| diff.nodes[*index].node.id().to_string()).collect(),
             changes: block.differences,
         }));

@@ -90,7 +90,7 @@ impl DriftReport<'_> {
         self.nodes.iter().map(|node| node.node.group_dir())
     }
 
-    fn tally(&self) -> DriftTotals {
+    fn totals(&self) -> DriftTotals {
         DriftTotals::new(self.nodes, self.deny_expected)
     }
 }
@@ -99,10 +99,10 @@ impl DriftReport<'_> {
 fn wanted(difference: &Change) -> String {
     let is_setting = matches!(difference.subject, Subject::Setting(_));
     match &difference.wanted {
-        side @ ComparedValue::Text(_) if is_setting && difference.class == ChangeClass::NotInSpec => {
-            format!("{side} (default)")
+        value @ ComparedValue::Text(_) if is_setting && difference.class == ChangeClass::NotInSpec => {
+            format!("{value} (default)")
         }
-        side => side.to_string(),
+        value => value.to_string(),
     }
 }
 

@@ -142,7 +142,7 @@ fn declared(index: usize, node: &AnyNode<'_>) -> GraphNode {
     }
 }
 
-/// Replaces what the spec says by what the server reports.
+/// Overrides the declared role and slots with the live ones, and sets the health.
 fn apply_live_state(node: &mut GraphNode, analysis: &NodeAnalysis<'_>, all: &[&NodeAnalysis<'_>]) {
     node.role = analysis.node.role();
     node.follows = all.iter().position(|other| analysis.node.replicates_from(other.node));

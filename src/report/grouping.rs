@@ -45,28 +45,19 @@ pub(super) fn shared_changes<'a>(
             }
         }
     }
-    let mut blocks: Vec<SharedChanges<'a>> = Vec::new();
+    let mut groups: Vec<SharedChanges<'a>> = Vec::new();
     for (change, nodes) in distinct {
-        match blocks.iter_mut().find(|block| block.nodes == nodes) {
-            Some(block) => block.differences.push(change),
-            None => blocks.push(SharedChanges { nodes, differences: vec![change] }),
+        match groups.iter_mut().find(|group| group.nodes == nodes) {
+            Some(group) => group.differences.push(change),
+            None => groups.push(SharedChanges { nodes, differences: vec![change] }),
         }
     }
-    blocks
+    groups
 }
 
 /// Covers everything that is printed. The span is left out because it may differ between nodes.
 fn grouping_key(difference: &Change) -> String {
-    let Change {
-        subject,
-        class,
-        wanted,
-        live,
-        action,
-        note,
-        source: standing,
-        span: _,
-        allows_anonymous_access: _,
-    } = difference;
-    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?} {standing:?}")
+    let Change { subject, class, wanted, live, action, note, source, span: _, allows_anonymous_access: _ } =
+        difference;
+    format!("{subject:?} {class:?} {wanted:?} {live:?} {action:?} {note:?} {source:?}")
 }

@@ -22,7 +22,7 @@ const RENDERER_WIDTH: usize = 10_000;
 /// The longest text, in characters, that the description of a fix quotes.
 const MAX_QUOTED_CHARS: usize = 60;
 
-/// Writes each diagnostic as a message, with an empty line after it, and then [`summary`]. Empty without findings.
+/// Writes each diagnostic as a message, with an empty line after it, and then [`summary`]. Empty without diagnostics.
 pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptions) -> String {
     if diagnostics.is_empty() {
         return String::new();
@@ -49,7 +49,7 @@ pub(super) fn plain(diagnostics: &Diagnostics, sources: &Sources, options: &Prin
     diagnostics.iter().map(text).collect()
 }
 
-/// Two lines: how many findings in how many files, and where to read more.
+/// Two lines: how many diagnostics in how many files, and where to read more.
 pub fn summary(diagnostics: &Diagnostics, sources: &Sources) -> String {
     let files: BTreeSet<&str> = diagnostics
         .iter()
@@ -85,7 +85,7 @@ pub(crate) fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources, options:
     diagnostics.iter().map(line).collect()
 }
 
-/// The line for a spec without findings. It says how much was checked, to show that the spec was not empty.
+/// The line for a spec without diagnostics. It says how much was checked, to show that the spec was not empty.
 pub fn clean_line(name: &str, deployments: usize, nodes: usize) -> String {
     format!(
         "{}: {}, {}: no findings\n",
@@ -105,7 +105,7 @@ pub(crate) fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
     )
 }
 
-/// The line below the reports of several specs. A finding in a layer that they share counts once.
+/// The line below the reports of several specs. A diagnostic in a layer that they share counts once.
 pub(crate) fn total_line(reports: &[CheckReport<'_>]) -> String {
     let messages = messages::unique(reports.iter().flat_map(messages::resolve));
     let errors = messages.iter().filter(|message| message.level == Level::Error).count();
@@ -267,7 +267,7 @@ fn is_in_help(edit: &Edit, diagnostic: &Diagnostic) -> bool {
     }
 }
 
-/// A text in backticks after a space, or on separate lines if it has several.
+/// Formats `text` for the end of a message: in backticks, or as a block if it has several lines.
 fn quoted(text: &str) -> String {
     if text.contains('\n') { format!(":\n{text}") } else { format!(" `{text}`") }
 }
@@ -322,9 +322,9 @@ impl HeaderLocations {
             let placeholder = HeaderLocations::placeholder(index);
             if let Some(start) = message.find(&placeholder) {
                 let rest = &message[start + placeholder.len()..];
-                let counted =
+                let position_len =
                     rest.len() - rest.trim_start_matches(|c: char| c == ':' || c.is_ascii_digit()).len();
-                message.replace_range(start..start + placeholder.len() + counted, location);
+                message.replace_range(start..start + placeholder.len() + position_len, location);
             }
         }
         message

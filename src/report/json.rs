@@ -1,4 +1,4 @@
-//! Findings as JSON, for programs. `docs/json.md` describes the document. Raise [`VERSION`] with every change that could
+//! Diagnostics as JSON, for programs. `docs/json.md` describes the document. Raise [`VERSION`] with every change that could
 //! break a reader.
 
 use serde::Serialize;
@@ -9,9 +9,7 @@ use crate::diagnostic::{
 };
 use crate::spec::edits::{self, TextEdit};
 
-/// The name of the format, in the field `format`.
 pub(crate) const FORMAT: &str = "cachewright.findings";
-/// The version of the format, in the field `version`.
 pub(crate) const VERSION: u32 = 1;
 
 /// The diagnostics of one spec, with what is needed to print them.
@@ -28,7 +26,7 @@ pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &PrintOptio
     render_all(&[CheckReport { diagnostics, sources, redact: options.redact }], &[])
 }
 
-/// Writes one document for several specs, in their order, and for what `--fix` has fixed in them. A finding in a layer
+/// Writes one document for several specs, in their order, and for what `--fix` has fixed in them. A diagnostic in a layer
 /// that several specs extend appears once for each.
 pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> String {
     let counts = reports.iter().map(|report| LevelCounts::new(report.diagnostics));
@@ -44,8 +42,8 @@ pub fn render_all(reports: &[CheckReport<'_>], fixed: &[CheckReport<'_>]) -> Str
     text(&document)
 }
 
-/// Writes a document. Characters that [`printable`](crate::escape::printable) would replace are escaped, so that readers get
-/// them.
+/// Serializes a document, escaping the characters that [`sanitize_output`](crate::escape::sanitize_output) would
+/// otherwise replace.
 pub(super) fn text(document: &impl Serialize) -> String {
     // Strings and numbers always serialize.
     let json = serde_json::to_string_pretty(document).unwrap_or_else(|error| error.to_string());
@@ -109,14 +107,14 @@ enum LocationKind {
 #[derive(Serialize)]
 pub(super) struct RelatedJson {
     #[serde(flatten)]
-    pub(super) place: RangeJson,
+    pub(super) range: RangeJson,
     pub(super) label: String,
 }
 
 #[derive(Serialize)]
 pub(super) struct EditJson {
     #[serde(flatten)]
-    pub(super) place: RangeJson,
+    pub(super) range: RangeJson,
     pub(super) replacement: String,
 }
 
@@ -169,13 +167,13 @@ impl SpanResolver<'_> {
         }
         match &diagnostic.location {
             Location::Span(span) => {
-                let extent = self.extent(*span);
+                let range = self.range(*span);
                 json.place = LocationKind::Source;
-                json.file = extent.file;
-                json.line = Some(extent.line);
-                json.column = Some(extent.column);
-                json.end_line = Some(extent.end_line);
-                json.end_column = Some(extent.end_column);
+                json.file = range.file;
+                json.line = Some(range.line);
+                json.column = Some(range.column);
+                json.end_line = Some(range.end_line);
+                json.end_column = Some(range.end_column);
             }
             Location::Output { path, line } => {
                 json.place = LocationKind::Output;
@@ -188,7 +186,7 @@ impl SpanResolver<'_> {
     }
 
     fn related(&self, span: Span, label: &str) -> RelatedJson {
-        RelatedJson { place: self.extent(span), label: self.text(label) }
+        RelatedJson { range: self.range(span), label: self.text(label) }
     }
 
     /// Adds a fix, unless one of its edits cannot be located in the text.
@@ -208,10 +206,10 @@ impl SpanResolver<'_> {
 
     fn edit(&self, change: &TextEdit) -> EditJson {
         let span = Sources::span(change.source, change.range.clone());
-        EditJson { place: self.extent(span), replacement: self.text(&change.text) }
+        EditJson { range: self.range(span), replacement: self.text(&change.text) }
     }
 
-    fn extent(&self, span: Span) -> RangeJson {
+    fn range(&self, span: Span) -> RangeJson {
         let source = self.sources.get(span.source);
         let range = clamp(source, span);
         let position = |byte: usize| source.line_column(u32::try_from(byte).unwrap_or(u32::MAX));

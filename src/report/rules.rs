@@ -5,7 +5,7 @@ use super::{PrintOptions, human};
 use crate::check::Example;
 use crate::diagnostic::{Enabled, Level, Rule, RuleGroup};
 
-/// The messages of an example for people, or an empty text if it has no findings.
+/// The terminal output of `check` for an example; empty if it has no diagnostics.
 pub fn example_output(example: &Example) -> String {
     let compiled = example.compile();
     let secrets = compiled.secrets();

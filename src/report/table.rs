@@ -27,19 +27,16 @@ pub(crate) struct TextTable {
 }
 
 impl TextTable {
-    /// An empty table without a header.
     pub(crate) fn new() -> Self {
         TextTable::default()
     }
 
-    /// An empty table below a header: the names of the columns.
     pub(crate) fn with_header<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> Self {
         let mut table = TextTable::new();
         table.row(names);
         table
     }
 
-    /// Sets what to do with last cells that are too wide.
     #[must_use]
     pub(crate) fn overflow(mut self, overflow: Overflow) -> Self {
         self.overflow = overflow;
@@ -97,7 +94,7 @@ impl TextTable {
     }
 }
 
-/// Cuts a text to a width, and ends it with `…` if something is missing.
+/// Truncates `text` to `width` columns, including a trailing `…`.
 pub(crate) fn truncate(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
@@ -106,7 +103,7 @@ pub(crate) fn truncate(text: &str, width: usize) -> String {
     format!("{}…", kept.trim_end())
 }
 
-/// Wraps a text at spaces into lines of at most `width` columns. Longer words are broken.
+/// Wraps `text` at spaces into lines of at most `width` columns. Longer words are broken.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut used = 0;
@@ -146,7 +143,7 @@ fn push(lines: &mut [String], used: &mut usize, word: &str) {
     }
 }
 
-/// The longest prefix of a text that is at most `width` columns wide.
+/// The longest prefix of `text` that is at most `width` columns wide.
 pub(super) fn prefix(text: &str, width: usize) -> &str {
     let mut used = 0;
     for (index, c) in text.char_indices() {

@@ -7,8 +7,9 @@ use crate::diagnostic::Diagnostic;
 rule!("no-primary", group: Health, level: Error, category: "availability", check: check_with_peers);
 
 fn check_with_peers(node: &MeasuredNode<'_>, peers: &[MeasuredNode<'_>]) -> Option<Diagnostic> {
-    let all_nodes_measured =
-        node.deployment().is_some_and(|set| set.primaries() == 1 && set.nodes.len() == peers.len());
+    let all_nodes_measured = node
+        .deployment()
+        .is_some_and(|deployment| deployment.primaries() == 1 && deployment.nodes.len() == peers.len());
     let is_disconnected = |peer: &MeasuredNode<'_>| peer.field_is("master_link_status", "down");
     let primary = format!("{}:{}", node.field("master_host")?, node.field("master_port")?);
     (all_nodes_measured && peers.iter().all(|peer| is_disconnected(peer) || peer.is_down())).then(|| {

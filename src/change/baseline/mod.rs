@@ -126,7 +126,7 @@ impl Baseline {
 }
 
 impl BaselineEntry {
-    /// Whether it is for this difference and this value. What could not be read has no value.
+    /// Whether the subject and the live value match. Unreadable values are never accepted.
     fn accepts(&self, difference: &Change) -> bool {
         difference.class != ChangeClass::Unreadable
             && difference.subject.to_string() == self.subject

@@ -17,7 +17,7 @@ fn text(text: &str) -> ComparedValue {
     ComparedValue::Text(text.to_owned())
 }
 
-/// The remaining drift, the number of accepted differences, and the remarks.
+/// The remaining drift, the number of accepted differences, and the warnings.
 fn apply_baseline(
     baseline: &str,
     outcomes: Vec<Result<Vec<Change>, Error>>,
@@ -84,9 +84,9 @@ fn entries_of_unchecked_nodes_are_not_reported() {
 
 #[test]
 fn unreadable_settings_are_never_accepted() {
-    let unread = Change::unreadable(Subject::Setting("hz".to_owned()), "no");
+    let unreadable = Change::unreadable(Subject::Setting("hz".to_owned()), "no");
     let baseline = format!("format = 1\n{}", entry("\"s/a\"", "hz", "(unknown)", "2027-01-01"));
-    let (remaining, accepted, _) = apply_baseline(&baseline, vec![Ok(vec![unread])]);
+    let (remaining, accepted, _) = apply_baseline(&baseline, vec![Ok(vec![unreadable])]);
     assert_eq!((remaining.len(), accepted), (1, 0));
 }
 

@@ -17,7 +17,7 @@ const HEADER_REST: &str = "; written by `--write-baseline`, which keeps the\n\
                     format = 1\n";
 
 impl Baseline {
-    /// Whether `drift --write-baseline` wrote a text.
+    /// Whether `drift --write-baseline` generated `text`.
     pub(crate) fn is_generated(text: &[u8]) -> bool {
         text.starts_with(HEADER_PREFIX.as_bytes())
     }
@@ -29,7 +29,7 @@ impl Baseline {
         previous: Option<&Baseline>,
         model: &Model,
         reports: &[NodeReport<'_>],
-        deny_moved: bool,
+        deny_expected: bool,
         until: Date,
     ) -> (String, usize) {
         let mut entries: Vec<BaselineEntry> = Vec::new();
@@ -49,7 +49,8 @@ impl Baseline {
             let node = report.node.name();
             let accepted =
                 report.accepted.iter().map(|entry| (&entry.difference, entry.reason.as_str(), entry.until));
-            let drift = report.differences().iter().filter(|change| change.class.counts_as_drift(deny_moved));
+            let drift =
+                report.differences().iter().filter(|change| change.class.counts_as_drift(deny_expected));
             for (difference, reason, until) in accepted.chain(drift.map(|change| (change, "", until))) {
                 let entry = BaselineEntry {
                     nodes: Vec::new(),

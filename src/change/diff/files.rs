@@ -41,11 +41,11 @@ pub(super) fn for_node<'m>(
     files.get(&(node.group_dir(), Some(node.id()))).cloned().unwrap_or_default()
 }
 
-/// Adds what changes in the files of a node and is not among the changes yet, and the names of these files.
+/// Adds the file differences that `changes` does not cover yet, and the list of changed files.
 pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target, changes: &mut Vec<Change>) {
     for (name, file) in new {
         let Some(old_file) = old.get(name).filter(|old_file| old_file.bytes != file.bytes) else { continue };
-        let by_lines = || {
+        let line_change = || {
             // The options of memcached are compared elsewhere.
             let ignored = if target.engine == Engine::Memcached { "ExecStart=" } else { "\n" };
             let [live, wanted] = changed_lines(&old_file.bytes, &file.bytes, ignored);
@@ -53,13 +53,13 @@ pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target,
             Some(change).filter(|change| change.wanted != change.live)
         };
         match *name {
-            // Without its line, a kernel setting keeps its value.
+            // Removing a line does not reset the kernel setting.
             SYSCTL => {
-                let changed = by_lines().filter(|change| change.wanted != ComparedValue::Absent);
+                let changed = line_change().filter(|change| change.wanted != ComparedValue::Absent);
                 let action = Action::Manual("install it, then run `sysctl --system`".to_owned());
                 changes.extend(changed.map(|change| change.action(action)));
             }
-            UNIT => changes.extend(by_lines()),
+            UNIT => changes.extend(line_change()),
             "redis.conf" | "valkey.conf" | "sentinel.conf" => {
                 let found = changed_directives(&old_file.bytes, &file.bytes, target, changes);
                 changes.extend(found);
@@ -70,7 +70,7 @@ pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target,
     changes.extend(changed_names(old, new));
 }
 
-/// The files of whole deployments that change.
+/// Changes to deployment-level files, such as bootstrap.sh.
 pub(super) fn deployment_changes(
     old: &BTreeMap<FileOwner<'_>, FilesByName<'_>>,
     new: &BTreeMap<FileOwner<'_>, FilesByName<'_>>,
@@ -91,10 +91,11 @@ fn changed_names(old: &FilesByName<'_>, new: &FilesByName<'_>) -> Option<Change>
     let changed =
         new.iter().filter(|(name, file)| old.get(*name).is_none_or(|old_file| old_file.bytes != file.bytes));
     let removed = old.keys().filter(|name| !new.contains_key(*name));
-    let side = |names: Vec<&str>| {
+    let to_value = |names: Vec<&str>| {
         if names.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(names.join(", ")) }
     };
-    let (wanted, live) = (side(changed.map(|(name, _)| *name).collect()), side(removed.copied().collect()));
+    let (wanted, live) =
+        (to_value(changed.map(|(name, _)| *name).collect()), to_value(removed.copied().collect()));
     let change = Change::new(Subject::Files, ChangeClass::Changed, wanted, live);
     (change.wanted != change.live).then_some(change)
 }
@@ -123,20 +124,20 @@ fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [ComparedValue; 2] {
 }
 
 /// The changed directives of a configuration that are not among the changes yet.
-fn changed_directives(old: &[u8], new: &[u8], target: &Target, known: &[Change]) -> Vec<Change> {
+fn changed_directives(old: &[u8], new: &[u8], target: &Target, reported: &[Change]) -> Vec<Change> {
     let (old, new) = (args_by_directive(old, target), args_by_directive(new, target));
     // A sentinel that starts or stops watching a primary gets or loses all lines about it.
-    let is_known = |name: &str, lines: &[String]| {
-        known
+    let is_reported = |name: &str, lines: &[String]| {
+        reported
             .iter()
             .filter_map(|change| change.subject.name())
             .any(|subject| subject.split(' ').any(|word| canonical_name(target, word) == name))
             || lines.iter().all(|line| {
                 let master_name = line.split(' ').next().unwrap_or_default();
-                known.iter().any(|change| change.subject == Subject::Watch(master_name.to_owned()))
+                reported.iter().any(|change| change.subject == Subject::Watch(master_name.to_owned()))
             })
     };
-    let side = |lines: &[String]| {
+    let to_value = |lines: &[String]| {
         if lines.is_empty() { ComparedValue::Absent } else { ComparedValue::Text(lines.join("; ")) }
     };
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
@@ -150,12 +151,12 @@ fn changed_directives(old: &[u8], new: &[u8], target: &Target, known: &[Change])
             .filter(|line| !(old_lines.contains(line) && new_lines.contains(line)))
             .cloned()
             .collect();
-        if old_lines != new_lines && name != "monitor" && !is_known(name, &changed) {
+        if old_lines != new_lines && name != "monitor" && !is_reported(name, &changed) {
             let change = Change::new(
                 Subject::Setting(name.clone()),
                 ChangeClass::Changed,
-                side(new_lines),
-                side(old_lines),
+                to_value(new_lines),
+                to_value(old_lines),
             );
             changes.push(change.action(Action::Restart));
         }
@@ -163,7 +164,7 @@ fn changed_directives(old: &[u8], new: &[u8], target: &Target, known: &[Change])
     changes
 }
 
-/// The arguments of each directive, by name. Directives of sentinels are known by their option.
+/// The arguments of each directive, by name. `sentinel OPTION` lines are keyed by `OPTION`.
 fn args_by_directive(bytes: &[u8], target: &Target) -> BTreeMap<String, Vec<String>> {
     let document = ConfDoc::parse(bytes);
     let mut all = BTreeMap::<String, Vec<String>>::new();

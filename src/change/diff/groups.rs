@@ -1,4 +1,4 @@
-//! What changes for whole deployments: how their nodes relate, and which shard has which slots.
+//! Deployment-level changes: topology and slot assignment.
 
 use std::collections::{BTreeMap, BTreeSet};
 

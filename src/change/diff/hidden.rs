@@ -85,15 +85,15 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
             let risk = "new logins with an old password fail; connections stay open".to_owned();
             Action::AfterCheck { risk, user: None, commands }
         };
-        let side = |names: &BTreeSet<String>| match names.iter().map(String::as_str).collect::<Vec<_>>() {
+        let to_value = |names: &BTreeSet<String>| match names.iter().map(String::as_str).collect::<Vec<_>>() {
             names if names.is_empty() => ComparedValue::Absent,
             names => ComparedValue::Text(names.join(", ")),
         };
         let change = Change::new(
             Subject::Password(name.clone()),
             ChangeClass::Changed,
-            side(&new_names),
-            side(&old_names),
+            to_value(&new_names),
+            to_value(&old_names),
         );
         changes.push(change.action(action).with_span(Some(user.name.span)));
     }
@@ -105,21 +105,21 @@ fn credentials(
     (set, watch): (&SentinelSet, &Watch),
     changes: &mut Vec<Change>,
 ) {
-    let (before, now) = (auth_options(old_set, old), auth_options(set, watch));
-    for name in before.keys().chain(now.keys()).collect::<BTreeSet<_>>() {
-        let side = |all: &BTreeMap<&str, AuthOption>| {
+    let (before, after) = (auth_options(old_set, old), auth_options(set, watch));
+    for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
+        let to_value = |all: &BTreeMap<&str, AuthOption>| {
             all.get(name).map_or(ComparedValue::Absent, |option| ComparedValue::Text(option.text.clone()))
         };
         let change = Change::new(
             Subject::Watch(format!("{} {name}", watch.master_name)),
             ChangeClass::Changed,
-            side(&now),
-            side(&before),
+            to_value(&after),
+            to_value(&before),
         );
         if change.wanted == change.live {
             continue;
         }
-        let option = now.get(name);
+        let option = after.get(name);
         let command = match option.and_then(|option| option.secret.as_ref()) {
             Some(secret) => {
                 ServerCommand::new(["SENTINEL", "SET", &watch.master_name, name]).password("", secret)
@@ -180,11 +180,11 @@ fn options(old: &Node, new: &Node, is_hidden: &dyn Fn(&str) -> bool, changes: &m
     let (old, new) = (hidden_options(old), hidden_options(new));
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     for name in names {
-        let side = |all: &BTreeMap<String, (String, Option<Span>)>| {
+        let to_value = |all: &BTreeMap<String, (String, Option<Span>)>| {
             all.get(name).map_or(ComparedValue::Absent, |(value, _)| ComparedValue::Text(value.clone()))
         };
         let change =
-            Change::new(Subject::Setting(name.clone()), ChangeClass::Changed, side(&new), side(&old));
+            Change::new(Subject::Setting(name.clone()), ChangeClass::Changed, to_value(&new), to_value(&old));
         if change.wanted != change.live {
             changes.push(change.action(Action::Restart).with_span(new.get(name).and_then(|(_, span)| *span)));
         }

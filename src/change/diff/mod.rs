@@ -199,7 +199,7 @@ const LINK_SETTINGS: [&str; 2] = ["tls-cluster", "tls-replication"];
 /// How replicas log in to their primary.
 const REPLICATION_LOGIN: [&str; 4] = ["masterauth", "masteruser", "primaryauth", "primaryuser"];
 
-/// A difference between the spec and a running server, as a change from one spec to another.
+/// Adapts a result of the drift comparison for a diff between two specs.
 fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let is_new = change.class == ChangeClass::Unreadable;
     // Notes are about running servers, and do not apply here.
@@ -215,8 +215,8 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         // The old version does not have this setting.
         Subject::Setting(_) if is_new => change.action = Some(Action::Restart),
         Subject::Setting(name) if PORT_SETTINGS.contains(&name.as_str()) => {
-            let opens = change.live == ComparedValue::Text("0".to_owned());
-            change.action = Some(if opens {
+            let was_closed = change.live == ComparedValue::Text("0".to_owned());
+            change.action = Some(if was_closed {
                 Action::Restart
             } else {
                 Action::restart_after_check(
@@ -255,9 +255,9 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         _ => {}
     }
     if let Subject::Setting(name) = &change.subject {
-        for (side, node) in [(&mut change.live, old_node), (&mut change.wanted, new_node)] {
-            if let (ComparedValue::Secret, Some(reference)) = (&*side, secret_name(node, name)) {
-                *side = ComparedValue::Text(reference);
+        for (value, node) in [(&mut change.live, old_node), (&mut change.wanted, new_node)] {
+            if let (ComparedValue::Secret, Some(reference)) = (&*value, secret_name(node, name)) {
+                *value = ComparedValue::Text(reference);
             }
         }
     }

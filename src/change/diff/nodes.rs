@@ -13,7 +13,7 @@ pub(super) struct NodePairs<'m> {
     pub(super) removed: Vec<AnyNode<'m>>,
 }
 
-/// What makes two nodes the same.
+/// Computes the key by which old and new nodes are paired.
 type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
 
 impl<'m> NodePairs<'m> {
@@ -38,7 +38,7 @@ impl<'m> NodePairs<'m> {
         pairs
     }
 
-    /// Pairs nodes with the same key, if there are as many in both specs.
+    /// Pairs nodes with the same key, if both specs have the same number of them.
     fn match_by(&mut self, key: &MatchKey<'_, 'm>, old: &Model, new: &Model) {
         let group = |model: &Model, nodes: Vec<AnyNode<'m>>| {
             let mut groups = BTreeMap::<String, Vec<AnyNode<'m>>>::new();
@@ -72,8 +72,8 @@ fn port(node: &AnyNode<'_>) -> u16 {
 }
 
 pub(super) fn renamed(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Option<Change> {
-    let side = |node: &AnyNode<'_>| ComparedValue::Text(node.name());
-    let change = Change::new(Subject::Server, ChangeClass::Changed, side(new_node), side(old_node));
+    let to_value = |node: &AnyNode<'_>| ComparedValue::Text(node.name());
+    let change = Change::new(Subject::Server, ChangeClass::Changed, to_value(new_node), to_value(old_node));
     (old_node.name() != new_node.name()).then_some(change)
 }
 
@@ -85,9 +85,11 @@ pub(super) fn added<'m>(old: &Model, node: AnyNode<'m>) -> NodeDiff<'m> {
         ComparedValue::Absent,
     );
     let change = change.with_span(Some(node.group_name().span));
-    let joins = AnyNode::all(old).any(|other| other.group_dir() == node.group_dir());
+    let joins_existing_group = AnyNode::all(old).any(|other| other.group_dir() == node.group_dir());
     let change = match node {
-        AnyNode::Server(deployment, _) if joins && !matches!(deployment.topology, Topology::Standalone) => {
+        AnyNode::Server(deployment, _)
+            if joins_existing_group && !matches!(deployment.topology, Topology::Standalone) =>
+        {
             change.action(Action::Manual("start it, then run `bootstrap.sh`".to_owned()))
         }
         _ => change,

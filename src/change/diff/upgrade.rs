@@ -11,7 +11,7 @@ use crate::servers::value::{Defaults, Value};
 use super::target;
 use crate::change::hazards::hazard;
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
-use crate::change::users::listed;
+use crate::change::users::abbreviated_list;
 
 /// The change to another engine or version.
 pub(super) fn version_change(
@@ -23,13 +23,13 @@ pub(super) fn version_change(
     if (old.engine, old.versions) == (new.engine, new.versions) {
         return None;
     }
-    let side = |target: &Target| ComparedValue::Text(format!("{} {}", target.engine, target.versions));
+    let to_value = |target: &Target| ComparedValue::Text(format!("{} {}", target.engine, target.versions));
     let span = match new_node {
         AnyNode::Server(deployment, _) => deployment.version_span,
         AnyNode::Sentinel(set, _) => set.version_span,
         AnyNode::Memcached(deployment, _) => deployment.version_span,
     };
-    let change = Change::new(Subject::Version, ChangeClass::Changed, side(new), side(old))
+    let change = Change::new(Subject::Version, ChangeClass::Changed, to_value(new), to_value(old))
         .action(Action::Restart)
         .with_span(Some(span));
     let facts = |target: &Target| minor(target, target.versions.first);
@@ -113,7 +113,7 @@ pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &
     Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
 }
 
-/// The line for `config` that sets the old default. There is none for values that follow from others, and for settings that
+/// The line for `config` that sets the old default. `None` for derived defaults, and for settings that
 /// some patch releases lack.
 fn keep_default(name: &str, old: &Target, new: &Target) -> Option<Suggestion> {
     let value = |target: &Target| {
@@ -146,7 +146,7 @@ pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: 
     matches!(&change.subject, Subject::User(name) if unchanged_users(old_node, new_node).any(|user| user.name.value == *name))
 }
 
-/// A user whose channels follow from the default of the version.
+/// Describes a change of channel permissions that is caused by a different version default.
 pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
     let has_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
     let had_all = matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
@@ -155,7 +155,7 @@ pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
     Change { class: ChangeClass::Changed, action, note: None, ..change }
 }
 
-/// Users with the same rules that allow other commands than before: categories differ between versions.
+/// Commands that unchanged users gain or lose because ACL categories differ between versions.
 pub(super) fn permission_changes(old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Vec<Change> {
     unchanged_users(old_node, new_node)
         .flat_map(|user| compare_permissions(user, target(old_node), target(new_node)))
@@ -205,7 +205,7 @@ fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator
     }
     let change = |verb: &str, names: &[String]| {
         let subject = Subject::User(user.name.value.clone());
-        let text = ComparedValue::Text(format!("{verb} {}", listed(names)));
+        let text = ComparedValue::Text(format!("{verb} {}", abbreviated_list(names)));
         let change = Change::new(subject, ChangeClass::Changed, text, ComparedValue::Unknown)
             .with_span(Some(user.name.span));
         (!names.is_empty()).then_some(change)

@@ -1,5 +1,5 @@
 //! Compares clusters: whether every node is in its shard, every slot is served by the right shard, and there are no
-//! unknown nodes. The servers choose the primary of a shard, so another one is no difference.
+//! unknown nodes. The servers choose the primary of a shard, so a failover is not drift.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -44,13 +44,13 @@ pub(in crate::change) fn compare(
 }
 
 fn member(server: ObservedServer<'_>) -> Result<ObservedMember<'_>, String> {
-    let answer = match &server.reported.cluster_nodes {
+    let reply = match &server.reported.cluster_nodes {
         Some(Ok(text)) => text,
-        Some(Err(refusal)) => return Err(format!("CLUSTER NODES: {refusal}")),
+        Some(Err(error)) => return Err(format!("CLUSTER NODES: {error}")),
         None => return Err("it was not asked for its cluster nodes".to_owned()),
     };
     let unreadable = || "could not parse the answer to CLUSTER NODES".to_owned();
-    let known = cluster_nodes(answer).ok_or_else(unreadable)?;
+    let known = cluster_nodes(reply).ok_or_else(unreadable)?;
     let myself = known.iter().find(|node| node.has_flag("myself")).cloned().ok_or_else(unreadable)?;
     Ok(ObservedMember { server, myself, known })
 }
@@ -96,12 +96,12 @@ impl<'s> ClusterComparison<'s> {
     }
 
     fn changed(&self, subject: Subject, wanted: &str, live: &str) -> Change {
-        let side = |text: &str| ComparedValue::Text(text.to_owned());
-        Change::new(subject, ChangeClass::Changed, side(wanted), side(live))
+        let to_value = |text: &str| ComparedValue::Text(text.to_owned());
+        Change::new(subject, ChangeClass::Changed, to_value(wanted), to_value(live))
             .with_span(Some(self.deployment.name.span))
     }
 
-    /// A rendered script that fixes a difference, and how.
+    /// Advice to run a rendered script. `reason` says what the script does.
     fn script(&self, file: &str, reason: &str) -> Action {
         Action::Manual(format!("run `{}/{file}`, which {reason}", self.deployment.name.value))
     }
@@ -120,7 +120,7 @@ impl<'s> ClusterComparison<'s> {
             let others = known.iter().filter(|(other, known)| peers.contains(other) && known.contains(id));
             others.map(|(other, _)| *other).collect::<Vec<_>>()
         });
-        // The first of several equal ones, so that the result is always the same.
+        // Ties go to the first group, which keeps the result deterministic.
         groups
             .fold(Vec::new(), |best, group| if group.len() > best.len() { group } else { best })
             .into_iter()
@@ -133,11 +133,11 @@ impl<'s> ClusterComparison<'s> {
             let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
             // A primary with slots counts more than an empty one.
             let weight = |node: &ClusterNode| 2 + usize::from(!node.slots.is_empty());
-            for member in joined.iter().filter(|member| self.belongs(member.server.node, shard)) {
+            for member in joined.iter().filter(|member| self.is_in_shard(member.server.node, shard)) {
                 *votes.entry(member.myself.shard()).or_default() += weight(&member.myself);
             }
             // For nodes that could not be checked, use what others know about them.
-            for declared in self.unobserved.iter().filter(|declared| self.belongs(declared, shard)) {
+            for declared in self.unobserved.iter().filter(|declared| self.is_in_shard(declared, shard)) {
                 let mut known = joined.first().into_iter().flat_map(|member| &member.known);
                 if let Some(node) = known.find(|node| self.has_address(declared, node)) {
                     *votes.entry(node.shard()).or_default() += weight(node);
@@ -149,12 +149,12 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// Whether a node is declared in a shard.
-    fn belongs(&self, node: &Node, shard: &Shard) -> bool {
+    fn is_in_shard(&self, node: &Node, shard: &Shard) -> bool {
         let indexes = std::iter::once(shard.primary).chain(shard.replicas.iter().copied());
         indexes.filter_map(|index| self.deployment.nodes.get(index)).any(|declared| declared.id == node.id)
     }
 
-    /// Reports nodes that are in another shard than declared.
+    /// Reports nodes that are not in their declared shard.
     fn compare_shards(
         &self,
         joined: &[&ObservedMember<'s>],
@@ -162,7 +162,8 @@ impl<'s> ClusterComparison<'s> {
         out: &mut Vec<(usize, Change)>,
     ) {
         for member in joined {
-            let Some(index) = self.shards.iter().position(|shard| self.belongs(member.server.node, shard))
+            let Some(index) =
+                self.shards.iter().position(|shard| self.is_in_shard(member.server.node, shard))
             else {
                 continue;
             };
@@ -176,7 +177,7 @@ impl<'s> ClusterComparison<'s> {
                     None if member.myself.primary_id.is_none() && member.myself.slots.is_empty() => {
                         "a primary without slots".to_owned()
                     }
-                    None => format!("the shard of {}", self.name_of(member.myself.shard())),
+                    None => format!("the shard of {}", self.node_name(member.myself.shard())),
                 };
             let action = if member.myself.slots.is_empty() {
                 self.script("bootstrap.sh", "moves it to its shard")
@@ -208,7 +209,7 @@ impl<'s> ClusterComparison<'s> {
     ) -> bool {
         let mut unserved = false;
         // Trust each node about its own slots. For nodes that could not be checked, use what others know about them.
-        let mut owner: Vec<Option<&str>> = vec![None; SLOTS];
+        let mut owner: Vec<Option<&str>> = vec![None; SLOT_COUNT];
         let known = joined.iter().flat_map(|member| &member.known);
         let observed: BTreeSet<&str> = joined.iter().map(|member| member.myself.id.as_str()).collect();
         let others = known.filter(|node| !observed.contains(node.id.as_str()));
@@ -224,7 +225,7 @@ impl<'s> ClusterComparison<'s> {
         for (shard, primary) in self.shards.iter().zip(primaries) {
             // Report at the shard's primary, or else at the first node of the shard that answered, or else at the first
             // of all.
-            let shard_members = || joined.iter().filter(|member| self.belongs(member.server.node, shard));
+            let shard_members = || joined.iter().filter(|member| self.is_in_shard(member.server.node, shard));
             let at_primary =
                 shard_members().find(|member| Some(member.myself.id.as_str()) == primary.as_deref());
             let reporter =
@@ -232,22 +233,22 @@ impl<'s> ClusterComparison<'s> {
             let Some(reporter) = reporter else { continue };
             let is_known = primary.is_some();
             let primary = primary.as_deref().unwrap_or_default();
-            let mut wrong: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
+            let mut misplaced: BTreeMap<Option<&str>, Vec<u16>> = BTreeMap::new();
             for slot in shard.slots.0.iter().flat_map(|range| range.first..=range.last) {
                 let actual_owner = owner.get(usize::from(slot)).copied().flatten();
                 // Without a known primary, any node may be the right one.
                 if actual_owner != Some(primary) && (actual_owner.is_none() || is_known) {
-                    wrong.entry(actual_owner).or_default().push(slot);
+                    misplaced.entry(actual_owner).or_default().push(slot);
                 }
             }
-            for (actual_owner, slots) in wrong {
+            for (actual_owner, slots) in misplaced {
                 unserved |= actual_owner.is_none();
                 let wanted = format!("shard {}", shard.id.0);
                 let live = match actual_owner {
                     None => "not served".to_owned(),
                     Some(id) => match primaries.iter().position(|other| other.as_deref() == Some(id)) {
                         Some(other) => format!("shard {}", self.shards[other].id.0),
-                        None => self.name_of(id),
+                        None => self.node_name(id),
                     },
                 };
                 let action = match actual_owner {
@@ -268,7 +269,7 @@ impl<'s> ClusterComparison<'s> {
         let mut reported = BTreeSet::new();
         for member in joined {
             for node in &member.known {
-                // Nodes without an address disappear without help.
+                // Nodes without an address are removed automatically.
                 let is_temporary = node.has_flag("handshake") || node.has_flag("noaddr");
                 if is_temporary
                     || declared_ids.contains(node.id.as_str())
@@ -302,13 +303,12 @@ impl<'s> ClusterComparison<'s> {
     /// Whether a node of the cluster has the address of a declared node. Which of its ports is shown depends on the
     /// connection.
     fn has_address(&self, declared: &Node, node: &ClusterNode) -> bool {
-        let meeting = meet_address(self.deployment, declared);
-        let host = meeting.address.unwrap_or_else(|| self.model.host(declared.host).address.value.clone());
+        let meet = meet_address(self.deployment, declared);
+        let host = meet.address.unwrap_or_else(|| self.model.host(declared.host).address.value.clone());
         let setting = |name| port_setting(self.deployment, declared, name);
         let other_ports =
             ["port", "tls-port", "cluster-announce-port", "cluster-announce-tls-port"].map(setting);
-        let port =
-            [meeting.port, declared.port].contains(&node.port) || other_ports.contains(&Some(node.port));
+        let port = [meet.port, declared.port].contains(&node.port) || other_ports.contains(&Some(node.port));
         port && (same_host(&host, &node.host) || host.parse::<std::net::IpAddr>().is_err())
     }
 
@@ -318,7 +318,7 @@ impl<'s> ClusterComparison<'s> {
         let is_down = info.get("master_link_status").is_some_and(|state| state == "down");
         let id = member.myself.primary_id.as_deref()?;
         let primary = joined.iter().find(|other| other.myself.id == id).filter(|_| is_down)?;
-        let name = self.name_of(id);
+        let name = self.node_name(id);
         let difference = self.changed(
             Subject::Role,
             &format!("replica of {name}"),
@@ -338,7 +338,7 @@ impl<'s> ClusterComparison<'s> {
     fn open_slots(&self, member: &ObservedMember<'s>, out: &mut Vec<(usize, Change)>) {
         // From Valkey 8.0, replicas repeat the open slots of their primary.
         for open in member.myself.open_slots.iter().filter(|_| member.myself.primary_id.is_none()) {
-            let other = self.name_of(&open.peer_id);
+            let other = self.node_name(&open.peer_id);
             let live = if open.is_migrating {
                 format!("moving to {other}")
             } else {
@@ -353,8 +353,8 @@ impl<'s> ClusterComparison<'s> {
     fn state(&self, member: &ObservedMember<'s>) -> Option<(usize, Change)> {
         let index = member.server.index;
         match member.server.reported.cluster_info.as_ref()? {
-            Err(refusal) => {
-                Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {refusal}"))))
+            Err(error) => {
+                Some((index, Change::unreadable(Subject::Cluster, format!("CLUSTER INFO: {error}"))))
             }
             Ok(fields) => match fields.get("cluster_state").map(String::as_str) {
                 Some("ok") => None,
@@ -368,7 +368,7 @@ impl<'s> ClusterComparison<'s> {
     }
 
     /// The name of a node in the spec, or else its address.
-    fn name_of(&self, id: &str) -> String {
+    fn node_name(&self, id: &str) -> String {
         if let Some(member) = self.members.iter().find(|member| member.myself.id == id) {
             return member.server.node.id.to_string();
         }
@@ -387,8 +387,7 @@ fn allows_migration(member: &ObservedMember<'_>) -> bool {
     !settings.is_ok_and(|all| all.get("cluster-allow-replica-migration") == Some(b"no".as_slice()))
 }
 
-/// The number of slots in a cluster.
-const SLOTS: usize = 16_384;
+const SLOT_COUNT: usize = 16_384;
 
 /// Ascending slots as ranges.
 fn ranges(slots: &[u16]) -> Slots {

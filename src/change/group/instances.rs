@@ -91,7 +91,7 @@ pub(in crate::change) struct InstanceMatches<'k> {
     pub(in crate::change) found: Vec<(&'k KnownInstance, usize)>,
 }
 
-/// Matches known instances with declared nodes: first those that are certain, then those that may be the same.
+/// Matches known instances with declared nodes: exact matches first, then possible ones.
 pub(in crate::change) fn match_instances<'k>(
     known: &'k [KnownInstance],
     declared: &[NodeAddresses],

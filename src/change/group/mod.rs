@@ -15,7 +15,7 @@ use crate::change::NodeReport;
 use crate::live::NodeState;
 use crate::model::{AnyNode, Deployment, Model, Topology};
 
-/// Adds differences to the reports that only show when all servers of a deployment are compared.
+/// Compares the servers of each deployment with each other, and adds the differences to `reports`.
 pub(in crate::change) fn compare(
     model: &Model,
     states: &[(AnyNode<'_>, NodeState)],

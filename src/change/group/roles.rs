@@ -38,7 +38,7 @@ impl ReportedRole {
         }
     }
 
-    fn side(&self) -> ComparedValue {
+    fn to_value(&self) -> ComparedValue {
         ComparedValue::Text(match self {
             ReportedRole::Primary => "primary".to_owned(),
             ReportedRole::Replica { host, port, up: true, .. } => format!("replica of {host} {port}"),
@@ -85,7 +85,7 @@ pub(in crate::change) fn compare(
 
 fn changed(deployment: &Deployment, wanted: &str, role: &ReportedRole) -> Change {
     let wanted = ComparedValue::Text(wanted.to_owned());
-    Change::new(Subject::Role, ChangeClass::Changed, wanted, role.side())
+    Change::new(Subject::Role, ChangeClass::Changed, wanted, role.to_value())
         .with_span(Some(deployment.name.span))
 }
 
@@ -111,7 +111,7 @@ impl ReplicationComparison<'_> {
             let wanted = format!("replica of {address}");
             match role {
                 ReportedRole::Primary if is_primary && failed_over => {
-                    let (wanted, live) = (self.initial_role(server.node), role.side());
+                    let (wanted, live) = (self.initial_role(server.node), role.to_value());
                     let note = format!(
                         "the initial primary was {}; a failover or a command has changed it",
                         self.initial_primary.id
@@ -143,7 +143,7 @@ impl ReplicationComparison<'_> {
                             Subject::Role,
                             ChangeClass::Expected,
                             ComparedValue::Text("primary".to_owned()),
-                            role.side(),
+                            role.to_value(),
                         );
                         let note = format!("{} is the primary now", primary.id);
                         out.push((
@@ -164,7 +164,7 @@ impl ReplicationComparison<'_> {
         out
     }
 
-    /// The current primary: the server with this role, or of several the one with the most replicas, then the initial
+    /// The current primary: if several servers claim the role, the one with the most replicas, then the initial
     /// one. If no server has the role, one that could not be checked but has replicas.
     fn primary(&self) -> Option<&Node> {
         let replicas = |node: &Node| {
@@ -227,8 +227,8 @@ impl ReplicationComparison<'_> {
 
     /// The role of a node at the first start.
     fn initial_role(&self, node: &Node) -> ComparedValue {
-        let is_first = node.id == self.initial_primary.id;
-        ComparedValue::Text(if is_first {
+        let is_initial_primary = node.id == self.initial_primary.id;
+        ComparedValue::Text(if is_initial_primary {
             "primary".into()
         } else {
             format!("replica of {}", self.address(self.initial_primary))
@@ -288,11 +288,11 @@ pub(in crate::change) fn fix_link(
         Subject::Setting(name) => change.class.is_drift() && name == "requirepass" && user == "default",
         _ => false,
     };
-    let differ = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {
+    let causes_on = |server: &ObservedServer<'_>, is_cause: &dyn Fn(&Change) -> bool| -> Vec<String> {
         let found = reports[server.index].differences().iter().filter(|change| is_cause(change));
         found.map(|change| format!("`{}` on {}", change.subject, server.node.id)).collect()
     };
-    let mut causes = [differ(replica, &is_replica_login), differ(primary, &is_primary_user)].concat();
+    let mut causes = [causes_on(replica, &is_replica_login), causes_on(primary, &is_primary_user)].concat();
     causes.dedup();
     Action::Manual(if causes.is_empty() {
         "check the logs of both servers: an address, a password or a certificate may be wrong".to_owned()
@@ -301,40 +301,41 @@ pub(in crate::change) fn fix_link(
     })
 }
 
-/// The note for a replica that is getting its first copy of the data.
+/// The note for a replica that is in its initial sync.
 const SYNC_NOTE: &str = "it is copying the data of its primary (first sync)";
 
 /// How many seconds a replica may take after its start to connect to its primary.
 const STARTUP_GRACE_SECONDS: i64 = 10;
 
-/// A link that is down because the replica is getting its first copy of the data. This is an expected change.
+/// A link that is down because the replica is in its initial sync. This is an expected change.
 pub(in crate::change) fn syncing(difference: Change) -> Change {
     let live = ComparedValue::Text(format!("{}, sync in progress", difference.wanted));
     let action = Action::Manual("nothing to do: wait until the replica has all data".to_owned());
     Change { class: ChangeClass::Expected, live, ..difference }.action(action).note(SYNC_NOTE)
 }
 
-/// Whether a replica is getting its first copy of the data. It reports this only once data arrives. Before that, the
+/// Whether a replica is in its initial sync. It reports this only once data arrives. Before that, the
 /// primary lists it as waiting, but only if its login succeeded.
 pub(in crate::change) fn is_syncing(
     replica: &InfoFields,
     primary: &InfoFields,
     is_replica: impl Fn(&str, u16) -> bool,
 ) -> bool {
-    let receives = replica.get("master_sync_in_progress").is_some_and(|state| state == "1");
+    let is_receiving = replica.get("master_sync_in_progress").is_some_and(|state| state == "1");
     let seconds = |name: &str| replica.get(name).and_then(|text| text.parse::<i64>().ok());
     let times = seconds("uptime_in_seconds").zip(seconds("master_link_down_since_seconds"));
     // Before the first link, the down time is -1, or the time since 1970 on 6.x.
-    let starts = times.is_some_and(|(up, down)| up < STARTUP_GRACE_SECONDS && !(0..=up).contains(&down));
+    let just_started =
+        times.is_some_and(|(up, down)| up < STARTUP_GRACE_SECONDS && !(0..=up).contains(&down));
     // slave0:ip=10.0.1.12,port=6379,state=wait_bgsave,offset=0,lag=0
     let mut listed = primary.iter().filter(|(name, _)| name.starts_with("slave")).map(|(_, line)| line);
-    receives
-        || starts
+    is_receiving
+        || just_started
         || listed.any(|line| {
             let part = |key: &str| line.split(',').find_map(|part| part.strip_prefix(key));
-            let waits = part("state=").is_some_and(|state| state != "online");
+            let is_waiting = part("state=").is_some_and(|state| state != "online");
             let address = part("ip=").zip(part("port=").and_then(|port| port.parse().ok()));
-            waits && address.is_some_and(|(host, port)| is_replica(host, port))
+            is_waiting && address.is_some_and(|(host, port)| is_replica(host, port))
         })
 }
 
@@ -364,7 +365,7 @@ pub(in crate::change) fn ports(deployment: &Deployment, node: &Node) -> impl Ite
     ports.into_iter().flatten()
 }
 
-/// Whether two texts are the same host. Names are not resolved.
+/// Whether two strings are the same host. Names are not resolved.
 pub(in crate::change) fn same_host(a: &str, b: &str) -> bool {
     match (a.parse::<IpAddr>(), b.parse::<IpAddr>()) {
         (Ok(a), Ok(b)) => a.to_canonical() == b.to_canonical(),

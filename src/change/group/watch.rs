@@ -30,7 +30,7 @@ pub(in crate::change) fn compare(
         let (Ok(differences), Ok(watched)) = (&mut report.outcome, &reported.watched) else { continue };
         for (deployment, primary, watch) in model.watches(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
-            let view = WatchComparison {
+            let comparison = WatchComparison {
                 model,
                 set,
                 sentinel,
@@ -40,7 +40,7 @@ pub(in crate::change) fn compare(
                 reported,
                 states: &by_name,
             };
-            view.compare(watched.get(&watch.master_name), differences);
+            comparison.compare(watched.get(&watch.master_name), differences);
         }
     }
 }
@@ -81,7 +81,7 @@ impl<'s> WatchComparison<'s> {
             self.replicas(primary, peers, out);
         }
         self.sentinels(peers, out);
-        out.extend(self.majority(fields, peers));
+        out.extend(self.failover_quorum(fields, peers));
     }
 
     /// The subject for a part of the watched deployment.
@@ -149,8 +149,8 @@ impl<'s> WatchComparison<'s> {
         let primary = primaries.next().filter(|_| primaries.next().is_none())?;
         let info = &self.server(primary).state()?.info;
         let has_replicas = info.get("connected_slaves").is_some_and(|count| count != "0");
-        let all_answer = nodes.iter().all(|node| self.is_primary(node).is_some());
-        (all_answer && (has_replicas || nodes.len() == 1)).then_some(primary)
+        let all_answered = nodes.iter().all(|node| self.is_primary(node).is_some());
+        (all_answered && (has_replicas || nodes.len() == 1)).then_some(primary)
     }
 
     /// Compares the quorum and all options in `SENTINEL MASTERS`.
@@ -163,7 +163,7 @@ impl<'s> WatchComparison<'s> {
             let difference = self.changed("quorum", &quorum, live("quorum"));
             out.push(difference.action(set("quorum", &quorum)).with_span(Some(self.watch.quorum.span)));
         }
-        // The facts about the directives are for another engine.
+        // The declared settings do not apply to a different engine.
         let identity = &self.reported.identity;
         if identity.engine != self.set.target.engine {
             return;
@@ -227,7 +227,7 @@ impl<'s> WatchComparison<'s> {
         Some(role == "master" || role == "primary")
     }
 
-    /// Compares the address of the primary. Another primary than the initial one is an expected change.
+    /// Compares the address of the primary. A completed failover is an expected change.
     fn address(&self, fields: &InfoFields, primary: &PrimaryMatch<'_>) -> Option<Change> {
         let address_of = |node: &Node| {
             let (host, port) = monitored_address(self.model, self.deployment, node);
@@ -287,8 +287,8 @@ impl<'s> WatchComparison<'s> {
     fn replicas(&self, primary: &Node, peers: &PrimaryPeers, out: &mut Vec<Change>) {
         let known = match instances(&peers.replicas) {
             Ok(known) => known,
-            Err(refusal) => {
-                out.push(Change::unreadable(self.subject("replicas"), format!("SENTINEL SLAVES: {refusal}")));
+            Err(error) => {
+                out.push(Change::unreadable(self.subject("replicas"), format!("SENTINEL SLAVES: {error}")));
                 return;
             }
         };
@@ -335,8 +335,8 @@ impl<'s> WatchComparison<'s> {
     fn sentinels(&self, peers: &PrimaryPeers, out: &mut Vec<Change>) {
         let known = match instances(&peers.sentinels) {
             Ok(known) => known,
-            Err(refusal) => {
-                let reason = format!("SENTINEL SENTINELS: {refusal}");
+            Err(error) => {
+                let reason = format!("SENTINEL SENTINELS: {error}");
                 out.push(Change::unreadable(self.subject("sentinels"), reason));
                 return;
             }
@@ -412,7 +412,7 @@ impl<'s> WatchComparison<'s> {
     }
 
     /// Whether there are enough sentinels for a failover. If the quorum differs, this is reported already.
-    fn majority(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
+    fn failover_quorum(&self, fields: &InfoFields, peers: &PrimaryPeers) -> Option<Change> {
         match &peers.quorum {
             Ok(_) => None,
             Err(RequestError::ErrorReply(words)) if words.starts_with("NOQUORUM") => {
@@ -420,8 +420,8 @@ impl<'s> WatchComparison<'s> {
                     fields.get("quorum").is_some_and(|quorum| *quorum == self.watch.quorum.value.to_string());
                 declared.then(|| self.changed("failover", "possible", "impossible").note(words.clone()))
             }
-            Err(refusal) => {
-                let reason = format!("SENTINEL CKQUORUM: {refusal}");
+            Err(error) => {
+                let reason = format!("SENTINEL CKQUORUM: {error}");
                 Some(Change::unreadable(self.subject("failover"), reason))
             }
         }
@@ -444,7 +444,7 @@ fn is_failing_over(fields: &InfoFields) -> bool {
 
 /// The flags that show that an instance is not reachable.
 fn down_flags(flags: &str) -> Option<String> {
-    let is_bad = |flag: &&str| ["s_down", "o_down", "disconnected"].contains(flag);
-    let bad: Vec<&str> = flags.split(',').filter(is_bad).collect();
-    (!bad.is_empty()).then(|| bad.join(", "))
+    let is_down = |flag: &&str| ["s_down", "o_down", "disconnected"].contains(flag);
+    let down: Vec<&str> = flags.split(',').filter(is_down).collect();
+    (!down.is_empty()).then(|| down.join(", "))
 }

@@ -24,7 +24,7 @@ impl ConnectionArgs {
         [&mut self.tls.cacert, &mut self.tls.cert, &mut self.tls.key].into_iter().flatten().chain(via)
     }
 
-    pub(in crate::cli) fn limits(&self) -> Timeouts {
+    pub(in crate::cli) fn timeouts(&self) -> Timeouts {
         Timeouts { connect: self.connect_timeout, reply: self.timeout, retries: self.retries }
     }
 }
@@ -40,7 +40,7 @@ pub(in crate::cli) fn access<'s>(
     let login = (args.user.is_some() || password.is_some()).then(|| LoginOverride {
         user: args.user.clone(),
         password,
-        // If servers are selected too, it is their password.
+        // If servers are selected too, the password is meant for them and is not sent to sentinels.
         for_sentinels: nodes.iter().all(|node| matches!(node, AnyNode::Sentinel(..))),
     });
     Ok(FleetAccess {
@@ -51,12 +51,12 @@ pub(in crate::cli) fn access<'s>(
         without_napi_ids: args.without_napi_ids,
         secrets,
         read: &|path: &Path| read_unconfined(path).ok(),
-        limits: args.limits(),
+        limits: args.timeouts(),
         concurrency: args.parallel.into(),
     })
 }
 
-/// The given TLS options for redis-cli, where they have the same names.
+/// The TLS arguments to repeat in suggested redis-cli commands.
 fn tls_options(args: &TlsArgs) -> Vec<String> {
     let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
     let options = [
@@ -69,7 +69,7 @@ fn tls_options(args: &TlsArgs) -> Vec<String> {
     given.flatten().chain(args.insecure.then(|| "--insecure".to_owned())).collect()
 }
 
-/// The given TLS settings.
+/// Reads the certificate and key files that the arguments name.
 pub(in crate::cli) fn tls(args: &TlsArgs) -> Result<TlsSettings, String> {
     let read = |path: &Option<PathBuf>| match path {
         None => Ok(None),

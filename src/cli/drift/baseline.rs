@@ -1,4 +1,4 @@
-//! Reads and writes the file of a baseline.
+//! Reads and writes baseline files.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -21,7 +21,7 @@ const DEFAULT_VALIDITY_DAYS: i64 = 90;
 pub(super) enum Abort {
     /// Wrong usage, with the message to print.
     Usage(String),
-    /// An error that is printed already.
+    /// An error that has already been printed.
     Reported(Exit),
 }
 
@@ -62,7 +62,7 @@ pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(Stri
     }
 }
 
-/// Writes a baseline of all that counts as drift.
+/// Writes a baseline that accepts all current drift.
 pub(super) fn write(
     path: &Path,
     previous: Option<&Baseline>,

@@ -28,8 +28,8 @@ pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, 
     for (location, (from, to)) in list {
         let from = from.to_string();
         if !known.contains(&from) {
-            let near = closest_match(&from, known.iter().map(String::as_str));
-            let hint = near.map_or_else(String::new, |near| format!("; did you mean `{near}`?"));
+            let similar = closest_match(&from, known.iter().map(String::as_str));
+            let hint = similar.map_or_else(String::new, |similar| format!("; did you mean `{similar}`?"));
             errors.push(format!("{location}: no node of the spec has the address `{from}`{hint}"));
         } else if addresses.insert(from.clone(), to).is_some() {
             errors.push(format!("{location}: `{from}` is already mapped to another address"));

@@ -111,7 +111,7 @@ impl LineClassifier<'_> {
     fn outcome(&self, kind: ConfigKind, source: SourceId, line: &ConfDirective) -> LineOutcome {
         let within = |span: &Span| is_within(*span, source, line);
         let (name, is_used) = (directive_name(line), self.used.iter().any(within));
-        let error = self.errors.iter().find(|(_, span)| within(span)).map(|(code, _)| *code);
+        let error = self.errors.iter().find(|(_, span)| within(span)).map(|(rule, _)| *rule);
         let is_removed = self.removed.iter().any(within);
         match (error.filter(|_| is_removed || !is_used), name.strip_prefix("sentinel ")) {
             (Some(rule), _)

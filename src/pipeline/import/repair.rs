@@ -14,60 +14,60 @@ const BASE_ROUNDS: usize = 8;
 /// Removes the settings that cause errors and returns their spans. Allows the lints that fire, since the servers
 /// already run that way. If a password line was lost, the lints about open servers stay on.
 pub(super) fn make_valid(
-    fleet: &mut SpecDraft,
+    draft: &mut SpecDraft,
     sources: &Sources,
     lost_password: bool,
     today: Date,
 ) -> Vec<Span> {
-    let must_report = |code| {
+    let must_report = |rule| {
         lost_password
-            && [crate::check::rules::open_server::RULE, crate::check::rules::open_user::RULE].contains(&code)
+            && [crate::check::rules::open_server::RULE, crate::check::rules::open_user::RULE].contains(&rule)
     };
     let mut removed = Vec::new();
-    // Errors hide each other, and a finding that several deployments share is reported for one at a time.
-    for _ in 0..BASE_ROUNDS + fleet.nodes.len() {
-        let (before, compiled) = (fleet.root.clone(), compile_table(&fleet.root, sources, today));
+    // Errors hide each other, and a diagnostic that several deployments share is reported for one at a time.
+    for _ in 0..BASE_ROUNDS + draft.nodes.len() {
+        let (before, compiled) = (draft.root.clone(), compile_table(&draft.root, sources, today));
         let (lints, errors): (Vec<_>, Vec<_>) =
             compiled.diagnostics.iter().partition(|diagnostic| diagnostic.rule.is_lint());
-        removed.extend(errors.iter().filter_map(|diagnostic| comment_out(fleet, diagnostic)));
-        if fleet.root == before {
+        removed.extend(errors.iter().filter_map(|diagnostic| comment_out(draft, diagnostic)));
+        if draft.root == before {
             lints
                 .iter()
                 .filter(|diagnostic| !must_report(diagnostic.rule))
-                .for_each(|diagnostic| allow_lint(fleet, diagnostic));
+                .for_each(|diagnostic| allow_lint(draft, diagnostic));
         }
-        if fleet.root == before {
+        if draft.root == before {
             break;
         }
     }
     removed
 }
 
-fn allow_lint(fleet: &mut SpecDraft, diagnostic: &Diagnostic) {
+fn allow_lint(draft: &mut SpecDraft, diagnostic: &Diagnostic) {
     let mut path = vec!["lints", diagnostic.rule.name];
     let owner = diagnostic.owner.as_ref().map(|owner| owner.name().clone()).unwrap_or_default();
-    let family = ["redis", "valkey", "memcached", "sentinels"].into_iter().find(|family| {
-        matches!(fleet.root.get(family).map(|node| &node.value), Some(RawValue::Table(table)) if table.get(&owner).is_some())
+    let section = ["redis", "valkey", "memcached", "sentinels"].into_iter().find(|section| {
+        matches!(draft.root.get(section).map(|node| &node.value), Some(RawValue::Table(table)) if table.get(&owner).is_some())
     });
-    if let Some(family) = family {
-        path.splice(0..0, [family, owner.as_str()]);
+    if let Some(section) = section {
+        path.splice(0..0, [section, owner.as_str()]);
     }
     let mut level = RawTable::default();
     level.set("level", RawValue::Text("allow".to_owned()), Span::default());
     level.set("reason", RawValue::Text("imported".to_owned()), Span::default());
-    set_path(&mut fleet.root, &path, RawValue::Table(level));
+    set_path(&mut draft.root, &path, RawValue::Table(level));
 }
 
 /// Replaces the entry that caused an error with a comment, and returns the error's span.
-fn comment_out(fleet: &mut SpecDraft, diagnostic: &Diagnostic) -> Option<Span> {
+fn comment_out(draft: &mut SpecDraft, diagnostic: &Diagnostic) -> Option<Span> {
     let span = diagnostic.span().filter(|span| span.start < span.end)?;
     let mut path = Vec::new();
-    if !remove_entry(&mut fleet.root, span, &mut path) {
+    if !remove_entry(&mut draft.root, span, &mut path) {
         return None;
     }
     let (name, parent) =
         path.split_last().map(|(name, parent)| (name.clone(), parent.join("."))).unwrap_or_default();
-    let comment = fleet.comments.entry(parent).or_default();
+    let comment = draft.comments.entry(parent).or_default();
     if !comment.is_empty() {
         comment.push('\n');
     }

@@ -54,7 +54,7 @@ fn a_server_without_bind_still_listens_everywhere() {
 }
 
 #[test]
-fn a_huge_quorum_does_not_invent_as_many_sentinels() {
+fn placeholder_sentinels_are_capped_for_a_huge_quorum() {
     assert!(imported("sentinel monitor a 10.0.0.1 6379 2000000000\n").unwrap().text.len() < 5000);
 }
 
@@ -77,7 +77,7 @@ proptest! {
 }
 
 #[test]
-fn a_broken_password_does_not_become_an_accepted_open_server() {
+fn a_malformed_password_line_does_not_allow_the_open_server_lint() {
     for line in
         ["requirepass hunter2 # prod", "requirepass=hunter2", "requirepass \"hunter2", "requirepas hunter2"]
     {

@@ -34,11 +34,13 @@ pub(in crate::render) struct GroupData {
 }
 
 impl Architecture {
-    /// `wanted` selects deployments and Sentinel sets by their directory.
-    pub(in crate::render) fn new(model: &Model, wanted: impl Fn(&str) -> bool) -> Self {
-        let redis = model.deployments.iter().filter(|d| wanted(&d.name)).map(|d| from_deployment(model, d));
-        let memcached = model.memcached.iter().filter(|d| wanted(&d.name)).map(|d| from_memcached(model, d));
-        let sets = model.sentinels.iter().filter(|set| wanted(&sentinel_conf::dir_name(set)));
+    /// `is_selected` filters deployments and Sentinel sets by their directory.
+    pub(in crate::render) fn new(model: &Model, is_selected: impl Fn(&str) -> bool) -> Self {
+        let redis =
+            model.deployments.iter().filter(|d| is_selected(&d.name)).map(|d| from_deployment(model, d));
+        let memcached =
+            model.memcached.iter().filter(|d| is_selected(&d.name)).map(|d| from_memcached(model, d));
+        let sets = model.sentinels.iter().filter(|set| is_selected(&sentinel_conf::dir_name(set)));
         let mut deployments: Vec<GroupData> = redis.chain(memcached).collect();
         deployments.sort_by(|a, b| a.name.cmp(&b.name));
         Architecture { deployments, sentinels: sets.map(|set| from_sentinels(model, set)).collect() }
@@ -49,8 +51,7 @@ impl Architecture {
     }
 }
 
-/// The kind of a deployment's servers.
-pub(in crate::render) fn engine_of(deployment: &Deployment) -> ArtifactEngine {
+pub(in crate::render) fn artifact_engine(deployment: &Deployment) -> ArtifactEngine {
     match deployment.target.engine {
         Engine::Valkey => ArtifactEngine::Valkey,
         Engine::Redis | Engine::Memcached => ArtifactEngine::Redis,
@@ -76,7 +77,7 @@ fn group_data(kind: ArtifactEngine, mut record: DeploymentData, nodes: Vec<NodeD
 }
 
 fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
-    let kind = engine_of(deployment);
+    let kind = artifact_engine(deployment);
     let record = DeploymentData {
         name: deployment.name.value.clone(),
         folder: deployment.name.value.clone(),
@@ -97,7 +98,7 @@ fn from_deployment(model: &Model, deployment: &Deployment) -> GroupData {
         nodes: Vec::new(),
     };
     let nodes = deployment.nodes.iter().enumerate().map(|(index, node)| {
-        let mut data = server(model, &record, node);
+        let mut data = server_node(model, &record, node);
         let settings = deployment.settings(node);
         fill_settings(&mut data, settings, deployment);
         let tls_port = setting_port(&data, "tls-port");
@@ -129,7 +130,7 @@ fn watch_data(deployment: &Deployment, watch: &Watch) -> WatchData {
 }
 
 /// A node with the fields that all engines share.
-fn server(model: &Model, deployment: &DeploymentData, node: &Node) -> NodeData {
+fn server_node(model: &Model, deployment: &DeploymentData, node: &Node) -> NodeData {
     base_node(model, deployment, &node.id, node.host, node.port)
 }
 
@@ -159,7 +160,7 @@ fn setting_port(node: &NodeData, name: &str) -> Option<u16> {
     node.settings.get(name)?.parse().ok().filter(|port| *port != 0)
 }
 
-/// Puts settings into a node, secrets as references.
+/// Copies settings into `node`. Secrets are stored as references.
 fn fill_settings<'s>(
     node: &mut NodeData,
     settings: impl Iterator<Item = &'s Setting>,
@@ -186,7 +187,7 @@ fn fill_setting(node: &mut NodeData, setting: &Setting, version: crate::servers:
         SettingValue::Value(value) => printed(value),
         SettingValue::Values(values) => values.iter().map(printed).collect::<Vec<_>>().join(&b'\n'),
         SettingValue::Lines(lines) => {
-            // A switch of memcached has no argument.
+            // A memcached flag has no argument.
             let line = |args: &Vec<String>| if args.is_empty() { "yes".to_owned() } else { args.join(" ") };
             lines.iter().map(line).collect::<Vec<_>>().join("\n").into_bytes()
         }
@@ -220,7 +221,7 @@ fn from_memcached(model: &Model, deployment: &Memcached) -> GroupData {
 }
 
 fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
-    let watching = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
+    let watches = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
         Topology::Sentinel { watch, .. } if watch.set.value == set.name.value => {
             Some(watch_data(deployment, watch))
         }
@@ -235,12 +236,12 @@ fn from_sentinels(model: &Model, set: &SentinelSet) -> GroupData {
         topology: "standalone",
         tls: set.tls.is_some(),
         shards: 0,
-        watches: watching.collect(),
+        watches: watches.collect(),
         users: Vec::new(),
         nodes: Vec::new(),
     };
     let nodes = set.nodes.iter().map(|node| {
-        let mut data = server(model, &record, node);
+        let mut data = server_node(model, &record, node);
         for setting in set.settings(node).chain(set.globals(node)) {
             fill_setting(&mut data, setting, set.target.versions.last);
         }

@@ -5,14 +5,14 @@
 
 mod build;
 mod client;
-mod kind;
+mod declare;
 mod records;
 
-pub(super) use build::{Architecture, GroupData, engine_of};
+pub(super) use build::{Architecture, GroupData, artifact_engine};
 pub(super) use client::PerUser;
-pub(crate) use kind::FieldDoc;
-pub use kind::RecordDoc;
-pub(super) use kind::{DocumentedType, SharedValue, record};
+pub(crate) use declare::FieldDoc;
+pub use declare::RecordDoc;
+pub(super) use declare::{DocumentedType, SharedValue, record};
 pub(super) use records::{
     DeploymentData, HostData, NodeData, PerArchitecture, PerDeployment, PerNode, TlsData, WatchData,
 };

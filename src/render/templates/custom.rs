@@ -50,24 +50,24 @@ impl<'m> CustomRenderer<'m> {
     }
 
     pub(in crate::render) fn render(&self, name: &str, data: &Value) -> Result<String, RenderErrorKind> {
-        if let Some(problem) = self.out_of_fuel.borrow().get(name) {
-            return Err(problem.clone());
+        if let Some(kind) = self.out_of_fuel.borrow().get(name) {
+            return Err(kind.clone());
         }
         let rendered = self.environment.get_template(name).and_then(|template| template.render(data));
         rendered.map_err(|error| {
-            let problem = match failure::diagnostic(self.dir, &error, Some(data)) {
+            let kind = match failure::diagnostic(self.dir, &error, Some(data)) {
                 Some(diagnostic) => RenderErrorKind::Custom(Box::new(diagnostic)),
                 None => super::engine_error(&error),
             };
             if error.kind() == ErrorKind::OutOfFuel {
-                self.out_of_fuel.borrow_mut().insert(name.to_owned(), problem.clone());
+                self.out_of_fuel.borrow_mut().insert(name.to_owned(), kind.clone());
             }
-            problem
+            kind
         })
     }
 }
 
-/// Finds the errors in custom templates and artifacts that show without rendering.
+/// Finds the errors in custom templates and artifacts that can be detected without rendering.
 pub(in crate::render) fn check(model: &Model) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let uses = check_files(&model.templates.dir, &mut diagnostics);
@@ -144,7 +144,7 @@ fn unused_templates(custom: &CustomTemplates, uses: &BTreeMap<&str, TemplateUses
     }
     let mut diagnostics = Vec::new();
     for file in custom.dir.files.iter().filter(|file| !used.contains(file.name.as_str())) {
-        let span = Sources::span(file.source, failure::line_of(&file.text, 1));
+        let span = Sources::span(file.source, failure::line_range(&file.text, 1));
         let name = file.name.escape_debug();
         if custom.incomplete {
             continue;

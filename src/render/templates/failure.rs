@@ -47,7 +47,8 @@ fn chain(error: &Error) -> Vec<&Error> {
 /// The failing expression if it is known, otherwise its line or the start of the file.
 fn error_span(file: &TemplateFile, error: &Error) -> Span {
     let is_valid = |range: &Range<usize>| file.text.get(range.clone()).is_some_and(|text| !text.is_empty());
-    let range = error.range().filter(is_valid).or_else(|| error.line().map(|line| line_of(&file.text, line)));
+    let range =
+        error.range().filter(is_valid).or_else(|| error.line().map(|line| line_range(&file.text, line)));
     Sources::span(file.source, first_line(&file.text, range.unwrap_or(0..0)))
 }
 
@@ -60,7 +61,7 @@ fn first_line(text: &str, range: Range<usize>) -> Range<usize> {
 }
 
 /// A line counted from 1, without its line break.
-pub(super) fn line_of(text: &str, number: usize) -> Range<usize> {
+pub(super) fn line_range(text: &str, number: usize) -> Range<usize> {
     let mut start = 0;
     for (index, line) in text.split_inclusive('\n').enumerate() {
         if index + 1 == number {

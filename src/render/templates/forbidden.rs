@@ -10,7 +10,7 @@ use crate::diagnostic::{Diagnostic, Span, builtin};
 use super::filters::bool_text;
 use super::uses::TemplateUses;
 
-/// Filters that escape for HTML or declare a text escaped.
+/// Filters that escape for HTML or mark a string as already escaped.
 const HTML_FILTERS: [&str; 3] = ["safe", "escape", "e"];
 /// The tag that switches escaping.
 const AUTOESCAPE_TAG: &str = "autoescape";

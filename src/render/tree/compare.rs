@@ -14,7 +14,7 @@ use crate::render::{Artifact, Bytes, MANIFEST};
 /// How an output directory differs from the rendered files. Only `new_manifest` is about the manifest.
 #[derive(Debug, Default)]
 pub struct OutputComparison<'a> {
-    /// Files that are missing or have other content.
+    /// Files that are missing or have different content.
     pub changed: Vec<ChangedFile<'a>>,
     /// Files that differ only in their mode, with the mode on disk.
     pub wrong_mode: Vec<(&'a Artifact, u32)>,
@@ -25,7 +25,7 @@ pub struct OutputComparison<'a> {
     pub abandoned: Vec<String>,
     /// The directories of files that are no longer rendered, even if an interrupted run has removed the files.
     pub(super) obsolete_dirs: BTreeSet<String>,
-    /// Whether the manifest is missing or has other content.
+    /// Whether the manifest is missing or has different content.
     pub new_manifest: bool,
     pub version_changes: Vec<VersionChange>,
 }
@@ -50,7 +50,7 @@ pub struct ExistingFile {
 pub enum FileOrigin {
     /// A manifest lists it with this checksum.
     Rendered,
-    /// A manifest lists it with another checksum.
+    /// A manifest lists it with a different checksum.
     Edited,
     /// No manifest lists it.
     Unmanaged,

@@ -35,7 +35,7 @@ impl OutputDir {
         Err(OutputError::WrongFileType { path: path.to_owned(), found, expected: "the output folder" })
     }
 
-    /// Fails if `path` has another type than `expected`, or if one of its parents is not a real directory.
+    /// Fails if `path` is not of type `expected`, or if one of its parents is not a real directory.
     pub(super) fn exists(&self, path: &str, expected: FileType) -> Result<bool, OutputError> {
         for (path, expected) in
             parents(path).map(|parent| (parent, FileType::dir())).chain([(path, expected)])

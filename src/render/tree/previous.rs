@@ -40,7 +40,7 @@ pub(super) struct PreviousRuns {
 }
 
 impl PreviousRuns {
-    /// Fails if they rendered another spec than `spec`, because all of its files would be removed as obsolete.
+    /// Fails if they rendered a different spec, because all of its files would be removed as obsolete.
     pub(super) fn read(dir: &OutputDir, spec: &str) -> Result<Self, OutputError> {
         let mut runs = PreviousRuns::default();
         for path in [MANIFEST.to_owned()].into_iter().chain(pending_manifests(dir)?) {

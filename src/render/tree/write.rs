@@ -1,7 +1,7 @@
 //! Brings an output directory up to date, with all files or none.
 //!
 //! 1. Stage the changed files in the work directory, and check that their destinations are writable.
-//! 2. Save the new manifest as a pending one. If this run is killed, the next one knows its files from that.
+//! 2. Save the new manifest as a pending one. If this run is killed, the next one uses it to recognize these files.
 //! 3. Remove obsolete files, rename the staged ones into place, and rename the manifest last.
 //!
 //! Only the manifest is synced to disk, because syncing each file would take minutes for a large fleet. The next run
@@ -22,7 +22,7 @@ use super::{FileOrigin, OutputComparison, OutputError, WORK_DIR};
 use crate::model::Model;
 use crate::render::{Artifact, MANIFEST};
 
-/// Writes the rendered files of `model`, which include the manifest, to `root`. Returns how it differed from them.
+/// Writes the rendered files of `model`, which include the manifest, to `root`. Returns what changed.
 pub fn write<'a>(
     root: &Path,
     model: &Model,

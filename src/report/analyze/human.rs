@@ -31,7 +31,7 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
         page.paragraph("not measured: ", &format!("{reason} ({})", list_nodes(&nodes)), PLAIN);
     }
     let all = pluralize(report.nodes().count(), "node");
-    let (style, verdict) =
+    let (style, summary) =
         match (problems, report.nodes().filter(|analysis| !analysis.node.is_checked()).count()) {
             (0, 0) => (GREEN, format!("nothing is wrong on {all}")),
             (_, 0) => (ALARM, format!("{}, {all} checked", pluralize(problems, "problem"))),
@@ -42,7 +42,7 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
             ),
         };
     let more = (recommendations > 0).then(|| format!("; {}", pluralize(recommendations, "recommendation")));
-    page.paragraph("", &(verdict + &more.unwrap_or_default()), style);
+    page.paragraph("", &(summary + &more.unwrap_or_default()), style);
     page.text
 }
 

@@ -4,11 +4,14 @@ use std::fmt::Write;
 
 use crate::servers::catalog::{EnumWord, NumericRange, SpecialSyntax, TextRule, ValueKind, ValueUnit};
 
+/// More enum values than this do not fit into a table column.
+pub(super) const MAX_LISTED_WORDS: usize = 3;
+
 /// A short label for a table column.
 pub(super) fn short(kind: &ValueKind) -> String {
     match kind {
         ValueKind::Bool => "yes/no".to_owned(),
-        ValueKind::Enum(words) if words.len() <= 3 => names(words).join("/"),
+        ValueKind::Enum(words) if words.len() <= MAX_LISTED_WORDS => names(words).join("/"),
         ValueKind::Enum(words) => format!("one of {} words", words.len()),
         ValueKind::Flags(words) => format!("some of {} words", words.len()),
         ValueKind::Integer(numeric) => match unit(numeric.unit) {

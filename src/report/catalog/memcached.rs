@@ -67,7 +67,7 @@ pub(super) fn short(value: &OptionValue) -> String {
         OptionValue::Octal => "octal",
         OptionValue::Size(_) => "bytes",
         OptionValue::Char => "character",
-        OptionValue::Word(words) if words.len() <= 3 => return words.join("/"),
+        OptionValue::Word(words) if words.len() <= kinds::MAX_LISTED_WORDS => return words.join("/"),
         OptionValue::Word(words) => return format!("one of {} words", words.len()),
         OptionValue::List { .. } => "list",
         OptionValue::Path => "path",

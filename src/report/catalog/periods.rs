@@ -56,12 +56,13 @@ fn format_periods(runs: &[Period<String>], scope: VersionScope) -> String {
     match runs {
         [only] => only.value.clone(),
         runs => {
-            let lines = runs.iter().filter(|run| !run.value.is_empty()).map(|run| {
-                match format_range(run.since, run.until, scope) {
-                    Some(when) => format!("{} ({when})", run.value),
-                    None => run.value.clone(),
-                }
-            });
+            let lines =
+                runs.iter().filter(|period| !period.value.is_empty()).map(|period| {
+                    match format_range(period.since, period.until, scope) {
+                        Some(when) => format!("{} ({when})", period.value),
+                        None => period.value.clone(),
+                    }
+                });
             lines.collect::<Vec<_>>().join("\n")
         }
     }

@@ -34,7 +34,7 @@ pub(super) fn render(messages: &[Message]) -> String {
 fn result(message: &Message) -> Value {
     let fields = &message.fields;
     let related = fields.related.iter().map(|related| {
-        let mut location = location(&related.place.file, Some(region(&related.place)));
+        let mut location = location(&related.range.file, Some(region(&related.range)));
         location["message"] = json!({ "text": related.label });
         location
     });
@@ -59,9 +59,9 @@ fn result(message: &Message) -> Value {
     if !fields.edits.is_empty() {
         let changes = fields.edits.iter().map(|edit| {
             json!({
-                "artifactLocation": { "uri": uri(&edit.place.file) },
+                "artifactLocation": { "uri": uri(&edit.range.file) },
                 "replacements": [{
-                    "deletedRegion": region(&edit.place),
+                    "deletedRegion": region(&edit.range),
                     "insertedContent": { "text": edit.replacement },
                 }],
             })
@@ -92,12 +92,12 @@ fn primary_region(fields: &DiagnosticJson) -> Option<Value> {
     Some(region)
 }
 
-fn region(extent: &RangeJson) -> Value {
+fn region(range: &RangeJson) -> Value {
     json!({
-        "startLine": extent.line,
-        "startColumn": extent.column,
-        "endLine": extent.end_line,
-        "endColumn": extent.end_column,
+        "startLine": range.line,
+        "startColumn": range.column,
+        "endLine": range.end_line,
+        "endColumn": range.end_column,
     })
 }
 

@@ -17,10 +17,10 @@ pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
 
 fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
     let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
-    for part in section.parts {
-        let nodes: Vec<String> = part.nodes.iter().map(|node| format!("{name}/{node}")).collect();
+    for group in section.groups {
+        let nodes: Vec<String> = group.nodes.iter().map(|node| format!("{name}/{node}")).collect();
         // The list of changed files would only repeat the other annotations.
-        let changes = part.changes.iter().filter(|change| change.subject != Subject::Files);
+        let changes = group.changes.iter().filter(|change| change.subject != Subject::Files);
         diagnostics.extend(changes.map(|change| describe(report, name, &nodes, change)));
         all_nodes.extend(nodes);
     }

@@ -22,12 +22,12 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
                 format!("    ! {}[{}]: {}\n", upgrade.label(), upgrade.message.rule.name, upgrade.text());
             out.push_str(&paint(ALARM, &line));
         }
-        for part in section.parts {
-            if !part.nodes.is_empty() {
+        for group in section.groups {
+            if !group.nodes.is_empty() {
                 // Writing to a String cannot fail.
-                let _ = writeln!(out, "  {}", part.nodes.join(", "));
+                let _ = writeln!(out, "  {}", group.nodes.join(", "));
             }
-            for change in &part.changes {
+            for change in &group.changes {
                 for warning in risk(change).into_iter().chain(change.note.as_deref()) {
                     let line = format!("    ! {}: {warning}\n", change.subject);
                     out.push_str(&paint(ALARM, &line));
@@ -35,7 +35,7 @@ pub(super) fn render(report: &DiffReport<'_>, color: bool) -> String {
             }
             let mut table = TextTable::new();
             let (files, changes): (Vec<&Change>, Vec<&Change>) =
-                part.changes.iter().partition(|change| change.subject == Subject::Files);
+                group.changes.iter().partition(|change| change.subject == Subject::Files);
             for change in changes {
                 let values = escape_controls_inline(&values(change)).into_owned();
                 table.row([format!("    {}", change.subject), values, cost(change)]);

@@ -67,7 +67,7 @@ fn diagnostic(upgrade: &UpgradeMessage) -> ChangeJson<'_> {
 }
 
 fn change<'a>(change: &'a Change, sources: &'a Sources) -> ChangeJson<'a> {
-    let text = |side: &'a ComparedValue| match side {
+    let text = |value: &'a ComparedValue| match value {
         ComparedValue::Text(text) => Some(text.as_str()),
         ComparedValue::Secret => Some("(secret)"),
         ComparedValue::Absent | ComparedValue::Unknown => None,

@@ -14,15 +14,15 @@ pub(super) fn render(report: &DiffReport<'_>) -> String {
             let (label, rule) = (upgrade.label(), upgrade.message.rule.name);
             let _ = write!(out, "\n> **{label}** `{rule}`: {}\n", text(&upgrade.text()));
         }
-        for part in section.parts {
+        for group in section.groups {
             let nodes =
-                if part.nodes.is_empty() { "The deployment".to_owned() } else { part.nodes.join(", ") };
+                if group.nodes.is_empty() { "The deployment".to_owned() } else { group.nodes.join(", ") };
             let _ = write!(out, "\n{}\n\n| | change | takes |\n|---|---|---|\n", text(&nodes));
-            for change in &part.changes {
+            for change in &group.changes {
                 let cells = [code(&change.subject.to_string()), code(&values(change)), text(&cost(change))];
                 let _ = writeln!(out, "| {} |", cells.join(" | "));
             }
-            for change in &part.changes {
+            for change in &group.changes {
                 for warning in risk(change).into_iter().chain(change.note.as_deref()) {
                     let _ = write!(out, "\n> **{}**: {}\n", text(&change.subject.to_string()), text(warning));
                 }

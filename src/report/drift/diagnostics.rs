@@ -33,22 +33,22 @@ pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
 
 fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
     let mut diagnostics = Vec::new();
-    for block in shared_changes(|index| report.nodes[index].differences(), indexes, |_| true) {
-        for change in block.differences {
+    for group in shared_changes(|index| report.nodes[index].differences(), indexes, |_| true) {
+        for change in group.differences {
             let rule = match change.class {
                 ChangeClass::Changed | ChangeClass::NotInSpec | ChangeClass::AtRestart => DRIFTED,
                 ChangeClass::Expected => EXPECTED_CHANGE,
                 ChangeClass::Unreadable => NOT_CHECKED,
             };
-            let mut diagnostic = describe(rule, &report.nodes[block.nodes[0]], change);
+            let mut diagnostic = describe(rule, &report.nodes[group.nodes[0]], change);
             if change.class.counts_as_drift(report.deny_expected) {
                 diagnostic.level = Level::Error;
             }
             diagnostic
                 .help
-                .extend(DriftFix::new(report, &block.nodes, change).map(|fix| Help::from(fix.text())));
+                .extend(DriftFix::new(report, &group.nodes, change).map(|fix| Help::from(fix.text())));
             diagnostics
-                .push(diagnostic.on_nodes(block.nodes.iter().map(|index| report.nodes[*index].node.name())));
+                .push(diagnostic.on_nodes(group.nodes.iter().map(|index| report.nodes[*index].node.name())));
         }
     }
     diagnostics

@@ -19,7 +19,7 @@ const DEFAULT_USER: &str = "default";
 pub(super) struct DriftFix {
     /// `command`, `restart` or `by-hand`, for programs.
     pub(super) kind: &'static str,
-    /// What to read and what to run, in this order.
+    /// Instructions and commands, in order.
     pub(super) steps: Vec<FixStep>,
 }
 
@@ -31,7 +31,7 @@ pub(super) enum FixStep {
 }
 
 impl DriftFix {
-    /// The fix of a difference that some nodes of one deployment share.
+    /// The fix for a difference that some nodes of one deployment share.
     pub(super) fn new(report: &DriftReport<'_>, nodes: &[usize], difference: &Change) -> Option<Self> {
         let or_restart = |reason| vec![FixStep::Text(format!("{reason}; or {}", restart(report, nodes)))];
         let (kind, steps) = match difference.action.as_ref()? {
@@ -72,7 +72,7 @@ impl DriftFix {
 fn after_check(
     report: &DriftReport<'_>,
     nodes: &[usize],
-    check: &str,
+    risk: &str,
     user: &str,
     commands: &[ServerCommand],
 ) -> Result<Vec<FixStep>, String> {
@@ -83,7 +83,7 @@ fn after_check(
     let list_clients =
         lines(report, nodes, &[list])?.into_iter().map(|line| format!("{line} | grep -F {clients}"));
     Ok(vec![
-        FixStep::Text(format!("{check}:")),
+        FixStep::Text(format!("{risk}:")),
         FixStep::Commands(list_clients.collect()),
         FixStep::Text("then run:".to_owned()),
         FixStep::Commands(lines(report, nodes, commands)?),

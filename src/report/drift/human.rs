@@ -69,8 +69,8 @@ fn tables(
 ) {
     let mut heading = heading;
     for (name, indexes) in by_deployment(report.deployment_names()) {
-        let blocks = shared_changes(|index| report.nodes[index].differences(), &indexes, &keep);
-        if blocks.is_empty() {
+        let groups = shared_changes(|index| report.nodes[index].differences(), &indexes, &keep);
+        if groups.is_empty() {
             continue;
         }
         page.blank_line();
@@ -78,11 +78,11 @@ fn tables(
             let heading = page.paint(BOLD, heading);
             page.line(&heading);
         }
-        let rows: Vec<Vec<DriftRow>> = blocks.iter().map(|block| block_rows(report, block)).collect();
+        let rows: Vec<Vec<DriftRow>> = groups.iter().map(|group| group_rows(report, group)).collect();
         let columns = page.columns(rows.iter().flatten());
         page.title(&name, columns);
-        for (block, rows) in blocks.iter().zip(&rows) {
-            page.paragraph("  ", &nodes(report, block), BOLD);
+        for (group, rows) in groups.iter().zip(&rows) {
+            page.paragraph("  ", &nodes(report, group), BOLD);
             for row in rows {
                 page.row(row, columns);
             }
@@ -90,14 +90,14 @@ fn tables(
     }
 }
 
-fn block_rows(report: &DriftReport<'_>, block: &SharedChanges<'_>) -> Vec<DriftRow> {
-    let fix = |change: &Change| DriftFix::new(report, &block.nodes, change);
-    let mut rows: Vec<DriftRow> = block.differences.iter().map(|change| row(change, fix(change))).collect();
+fn group_rows(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> Vec<DriftRow> {
+    let fix = |change: &Change| DriftFix::new(report, &group.nodes, change);
+    let mut rows: Vec<DriftRow> = group.differences.iter().map(|change| row(change, fix(change))).collect();
     // One restart fixes them all, so mention it only after the last one.
     for index in 1..rows.len() {
-        let restart = |index: usize| matches!(block.differences[index].action, Some(Action::Restart));
-        if restart(index - 1) && restart(index) && rows[index - 1].below.len() == 1 {
-            rows[index - 1].below.clear();
+        let restart = |index: usize| matches!(group.differences[index].action, Some(Action::Restart));
+        if restart(index - 1) && restart(index) && rows[index - 1].details.len() == 1 {
+            rows[index - 1].details.clear();
         }
     }
     rows
@@ -106,24 +106,24 @@ fn block_rows(report: &DriftReport<'_>, block: &SharedChanges<'_>) -> Vec<DriftR
 fn row(difference: &Change, fix: Option<DriftFix>) -> DriftRow {
     let note = difference.note.clone().map(RowDetail::Text);
     let source = difference.source.map(|source| RowDetail::Text(source.to_string()));
-    let fix = fix.map(|fix| RowDetail::DriftFix(fix.steps));
+    let fix = fix.map(|fix| RowDetail::Fix(fix.steps));
     DriftRow {
         subject: difference.subject.to_string(),
         wanted: wanted(difference),
         live: live(difference),
-        below: note.into_iter().chain(source).chain(fix).collect(),
+        details: note.into_iter().chain(source).chain(fix).collect(),
     }
 }
 
-/// The names of a block's nodes.
-fn nodes(report: &DriftReport<'_>, block: &SharedChanges<'_>) -> String {
-    if let [index] = block.nodes[..] {
+/// The names of the nodes in a group.
+fn nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String {
+    if let [index] = group.nodes[..] {
         return format!("{} ({})", report.nodes[index].node.id(), address(report, index));
     }
     let ids: Vec<String> =
-        block.nodes.iter().map(|index| report.nodes[*index].node.id().to_string()).collect();
+        group.nodes.iter().map(|index| report.nodes[*index].node.id().to_string()).collect();
     let count = ids.len();
-    let all = block
+    let all = group
         .nodes
         .first()
         .is_some_and(|index| deployment_size(report.model, &report.nodes[*index].node) == count);
@@ -151,7 +151,7 @@ fn address(report: &DriftReport<'_>, index: usize) -> String {
 fn unreadable(report: &DriftReport<'_>, page: &mut TerminalText) {
     let mut heading = Some("could not be read or compared");
     for (name, indexes) in by_deployment(report.deployment_names()) {
-        for block in shared_changes(
+        for group in shared_changes(
             |index| report.nodes[index].differences(),
             &indexes,
             |change| change.class == ChangeClass::Unreadable,
@@ -161,8 +161,8 @@ fn unreadable(report: &DriftReport<'_>, page: &mut TerminalText) {
                 let heading = page.paint(ALARM, heading);
                 page.line(&heading);
             }
-            page.paragraph("  ", &format!("{name}: {}", nodes(report, &block)), BOLD);
-            for change in block.differences {
+            page.paragraph("  ", &format!("{name}: {}", nodes(report, &group)), BOLD);
+            for change in group.differences {
                 let note = change.note.as_deref().unwrap_or("unknown");
                 page.paragraph("    ", &format!("{}: {note}", change.subject), anstyle::Style::new());
             }
@@ -199,7 +199,7 @@ fn unchecked(report: &DriftReport<'_>, page: &mut TerminalText) {
 
 /// The last line of a report.
 fn totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool) {
-    let counts = report.tally();
+    let counts = report.totals();
     let mut extras = new_primaries(report);
     if counts.expected > 0 {
         let differences = report.nodes.iter().flat_map(NodeReport::differences);

@@ -14,7 +14,7 @@ const FORMAT: &str = "cachewright.drift";
 const VERSION: u32 = 2;
 
 pub(super) fn render(report: &DriftReport<'_>) -> String {
-    let tally = report.tally();
+    let totals = report.totals();
     let document = DriftDocument {
         format: FORMAT,
         version: VERSION,
@@ -34,13 +34,13 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
                 .collect(),
         }),
         summary: DriftSummaryJson {
-            nodes: tally.nodes,
-            unobserved: tally.unobserved,
-            drifted: tally.drifted,
-            drift: tally.drift,
-            moved: tally.expected,
-            unreadable: tally.unreadable,
-            accepted: tally.accepted,
+            nodes: totals.nodes,
+            unobserved: totals.unobserved,
+            drifted: totals.drifted,
+            drift: totals.drift,
+            moved: totals.expected,
+            unreadable: totals.unreadable,
+            accepted: totals.accepted,
         },
     };
     json::text(&document)
@@ -76,8 +76,8 @@ fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) ->
         subject: SubjectJson { kind: change.subject.kind(), name: change.subject.name() },
         class: change.class.name(),
         drift: change.class.counts_as_drift(report.deny_expected),
-        wanted: side(&change.wanted),
-        live: side(&change.live),
+        wanted: value(&change.wanted),
+        live: value(&change.live),
         fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
         note: change.note.as_deref(),
         standing: change.source.map(DriftSource::name),
@@ -93,12 +93,12 @@ fn accepted<'a>(report: &DriftReport<'a>, index: usize, change: &'a AcceptedChan
     }
 }
 
-fn side(side: &ComparedValue) -> SideJson<'_> {
-    match side {
-        ComparedValue::Text(text) => SideJson { kind: "text", text: Some(text) },
-        ComparedValue::Secret => SideJson { kind: "secret", text: None },
-        ComparedValue::Absent => SideJson { kind: "absent", text: None },
-        ComparedValue::Unknown => SideJson { kind: "unknown", text: None },
+fn value(value: &ComparedValue) -> ValueJson<'_> {
+    match value {
+        ComparedValue::Text(text) => ValueJson { kind: "text", text: Some(text) },
+        ComparedValue::Secret => ValueJson { kind: "secret", text: None },
+        ComparedValue::Absent => ValueJson { kind: "absent", text: None },
+        ComparedValue::Unknown => ValueJson { kind: "unknown", text: None },
     }
 }
 
@@ -143,8 +143,8 @@ struct DifferenceJson<'a> {
     subject: SubjectJson<'a>,
     class: &'static str,
     drift: bool,
-    wanted: SideJson<'a>,
-    live: SideJson<'a>,
+    wanted: ValueJson<'a>,
+    live: ValueJson<'a>,
     fix: Option<FixJson>,
     note: Option<&'a str>,
     standing: Option<&'static str>,
@@ -165,7 +165,7 @@ struct SubjectJson<'a> {
 }
 
 #[derive(Serialize)]
-struct SideJson<'a> {
+struct ValueJson<'a> {
     kind: &'static str,
     text: Option<&'a str>,
 }

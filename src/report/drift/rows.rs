@@ -36,7 +36,7 @@ pub(super) struct DriftRow {
     pub(super) subject: String,
     pub(super) wanted: String,
     pub(super) live: String,
-    pub(super) below: Vec<RowDetail>,
+    pub(super) details: Vec<RowDetail>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub(super) enum RowDetail {
     /// Text, which may be wrapped.
     Text(String),
     /// The steps that fix it.
-    DriftFix(Vec<FixStep>),
+    Fix(Vec<FixStep>),
 }
 
 /// Builds a report line by line, wrapped to the terminal's width.
@@ -139,7 +139,7 @@ impl TerminalText {
         self.line(&format!("{title}{fill}{WANTED:<width$}{LIVE}", width = columns.wanted + GAP));
     }
 
-    /// A row, and what is below it.
+    /// Writes a row and its details.
     pub(super) fn row(&mut self, row: &DriftRow, columns: ColumnWidths) {
         let [subject, wanted, live] =
             [&row.subject, &row.wanted, &row.live].map(|text| elide_middle(&escape_controls_inline(text)));
@@ -151,29 +151,29 @@ impl TerminalText {
             self.line(&format!("{indent}{subject}{gap_1}{wanted}{gap_2}{live}"));
         } else {
             self.paragraph(&indent, &subject, Style::new());
-            let below = " ".repeat(DETAIL_INDENT);
-            self.paragraph(&format!("{below}wanted  "), &wanted, GREEN);
-            self.paragraph(&format!("{below}live    "), &live, RED);
+            let detail_indent = " ".repeat(DETAIL_INDENT);
+            self.paragraph(&format!("{detail_indent}wanted  "), &wanted, GREEN);
+            self.paragraph(&format!("{detail_indent}live    "), &live, RED);
         }
-        for below in &row.below {
+        for detail in &row.details {
             let indent = " ".repeat(DETAIL_INDENT);
-            match below {
+            match detail {
                 RowDetail::Text(text) => self.paragraph(&indent, text, Style::new()),
-                RowDetail::DriftFix(steps) => self.fix(&indent, steps),
+                RowDetail::Fix(steps) => self.fix(&indent, steps),
             }
         }
     }
 
     fn fix(&mut self, indent: &str, steps: &[FixStep]) {
         let mut label = FIX_LABEL;
-        let below = if steps.len() > 1 { "  " } else { "" };
+        let command_indent = if steps.len() > 1 { "  " } else { "" };
         for step in steps {
             match step {
                 FixStep::Text(text) => self.paragraph(&format!("{indent}{label}"), text, Style::new()),
                 // Never wrap commands: they would break when pasted.
                 FixStep::Commands(lines) => {
                     for line in lines {
-                        self.line(&format!("{indent}{label}{below}{line}"));
+                        self.line(&format!("{indent}{label}{command_indent}{line}"));
                         label = FIX_CONTINUATION;
                     }
                 }

@@ -130,12 +130,12 @@ impl Fixture {
             action: Some(Action::Commands(vec![command("CONFIG REWRITE")])),
             ..setting("save", ChangeClass::AtRestart, "", "900 1")
         };
-        let moved = Change {
+        let failover = Change {
             subject: Subject::Role,
             note: Some("the initial primary was cache-a1; a failover or a command has changed it".to_owned()),
             ..setting("", ChangeClass::Expected, "replica of 10.0.1.11 6379", "primary")
         };
-        let unread = Change {
+        let unreadable = Change {
             subject: Subject::User("*".to_owned()),
             wanted: ComparedValue::Unknown,
             live: ComparedValue::Unknown,
@@ -144,19 +144,19 @@ impl Fixture {
             ),
             ..setting("", ChangeClass::Unreadable, "", "")
         };
-        let wrong = "WRONGPASS invalid username-password pair or user is disabled.";
+        let wrongpass = "WRONGPASS invalid username-password pair or user is disabled.";
         fixture.outcomes = BTreeMap::from([
             ("sessions/cache-a1", Ok(vec![databases.clone(), io.clone(), memory.clone(), user])),
-            ("sessions/cache-b1", Ok(vec![moved, memory.clone(), secret])),
+            ("sessions/cache-b1", Ok(vec![failover, memory.clone(), secret])),
             ("sessions/cache-c1", Ok(vec![memory, save, title])),
-            ("queue/cache-a1", Ok(vec![unread])),
-            ("catalog/cache-a1", Err(Error::WrongLogin(wrong.to_owned()))),
+            ("queue/cache-a1", Ok(vec![unreadable])),
+            ("catalog/cache-a1", Err(Error::WrongLogin(wrongpass.to_owned()))),
             ("catalog/cache-b1", Err(Error::NoConnection("Connection refused".to_owned()))),
         ]);
         fixture
     }
 
-    fn emit(&self, format: LiveFormat, options: HumanOptions, deny_moved: bool) -> String {
+    fn emit(&self, format: LiveFormat, options: HumanOptions, deny_expected: bool) -> String {
         let model = self.compiled.model.as_ref().unwrap();
         let reports: Vec<NodeReport<'_>> = AnyNode::all(model)
             .map(|node| NodeReport {
@@ -189,7 +189,7 @@ impl Fixture {
             routes: &routes,
             version_warnings: &[],
             baseline: (!self.accepted.is_empty()).then_some(baseline),
-            deny_expected: deny_moved,
+            deny_expected,
             queried_at: 1_800_000_000,
         };
         super::emit(&report, format, options)
@@ -255,7 +255,7 @@ fn human_at_120_columns() {
 }
 
 #[test]
-fn human_in_colours_is_the_same_text() {
+fn color_does_not_change_the_text() {
     let plain = Fixture::everything().emit(LiveFormat::Human, with_width(80), false);
     let colored =
         Fixture::everything().emit(LiveFormat::Human, HumanOptions { color: true, ..with_width(80) }, false);

@@ -1,9 +1,8 @@
-//! The totals of a run.
+//! Counts the results of a `drift` run.
 
 use super::NodeReport;
 use super::types::ChangeClass;
 
-/// Numbers of nodes and differences.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct DriftTotals {
     /// All selected nodes.
@@ -23,26 +22,26 @@ pub(crate) struct DriftTotals {
 }
 
 impl DriftTotals {
-    /// With `deny_moved`, expected changes count as drift.
-    pub(crate) fn new(reports: &[NodeReport<'_>], deny_moved: bool) -> Self {
-        let mut tally = DriftTotals { nodes: reports.len(), ..DriftTotals::default() };
+    /// With `deny_expected`, expected changes count as drift.
+    pub(crate) fn new(reports: &[NodeReport<'_>], deny_expected: bool) -> Self {
+        let mut totals = DriftTotals { nodes: reports.len(), ..DriftTotals::default() };
         for report in reports {
-            tally.unobserved += usize::from(report.outcome.is_err());
-            tally.accepted += report.accepted.len();
-            let before = tally.drift;
+            totals.unobserved += usize::from(report.outcome.is_err());
+            totals.accepted += report.accepted.len();
+            let before = totals.drift;
             for change in report.differences() {
                 match change.class {
-                    class if class.counts_as_drift(deny_moved) => tally.drift += 1,
-                    ChangeClass::Unreadable => tally.unreadable += 1,
+                    class if class.counts_as_drift(deny_expected) => totals.drift += 1,
+                    ChangeClass::Unreadable => totals.unreadable += 1,
                     ChangeClass::Changed
                     | ChangeClass::NotInSpec
                     | ChangeClass::AtRestart
-                    | ChangeClass::Expected => tally.expected += 1,
+                    | ChangeClass::Expected => totals.expected += 1,
                 }
             }
-            tally.drifted += usize::from(tally.drift > before);
+            totals.drifted += usize::from(totals.drift > before);
         }
-        tally
+        totals
     }
 
     /// Nodes and items that could not be checked.
