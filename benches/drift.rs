@@ -25,7 +25,7 @@ const SERVERS: u16 = 64;
 /// The number of runs; the median counts.
 const ROUNDS: usize = 9;
 /// The added delay for each direction: half of a round trip.
-const ONE_WAY: Duration = Duration::from_millis(10);
+const ONE_WAY_DELAY: Duration = Duration::from_millis(10);
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match args.first().map(String::as_str) {
@@ -40,14 +40,14 @@ fn run_all() {
     let server = std::env::var("SERVER").unwrap_or_else(|_| "redis-server".to_owned());
     let version = std::env::var("VERSION").unwrap_or_else(|_| "7.0".to_owned());
     let dir = tempfile::Builder::new().prefix("cachewright-bench-").tempdir().unwrap();
-    let first = free_port_range();
+    let first_port = free_port_range();
     let spec = dir.path().join("fleet.toml");
-    fs::write(&spec, text(first, &version, dir.path())).unwrap();
+    fs::write(&spec, spec_text(first_port, &version, dir.path())).unwrap();
     let _fleet = start(&server, &spec, dir.path());
-    wait(first);
+    wait_for_ports(first_port);
     println!("{:<10} {:>8} {:>8} {:>6} {:>12}", "between", "floor", "drift", "ratio", "CPU a node");
-    report("loopback", &version, first, &[], &spec);
-    let (proxy_port, via) = delay(first);
+    report("loopback", &version, first_port, &[], &spec);
+    let (proxy_port, via) = start_proxies(first_port);
     report("20 ms", &version, proxy_port, &via, &spec);
     println!("\nTimes in ms of {SERVERS} servers, median of {ROUNDS}; CPU of the whole process in ms.");
 }
@@ -55,14 +55,17 @@ fn run_all() {
 /// Consecutive free ports below the range that the system uses for outgoing connections.
 fn free_port_range() -> u16 {
     let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    (20_000..30_000).step_by(100).find(|first| (*first..first + SERVERS).all(|port| is_free(&port))).unwrap()
+    (20_000..30_000)
+        .step_by(100)
+        .find(|first_port| (*first_port..first_port + SERVERS).all(|port| is_free(&port)))
+        .unwrap()
 }
 
-fn text(first: u16, version: &str, dir: &Path) -> String {
+fn spec_text(first_port: u16, version: &str, dir: &Path) -> String {
     let hosts = vec!["\"a\""; usize::from(SERVERS)].join(", ");
     format!(
         "format = 1\nname = \"bench\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-         [redis.fleet]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = {first}\n\
+         [redis.fleet]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = {first_port}\n\
          build = {{ tls = false, defrag = false, systemd = false }}\ndata-dir = \"{}\"\n\
          [redis.fleet.config]\nmaxmemory = \"64mb\"\nmaxclients = 100\n",
         dir.join("data").display()
@@ -98,11 +101,11 @@ fn start(server: &str, spec: &Path, dir: &Path) -> Fleet {
     Fleet(children)
 }
 
-fn wait(first: u16) {
-    let end = Instant::now() + Duration::from_secs(30);
-    for port in first..first + SERVERS {
+fn wait_for_ports(first_port: u16) {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    for port in first_port..first_port + SERVERS {
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(Instant::now() < end, "port {port} does not answer");
+            assert!(Instant::now() < deadline, "port {port} does not answer");
             thread::sleep(Duration::from_millis(5));
         }
     }
@@ -112,21 +115,21 @@ fn cachewright() -> Command {
     Command::new(env!("CARGO_BIN_EXE_cachewright"))
 }
 
-/// Runs both in turn and prints a line. `first` is the first port for the baseline.
-fn report(between: &str, version: &str, first: u16, via: &[String], spec: &Path) {
+/// Runs both in turn and prints a line. `first_port` is the first port for the baseline.
+fn report(network: &str, version: &str, first_port: u16, via: &[String], spec: &Path) {
     let (mut baselines, mut drifts, mut cpu) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        baselines.push(timed(command.arg("--floor").arg(first.to_string()).arg(version)).0);
+        baselines.push(timed(command.arg("--floor").arg(first_port.to_string()).arg(version)).0);
         let mut command = cachewright();
         command.arg("drift").arg(spec).args(via.iter().flat_map(|via| ["--via", via]));
-        let (elapsed, used) = timed(&mut command);
+        let (elapsed, cpu_time) = timed(&mut command);
         drifts.push(elapsed);
-        cpu.push(used);
+        cpu.push(cpu_time);
     }
     let (baseline, drift) = (median(baselines), median(drifts));
     println!(
-        "{between:<10} {:>8.1} {:>8.1} {:>6.2} {:>12.2}",
+        "{network:<10} {:>8.1} {:>8.1} {:>6.2} {:>12.2}",
         ms(baseline),
         ms(drift),
         ms(drift) / ms(baseline),
@@ -163,15 +166,15 @@ fn child_cpu_time() -> Duration {
 }
 
 /// Puts a delaying proxy before every server. Returns the first port of the proxies, and the arguments for drift.
-fn delay(first: u16) -> (u16, Vec<String>) {
-    let proxy_port = free_port_range_above(first);
+fn start_proxies(first_port: u16) -> (u16, Vec<String>) {
+    let proxy_port = free_port_range_above(first_port);
     let mut via = Vec::new();
     for index in 0..SERVERS {
         let listener = TcpListener::bind(("127.0.0.1", proxy_port + index)).unwrap();
-        let server_port = first + index;
+        let server_port = first_port + index;
         thread::spawn(move || {
             while let Ok((client, _)) = listener.accept() {
-                thread::spawn(move || delayed(client, server_port));
+                thread::spawn(move || proxy_connection(client, server_port));
             }
         });
         let mut line = String::new();
@@ -181,18 +184,18 @@ fn delay(first: u16) -> (u16, Vec<String>) {
     (proxy_port, via)
 }
 
-fn free_port_range_above(first: u16) -> u16 {
+fn free_port_range_above(first_port: u16) -> u16 {
     let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    let rows = (first + SERVERS..31_000).step_by(100);
-    rows.into_iter().find(|row| (*row..row + SERVERS).all(|port| is_free(&port))).unwrap()
+    let candidates = (first_port + SERVERS..31_000).step_by(100);
+    candidates.into_iter().find(|base| (*base..base + SERVERS).all(|port| is_free(&port))).unwrap()
 }
 
 /// A proxy cannot delay the round trip for connecting, so this delay is added before the first byte.
-fn delayed(client: TcpStream, server_port: u16) {
+fn proxy_connection(client: TcpStream, server_port: u16) {
     let Ok(server) = TcpStream::connect(("127.0.0.1", server_port)) else { return };
     let (back_in, back_out) = (server.try_clone().unwrap(), client.try_clone().unwrap());
     thread::spawn(move || pump(back_in, back_out));
-    thread::sleep(2 * ONE_WAY);
+    thread::sleep(2 * ONE_WAY_DELAY);
     pump(client, server);
 }
 
@@ -210,7 +213,7 @@ fn pump(mut from: TcpStream, mut to: TcpStream) {
     });
     let mut buffer = vec![0; 64 << 10];
     while let Ok(read @ 1..) = from.read(&mut buffer) {
-        if send.send((Instant::now() + ONE_WAY, buffer[..read].to_vec())).is_err() {
+        if send.send((Instant::now() + ONE_WAY_DELAY, buffer[..read].to_vec())).is_err() {
             break;
         }
     }
@@ -229,14 +232,14 @@ fn requests(version: &str) -> Vec<Request> {
 
 /// Queries all servers in parallel with the redis crate, and discards the replies.
 fn baseline(args: &[String]) {
-    let first: u16 = args[0].parse().unwrap();
+    let first_port: u16 = args[0].parse().unwrap();
     let mut pipeline = redis::pipe();
     for request in requests(&args[1]) {
         let words = request.args();
         pipeline.cmd(&words[0]).arg(&words[1..]);
     }
     thread::scope(|scope| {
-        for port in first..first + SERVERS {
+        for port in first_port..first_port + SERVERS {
             let pipeline = &pipeline;
             scope.spawn(move || {
                 let mut connection =

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use support::fleet::{cluster_nodes, join};
-use support::running::RunningServer;
+use support::running_server::RunningServer;
 use support::servers::{Engine, Servers};
 
 const WORKLOADS: [&str; 9] = [
@@ -37,7 +37,7 @@ const WORKLOADS: [&str; 9] = [
 const CACHES: [(u32, &str); 6] = [(6, "lru"), (9, "lru"), (18, "lru"), (24, "lru"), (12, "lfu"), (12, "lru")];
 const KEYS: f64 = 300_000.0;
 const WARM_UP: Duration = Duration::from_mins(4);
-const WATCH: Duration = Duration::from_mins(5);
+const MEASUREMENT: Duration = Duration::from_mins(5);
 const TICK: Duration = Duration::from_millis(50);
 
 fn main() {
@@ -61,19 +61,19 @@ fn rows(workload: &str) -> String {
         join(&nodes);
         nodes
     });
-    let (truth, predictions) = thread::scope(|scope| {
+    let (measured, predictions) = thread::scope(|scope| {
         let load = scope.spawn(|| load(workload, &caches));
         thread::sleep(WARM_UP);
-        let predictions = [("one look", 1), ("5 minutes", WATCH.as_secs())]
+        let predictions = [("one look", 1), ("5 minutes", MEASUREMENT.as_secs())]
             .map(|(name, time)| (name, predict(&caches[5], time)));
         (load.join().unwrap(), predictions)
     });
     let mut rows =
-        format!("| {workload} | true | {} |\n", truth.map(|rate| format!("{rate:.1}")).join(" | "));
+        format!("| {workload} | true | {} |\n", measured.map(|rate| format!("{rate:.1}")).join(" | "));
     for (name, prediction) in predictions {
         let errors = [0, 1, 2, 3, 4].map(|index| {
             let rate = prediction["estimates"][index]["hitRate"].as_f64();
-            rate.map(|rate| format!("{:+.1}", rate - truth[index])).unwrap_or_default()
+            rate.map(|rate| format!("{:+.1}", rate - measured[index])).unwrap_or_default()
         });
         writeln!(
             rows,
@@ -105,19 +105,19 @@ fn load(workload: &str, caches: &[Vec<RunningServer>; 6]) -> [f64; 6] {
     };
     let (mut random, start) = (fastrand::Rng::with_seed(1), Instant::now());
     let (mut hits, mut reads) = ([0; 6], 0);
-    for tick in (0..).take_while(|tick| TICK * *tick < WARM_UP + WATCH + Duration::from_secs(10)) {
+    for tick in (0..).take_while(|tick| TICK * *tick < WARM_UP + MEASUREMENT + Duration::from_secs(10)) {
         thread::sleep((TICK * tick).saturating_sub(start.elapsed()));
         let mut keys = vec![Vec::new(); caches[0].len()];
         for read in tick * per_tick..(tick + 1) * per_tick {
             let key = key(workload, read, &mut random);
             keys[slot(key) * caches[0].len() / 16_384].push(key);
         }
-        let counts = u32::from(TICK * tick >= WARM_UP);
+        let weight = u32::from(TICK * tick >= WARM_UP);
         for (nodes, hits) in connections.iter_mut().zip(&mut hits) {
-            *hits += counts
+            *hits += weight
                 * nodes.iter_mut().zip(&keys).map(|(node, keys)| read(node, keys, workload)).sum::<u32>();
         }
-        reads += counts * per_tick;
+        reads += weight * per_tick;
     }
     hits.map(|hits| 100.0 * f64::from(hits) / f64::from(reads))
 }
@@ -137,7 +137,7 @@ fn key(workload: &str, read: u32, random: &mut fastrand::Rng) -> u32 {
     }
 }
 
-/// The slot of a key, rounded so that a third of the slots is that of `join`.
+/// The slot of a key, plus one, so that dividing the range by three gives the shards that `join` assigns.
 fn slot(key: u32) -> usize {
     let step = |crc: u16, _| (crc << 1) ^ if crc & 0x8000 == 0 { 0 } else { 0x1021 };
     let crc = key.to_string().bytes().fold(0, |crc, byte| (0..8).fold(crc ^ (u16::from(byte) << 8), step));

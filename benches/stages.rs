@@ -49,12 +49,12 @@ fn bench_fleet(criterion: &mut Criterion, name: &str, fleet: Fleet, nodes: usize
     group.bench_with_input(BenchmarkId::new("lower", nodes), &decoded, |bencher, decoded| {
         bencher.iter(|| model::lower(decoded, &layers, &mut Diagnostics::default()));
     });
-    let mut findings = Diagnostics::default();
-    let lowered = model::lower(&decoded, &layers, &mut findings);
+    let mut diagnostics = Diagnostics::default();
+    let lowered = model::lower(&decoded, &layers, &mut diagnostics);
     group.bench_with_input(BenchmarkId::new("check", nodes), &lowered, |bencher, lowered| {
         bencher.iter(|| check::check(lowered));
     });
-    let checked = Checked::new(lowered, &findings).unwrap();
+    let checked = Checked::new(lowered, &diagnostics).unwrap();
     group.bench_with_input(BenchmarkId::new("emit", nodes), &checked, |bencher, checked| {
         bencher.iter_batched(
             || (),

@@ -20,7 +20,6 @@ use fleet::Fleet;
 
 /// The number of runs; the median counts.
 const ROUNDS: usize = 9;
-/// A directory on tmpfs.
 const TMPFS: &str = "/dev/shm";
 
 fn main() {
@@ -28,7 +27,7 @@ fn main() {
     match args.first().map(String::as_str) {
         // cargo test builds benches and runs them with this.
         Some("--test") => {}
-        Some("--floor") => baseline(Path::new(&args[1]), Path::new(&args[2])),
+        Some("--floor") => write_baseline(Path::new(&args[1]), Path::new(&args[2])),
         Some("--look") => read_baseline(Path::new(&args[1]), Path::new(&args[2])),
         _ => {
             let sizes: Vec<usize> = args.iter().filter_map(|arg| arg.parse().ok()).collect();
@@ -39,7 +38,7 @@ fn main() {
 
 fn run_all(sizes: &[usize]) {
     let dir = tempfile::Builder::new().prefix("cachewright-bench-").tempdir_in(TMPFS).unwrap();
-    small(dir.path());
+    bench_startup(dir.path());
     println!(
         "\n{:<6} {:>6} {:>6} {:>9} {:>8} {:>8} {:>8} {:>6} {:>8} {:>8} {:>6} {:>8} {:>6} {:>6}",
         "fleet",
@@ -69,7 +68,7 @@ fn run_all(sizes: &[usize]) {
 }
 
 /// `check` for ten nodes, including the start of the process.
-fn small(dir: &Path) {
+fn bench_startup(dir: &Path) {
     let spec = dir.join("ten.toml");
     fs::write(&spec, Fleet::Plain.spec(10)).unwrap();
     let version = median((0..ROUNDS).map(|_| timed(cachewright().arg("--version"))));
@@ -101,19 +100,19 @@ fn bench_fleet(dir: &Path, name: &str, fleet: Fleet, nodes: usize) {
         times[4].push(timed(render().arg("--check")));
         times[5].push(run_baseline("--look", &packed, &out));
     }
-    let peak_same = peak(&mut render());
+    let peak_unchanged = peak(&mut render());
     fs::remove_dir_all(&out).unwrap();
     let peak = peak(&mut render());
-    let [baseline, check, write, same, compare, read_baseline] = times.map(median);
+    let [write_baseline, check, write, unchanged, compare, read_baseline] = times.map(median);
     println!(
-        "{name:<6} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_same:>6}",
+        "{name:<6} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_unchanged:>6}",
         ms(check),
-        ms(baseline),
+        ms(write_baseline),
         ms(write),
-        write.as_secs_f64() / baseline.as_secs_f64(),
+        write.as_secs_f64() / write_baseline.as_secs_f64(),
         ms(read_baseline),
-        ms(same),
-        same.as_secs_f64() / read_baseline.as_secs_f64(),
+        ms(unchanged),
+        unchanged.as_secs_f64() / read_baseline.as_secs_f64(),
         ms(compare),
     );
     fs::remove_dir_all(&out).unwrap();
@@ -159,7 +158,7 @@ fn peak(command: &mut Command) -> String {
     format!("{:.1}", f64::from(u32::try_from(peak_kb).unwrap()) / 1000.0)
 }
 
-/// Packs a rendering into one file: mode, path and content of each file. Returns the number of files and bytes.
+/// Packs an output directory into one file: mode, path and content of each file. Returns the number of files and bytes.
 fn pack(from: &Path, to: &Path) -> (usize, usize) {
     use std::os::unix::fs::MetadataExt;
 
@@ -191,9 +190,9 @@ fn pack(from: &Path, to: &Path) -> (usize, usize) {
 }
 
 /// Runs one of the baselines in a separate process, and returns the time that it reports.
-fn run_baseline(which: &str, packed: &Path, to: &Path) -> Duration {
+fn run_baseline(flag: &str, packed: &Path, to: &Path) -> Duration {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    let output = command.arg(which).arg(packed).arg(to).output().unwrap();
+    let output = command.arg(flag).arg(packed).arg(to).output().unwrap();
     assert!(output.status.success());
     let nanos: u64 = String::from_utf8(output.stdout).unwrap().trim().parse().unwrap();
     Duration::from_nanos(nanos)
@@ -201,7 +200,7 @@ fn run_baseline(which: &str, packed: &Path, to: &Path) -> Duration {
 
 /// Writes the packed files: directories, then files with their modes. Prints the time in nanoseconds, without reading the
 /// packed file.
-fn baseline(packed: &Path, to: &Path) {
+fn write_baseline(packed: &Path, to: &Path) {
     use std::io::Write as _;
     use std::os::unix::fs::OpenOptionsExt;
 
@@ -224,7 +223,7 @@ fn baseline(packed: &Path, to: &Path) {
 
 /// Compares all packed files with the existing ones: opens each file, gets its mode, and reads it into one buffer.
 /// Prints the time in nanoseconds.
-fn read_baseline(packed: &Path, at: &Path) {
+fn read_baseline(packed: &Path, dir: &Path) {
     use std::io::Read as _;
 
     let packed = fs::read(packed).unwrap();
@@ -232,7 +231,7 @@ fn read_baseline(packed: &Path, at: &Path) {
     let started = Instant::now();
     let mut buffer = vec![0; longest];
     for_each_file(&packed, |path, content, mode| {
-        let mut file = fs::File::open(at.join(path)).unwrap();
+        let mut file = fs::File::open(dir.join(path)).unwrap();
         assert_eq!(file.metadata().unwrap().mode() & 0o7777, mode);
         let length = file.read(&mut buffer).unwrap();
         assert!(buffer[..length] == *content);
@@ -241,7 +240,7 @@ fn read_baseline(packed: &Path, at: &Path) {
 }
 
 /// Every packed file: path, content, mode.
-fn for_each_file(packed: &[u8], mut take: impl FnMut(&Path, &[u8], u32)) {
+fn for_each_file(packed: &[u8], mut visit: impl FnMut(&Path, &[u8], u32)) {
     let mut rest = packed;
     let number = |rest: &mut &[u8]| {
         let (number, after) = rest.split_at(4);
@@ -256,6 +255,6 @@ fn for_each_file(packed: &[u8], mut take: impl FnMut(&Path, &[u8], u32)) {
             part
         };
         let (path, content) = (part(), part());
-        take(Path::new(std::str::from_utf8(path).unwrap()), content, number(&mut rest));
+        visit(Path::new(std::str::from_utf8(path).unwrap()), content, number(&mut rest));
     }
 }

@@ -27,7 +27,7 @@ impl Fleet {
                 }
                 spec.sentinels();
                 for number in 0..nodes * 2 / 30 {
-                    spec.watched(number);
+                    spec.sentinel_deployment(number);
                 }
                 spec.standalone("pages", nodes * 15 / 100, 6400);
                 spec.memcached(nodes / 20);
@@ -50,7 +50,7 @@ impl Spec {
         let mut text = "format = 1\nname = \"fleet\"\n\n[hosts]\n".to_owned();
         for host in 0..hosts {
             let (high, low, zone) = (host / 250, host % 250 + 1, ["a", "b", "c"][host % 3]);
-            writeln!(text, "{} = {{ address = \"10.7.{high}.{low}\", zone = \"{zone}\" }}", name(host))
+            writeln!(text, "{} = {{ address = \"10.7.{high}.{low}\", zone = \"{zone}\" }}", host_name(host))
                 .unwrap();
         }
         write!(text, "\n[profiles.house.config]\n{SETTINGS}").unwrap();
@@ -60,11 +60,11 @@ impl Spec {
     /// A list with this number of hosts, used in turn.
     fn host_list(&self, from: usize, count: usize) -> String {
         let names: Vec<String> =
-            (from..from + count).map(|index| format!("\"{}\"", name(index % self.hosts))).collect();
+            (from..from + count).map(|index| format!("\"{}\"", host_name(index % self.hosts))).collect();
         names.join(", ")
     }
 
-    fn head(&mut self, table: &str, version: &str, topology: &str, port: usize) {
+    fn deployment_header(&mut self, table: &str, version: &str, topology: &str, port: usize) {
         writeln!(
             self.text,
             "\n[{table}]\nversion = \"{version}\"\ntopology = \"{topology}\"\nport = {port}\n\
@@ -74,14 +74,14 @@ impl Spec {
     }
 
     fn standalone(&mut self, deployment: &str, nodes: usize, port: usize) {
-        self.head(&format!("redis.{deployment}"), "7.2", "standalone", port);
+        self.deployment_header(&format!("redis.{deployment}"), "7.2", "standalone", port);
         let hosts = self.host_list(0, nodes);
         writeln!(self.text, "hosts = [{hosts}]").unwrap();
     }
 
     /// Shards of three nodes.
     fn cluster(&mut self, deployment: &str, nodes: usize, port: usize) {
-        self.head(&format!("redis.{deployment}"), "7.2", "cluster", port);
+        self.deployment_header(&format!("redis.{deployment}"), "7.2", "cluster", port);
         let hosts = self.host_list(0, self.hosts.min(nodes));
         let shards = (nodes / 3).clamp(3, 1000);
         writeln!(
@@ -104,9 +104,9 @@ impl Spec {
     }
 
     /// A primary and two replicas.
-    fn watched(&mut self, number: usize) {
+    fn sentinel_deployment(&mut self, number: usize) {
         let table = format!("redis.team-{number}");
-        self.head(&table, "7.2", "sentinel", 20_000 + number);
+        self.deployment_header(&table, "7.2", "sentinel", 20_000 + number);
         let (primary, replicas) = (self.host_list(3 * number, 1), self.host_list(3 * number + 1, 2));
         write!(
             self.text,
@@ -141,6 +141,6 @@ impl Spec {
     }
 }
 
-fn name(host: usize) -> String {
+fn host_name(host: usize) -> String {
     format!("cache-{host:04}")
 }

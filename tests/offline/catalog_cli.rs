@@ -43,7 +43,7 @@ snapshots! {
 }
 
 #[test]
-fn without_a_version_it_says_which_one_it_shows() {
+fn the_default_version_is_printed() {
     let output = run(&["catalog"]);
     assert!(output.status.success());
     let printed = String::from_utf8(output.stderr).unwrap();
@@ -53,7 +53,7 @@ fn without_a_version_it_says_which_one_it_shows() {
 }
 
 #[test]
-fn every_name_of_the_list_has_a_page() {
+fn listed_names_have_a_page() {
     for engine in ["redis", "valkey", "memcached"] {
         let list = String::from_utf8(run(&["catalog", "--engine", engine]).stdout).unwrap();
         let names = list.lines().skip(1).filter(|line| !line.starts_with('#') && !line.is_empty());

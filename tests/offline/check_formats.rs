@@ -22,7 +22,7 @@ fn check(dir: &Path, arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn dirs_can_contain_layers() {
+fn a_layer_is_checked_as_part_of_the_specs_that_extend_it() {
     let specs = ["examples/shop/base.toml", "examples/shop/production.toml", "examples/shop/staging.toml"];
     let (code, printed) = check(Path::new(ROOT), &specs);
     assert_eq!(code, Some(0), "{printed}");
@@ -56,9 +56,9 @@ fn a_mistake_in_a_shared_layer_is_reported_in_every_format() {
 
     let results = sarif_results(&run("sarif"));
     let secret = results.iter().find(|result| result["ruleId"] == "literal-secret").unwrap();
-    let place = &secret["locations"][0]["physicalLocation"];
+    let location = &secret["locations"][0]["physicalLocation"];
     assert_eq!(
-        (&place["artifactLocation"]["uri"], &place["region"]["startLine"]),
+        (&location["artifactLocation"]["uri"], &location["region"]["startLine"]),
         (&json!("base.toml"), &json!(8))
     );
     assert_eq!(results.len(), 2);
@@ -135,7 +135,7 @@ fn every_command_has_every_ci_format() {
 /// Validates a SARIF log and returns its results.
 fn sarif_results(text: &str) -> Vec<Value> {
     let sarif: Value = serde_json::from_str(text).unwrap();
-    jsonschema::validate(&sarif_shape(), &sarif).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    jsonschema::validate(&sarif_schema(), &sarif).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let run = &sarif["runs"][0];
     let (rules, results) =
         (run["tool"]["driver"]["rules"].as_array().unwrap(), run["results"].as_array().unwrap());
@@ -144,7 +144,7 @@ fn sarif_results(text: &str) -> Vec<Value> {
 }
 
 /// The fields that SARIF 2.1.0 requires, and those that GitHub also needs (`level`, `locations`).
-fn sarif_shape() -> Value {
+fn sarif_schema() -> Value {
     let text =
         json!({ "type": "object", "required": ["text"], "properties": { "text": { "type": "string" } } });
     let number = json!({ "type": "integer", "minimum": 1 });
@@ -195,9 +195,9 @@ fn sarif_shape() -> Value {
     }})
 }
 
-/// Like pre-commit, installs the binary and runs `entry` with the configured `args`.
+/// Runs the hook's `entry` with a spec as its argument, as pre-commit does.
 #[test]
-fn the_hook_for_pre_commit_works() {
+fn the_pre_commit_hook_works() {
     let text = std::fs::read_to_string(Path::new(ROOT).join(".pre-commit-hooks.yaml")).unwrap();
     let hooks: Value = serde_yaml_ng::from_str(&text).unwrap();
     let hook = &hooks[0];

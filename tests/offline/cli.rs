@@ -27,7 +27,7 @@ fn spec_dir(spec: &str) -> (TempDir, PathBuf) {
 }
 
 #[test]
-fn exit_codes_say_what_happened() {
+fn check_exit_codes_distinguish_findings_from_usage_errors() {
     let (_dir, valid) = spec_dir(VALID);
     let (_dir, wrong) = spec_dir(&VALID.replace("7.2", "5.0"));
     let (_dir, with_warning) = spec_dir(&format!("{VALID}config = {{ slave-serve-stale-data = true }}\n"));
@@ -120,11 +120,11 @@ fn rendering_twice_gives_the_same_bytes() {
             assert!(one.code == Some(0) && one.out.as_bytes() == bytes, "{}: {}", path.display(), one.err);
         }
     }
-    let near = capture(
+    let typo = capture(
         cachewright().arg("render").arg(repo_path("examples/minimal.toml")).arg("sessions/cache-1/redis.cnf"),
     );
-    assert_eq!(near.code, Some(2));
-    assert!(near.err.contains("did you mean `sessions/cache-1/redis.conf`?"), "{}", near.err);
+    assert_eq!(typo.code, Some(2));
+    assert!(typo.err.contains("did you mean `sessions/cache-1/redis.conf`?"), "{}", typo.err);
 }
 
 #[test]
@@ -175,8 +175,8 @@ fn why_shows_every_kind_of_origin() {
     assert!(why("sessions/cache-a1", "bind").contains("derived from"));
     let line_of = |name: &str| {
         let text = why("sessions/cache-a1", name);
-        let place = text.split("set by     ").nth(1).unwrap().split_whitespace().next().unwrap();
-        let (file, line) = place.rsplit_once(':').unwrap().0.rsplit_once(':').unwrap();
+        let location = text.split("set by     ").nth(1).unwrap().split_whitespace().next().unwrap();
+        let (file, line) = location.rsplit_once(':').unwrap().0.rsplit_once(':').unwrap();
         let text = std::fs::read_to_string(file).unwrap();
         text.lines().nth(line.parse::<usize>().unwrap() - 1).unwrap().to_owned()
     };
@@ -217,7 +217,7 @@ fn pins_keep_the_placement() {
     assert_eq!(table(capture(cachewright().arg("place").arg(&spec))), before);
     let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&spec));
     assert_eq!(checked.code, Some(0), "{}", checked.out);
-    // Again with its own file, but never over the file of others.
+    // `place` overwrites its own output, but no other file.
     assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&pins)).code, Some(0));
     assert_eq!(capture(cachewright().arg("place").arg(&spec).arg("--write").arg(&spec)).code, Some(2));
     assert!(std::fs::read_to_string(&spec).unwrap().contains("pins.toml"));
@@ -228,8 +228,8 @@ fn starter_specs_pass() {
     for topology in ["standalone", "replicated", "sentinel", "cluster", "memcached"] {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("new.toml");
-        let made = capture(cachewright().args(["init", topology, "-o"]).arg(&path));
-        assert_eq!(made.code, Some(0), "{}", made.err);
+        let init = capture(cachewright().args(["init", topology, "-o"]).arg(&path));
+        assert_eq!(init.code, Some(0), "{}", init.err);
         let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
         assert_eq!(checked.code, Some(0), "{topology}: {}", checked.out);
         assert_eq!(run(&["init", topology]).out, std::fs::read_to_string(&path).unwrap());
@@ -286,12 +286,12 @@ fn assert_no_control_sequences(run: &Run, what: &str) {
 }
 
 #[test]
-fn texts_of_specs_and_servers_contain_no_commands() {
+fn control_sequences_from_specs_and_servers_are_escaped() {
     let (temp, path) = spec_dir(&format!(
         "{VALID}[redis.s.config]\nproc-title-template = \"@\"\nloglevel = \"@\"\n# ##[error]\n[\"@\"]\n"
     ));
-    let odd = "\\u001b[2J\\u009b\\r\\n::error::x ##[add-mask]x\\u202e\\u001b[31m";
-    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace('@', odd)).unwrap();
+    let payload = "\\u001b[2J\\u009b\\r\\n::error::x ##[add-mask]x\\u202e\\u001b[31m";
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace('@', payload)).unwrap();
     for args in [
         &["check", "spec.toml"][..],
         &["check", "spec.toml", "--format", "json"],
@@ -317,10 +317,10 @@ fn texts_of_specs_and_servers_contain_no_commands() {
         }
     });
     std::fs::write(&path, format!("{VALID}port = {port}\n")).unwrap();
-    for form in ["human", "json", "junit", "github", "sarif", "prometheus"] {
-        let run = capture(cachewright().arg("drift").arg(&path).args(["--format", form]));
+    for format in ["human", "json", "junit", "github", "sarif", "prometheus"] {
+        let run = capture(cachewright().arg("drift").arg(&path).args(["--format", format]));
         assert_eq!(run.code, Some(3), "{}", run.all());
-        assert_no_control_sequences(&run, form);
+        assert_no_control_sequences(&run, format);
     }
 }
 
@@ -438,22 +438,23 @@ fn secrets_from_the_environment_are_not_rendered() {
         assert_eq!(run.code, Some(0), "{args:?}: {}", run.err);
         assert!(!run.all().contains(CANARY), "{args:?}");
     }
-    let holds = |bytes: &[u8]| bytes.windows(CANARY.len()).any(|window| window == CANARY.as_bytes());
-    assert!(!tree(&out).values().any(|bytes| holds(bytes)));
+    let has_canary = |bytes: &[u8]| bytes.windows(CANARY.len()).any(|window| window == CANARY.as_bytes());
+    assert!(!tree(&out).values().any(|bytes| has_canary(bytes)));
 
-    let whole = temp.path().join("whole");
-    let asked =
-        with_secrets(cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&whole));
-    assert_eq!(asked.code, Some(0), "{}", asked.err);
-    assert!(!asked.all().contains(CANARY));
-    let mut holding = 0;
-    for (path, _) in tree(&whole).iter().filter(|(_, bytes)| holds(bytes)) {
+    let secrets_out = temp.path().join("whole");
+    let rendered = with_secrets(
+        cachewright().arg("render").arg(&spec).arg("--with-secrets").arg("-o").arg(&secrets_out),
+    );
+    assert_eq!(rendered.code, Some(0), "{}", rendered.err);
+    assert!(!rendered.all().contains(CANARY));
+    let mut files_with_secrets = 0;
+    for (path, _) in tree(&secrets_out).iter().filter(|(_, bytes)| has_canary(bytes)) {
         use std::os::unix::fs::PermissionsExt;
-        holding += 1;
-        let mode = std::fs::metadata(whole.join(path)).unwrap().permissions().mode();
+        files_with_secrets += 1;
+        let mode = std::fs::metadata(secrets_out.join(path)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600, "{}", path.display());
     }
-    assert!(holding > 0, "asked for, and not there");
+    assert!(files_with_secrets > 0, "asked for, and not there");
     // A missing secret stops everything.
     let (temp, spec) = spec_dir(&starter.replace("REPLICA_PASSWORD", "CACHEWRIGHT_TEST_NOT_SET"));
     let out = temp.path().join("out");
@@ -467,9 +468,9 @@ fn secrets_from_the_environment_are_not_rendered() {
 
 /// Sentinel's own settings: set, derived and default.
 #[test]
-fn why_knows_sentinels_own_settings() {
+fn why_explains_sentinel_settings() {
     let starter = repo_path("templates/init/sentinel.toml");
-    for (setting, reported) in [
+    for (setting, expected) in [
         ("down-after-milliseconds", "sessions = 5000"),
         ("monitor", "sessions = 10.0.1.11 6379 2"),
         ("auth-pass", "the secret env:SENTINEL_PASSWORD"),
@@ -478,7 +479,7 @@ fn why_knows_sentinels_own_settings() {
     ] {
         let run = capture(cachewright().arg("why").arg(&starter).args(["sentinels-main/cache-a1", setting]));
         assert_eq!(run.code, Some(0), "{setting}: {}", run.err);
-        assert!(run.out.contains(reported), "{setting}: {}", run.out);
+        assert!(run.out.contains(expected), "{setting}: {}", run.out);
     }
 }
 
@@ -499,7 +500,7 @@ const REPLICATED: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"1
                           replication = { password = { env = \"P\" } }\n";
 
 #[test]
-fn why_does_not_call_a_wrong_value_a_default() {
+fn why_does_not_report_an_invalid_value_as_the_default() {
     let (_dir, path) = spec_dir(&format!("{REPLICATED}config = {{ maxmemory-policy = \"lru\" }}\n"));
     let why = |node: &str, name: &str| capture(cachewright().arg("why").arg(&path).args([node, name]));
     let wrong = why("u/a", "maxmemory-policy");
@@ -534,14 +535,14 @@ fn why_suggests_nodes_of_the_deployment_that_was_named() {
 }
 
 #[test]
-fn typical_mistakes_of_beginners_get_help() {
-    let reported = |spec: &str| {
+fn common_mistakes_get_help() {
+    let check_output = |spec: &str| {
         let (_dir, path) = spec_dir(spec);
         let run = capture(cachewright().arg("check").arg(&path));
         assert_eq!(run.code, Some(1), "{}", run.out);
         run.out
     };
-    let config = |line: &str| reported(&format!("{VALID}config = {{ {line} }}\n"));
+    let config = |line: &str| check_output(&format!("{VALID}config = {{ {line} }}\n"));
     for (line, help) in [
         ("maxmemory = \"4 GB\"", "did you mean `4gb`?"),
         ("maxmemory = \"4GiB\"", "did you mean `4gb`?"),
@@ -554,17 +555,17 @@ fn typical_mistakes_of_beginners_get_help() {
         assert!(out.contains(help), "no {help}: {out}");
         assert!(!out.contains("literal string"), "{out}");
     }
-    let valkey = reported(&VALID.replace("7.2", "8.1"));
+    let valkey = check_output(&VALID.replace("7.2", "8.1"));
     assert!(valkey.contains("`[valkey.NAME]`") && valkey.contains("`engine = \"valkey\"`"), "{valkey}");
-    assert!(!reported(&VALID.replace("7.2", "5.0")).contains("valkey"));
+    assert!(!check_output(&VALID.replace("7.2", "5.0")).contains("valkey"));
     let memcached = "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\n[memcached.m]\nversion = \"1.6.38\"\n\
                      hosts = [\"a\"]\nconfig = { memory-limit = \"1gb\" }\n";
-    assert!(reported(memcached).contains("write `1024` (megabytes)"));
+    assert!(check_output(memcached).contains("write `1024` (megabytes)"));
     let sentinels = format!(
         "{}[sentinels.z]\nversion = \"7.2\"\nhosts = [\"a\"]\n",
         REPLICATED.replace("replicated", "sentinel")
     ) + "[redis.u.sentinel]\nset = \"z\"\nquorum = 1\ndown-after-milliseconds = \"5s\"\n";
-    let out = reported(&sentinels);
+    let out = check_output(&sentinels);
     assert!(out.contains("write `5000`"), "{out}");
 }
 
@@ -632,7 +633,7 @@ fn place_moves_as_few_slots_as_possible() {
 }
 
 #[test]
-fn render_says_when_servers_need_another_version() {
+fn render_reports_version_changes() {
     let (temp, path) = spec_dir(VALID);
     let out = temp.path().join("out");
     let render =
@@ -662,8 +663,8 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     git(&["add", "."]);
     git(&["commit", "--quiet", "-m", "first"]);
     let diff = |args: &[&str]| {
-        let mut program = cachewright();
-        let output = program.arg("diff").args(args).current_dir(dir.path().join("prod")).output().unwrap();
+        let mut cli = cachewright();
+        let output = cli.arg("diff").args(args).current_dir(dir.path().join("prod")).output().unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
@@ -677,13 +678,13 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml", "--exit-zero"]).0, Some(0));
     write("base.toml", &base.replace("hz = 20", "hz = false"));
     assert_eq!(diff(&["HEAD:prod/shop.toml", "shop.toml"]).0, Some(3));
-    for (wrong, says) in [
+    for (wrong, expected) in [
         ("HEAD:shop.toml", "cannot read `shop.toml`"),
         ("HEAD:../../shop.toml", "outside"),
         ("v9:prod/shop.toml", "there is no revision `v9`"),
         ("--output=x:prod/shop.toml", "unexpected argument"),
     ] {
         let (code, text) = diff(&[wrong, "shop.toml"]);
-        assert!(code == Some(2) && text.contains(says), "{wrong}: {text}");
+        assert!(code == Some(2) && text.contains(expected), "{wrong}: {text}");
     }
 }

@@ -13,7 +13,7 @@ use crate::support::files::{set_mode, temp_dir_with};
 use crate::support::is_root;
 
 /// Comments and a layout that any formatter would change.
-const ODD: &str = "# The shop's caches.\r\nformat=1\r\nname   = 'x'\r\n\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\t# one\r\n\
+const UNFORMATTED: &str = "# The shop's caches.\r\nformat=1\r\nname   = 'x'\r\n\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\t# one\r\n\
                    \r\n[redis . s] # sessions\r\nversion = \"7.2\"\r\ntopology = \"standalone\"\r\nhosts = \"a\"\r\n\
                    \r\n  [redis.s.config]\r\n  # slave-priority as of old\r\n  slave-priority   = 90 # low\r\n\
                    \tmaxmemory = 0x40000000\r\n  unset = [\"hz\",]\r\n[lints]\r\nunused-host={level=\"allow\",reason=\"[]\"}#x\r\n";
@@ -39,12 +39,12 @@ fn read(dir: &TempDir, name: &str) -> String {
 }
 
 #[test]
-fn only_clear_mistakes_are_fixed_and_other_bytes_stay() {
-    let dir = temp_dir_with(&[("x.toml", ODD)]);
+fn safe_fixes_are_applied_and_formatting_is_preserved() {
+    let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
     std::fs::set_permissions(dir.path().join("x.toml"), PermissionsExt::from_mode(0o640)).unwrap();
     let run = fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(0), "{run:?}");
-    assert_eq!(read(&dir, "x.toml"), with_fixes(ODD));
+    assert_eq!(read(&dir, "x.toml"), with_fixes(UNFORMATTED));
     let printed = text(&run.stderr);
     let fixed: Vec<&str> = printed.lines().collect();
     assert_eq!(
@@ -66,7 +66,7 @@ fn only_clear_mistakes_are_fixed_and_other_bytes_stay() {
 
 #[test]
 fn the_exit_code_depends_on_the_remaining_findings() {
-    let wrong = format!("{ODD}[nonsense]\r\n");
+    let wrong = format!("{UNFORMATTED}[nonsense]\r\n");
     let dir = temp_dir_with(&[("x.toml", &wrong)]);
     let run = fix(dir.path(), &["x.toml"]);
     assert_eq!(run.status.code(), Some(1));
@@ -77,7 +77,7 @@ fn the_exit_code_depends_on_the_remaining_findings() {
 
 #[test]
 fn json_has_fixed_and_remaining_findings() {
-    let wrong = ODD.replace("  unset = [\"hz\",]", "  hz = 9999");
+    let wrong = UNFORMATTED.replace("  unset = [\"hz\",]", "  hz = 9999");
     let dir = temp_dir_with(&[("x.toml", &wrong)]);
     let run = fix(dir.path(), &["--format", "json", "x.toml"]);
     let document: Value = serde_json::from_slice(&run.stdout).unwrap();
@@ -119,7 +119,7 @@ fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
 
 #[test]
 fn standard_input_and_lists_of_rules_are_rejected() {
-    let dir = temp_dir_with(&[("x.toml", ODD)]);
+    let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
     let run = fix(dir.path(), &["-"]);
     assert_eq!(run.status.code(), Some(2));
     assert!(text(&run.stderr).contains("standard input"), "{run:?}");
@@ -136,42 +136,42 @@ fn unprivileged_command(dir: &TempDir) -> (Command, u32) {
 
 #[test]
 fn files_without_permission_stay_unchanged() {
-    let dir = temp_dir_with(&[("specs/x.toml", ODD)]);
+    let dir = temp_dir_with(&[("specs/x.toml", UNFORMATTED)]);
     let (specs, file) = (dir.path().join("specs"), dir.path().join("specs/x.toml"));
-    let refused = |reason: &str| {
-        let (mut program, _) = unprivileged_command(&dir);
-        let run = program.args(["check", "--fix", "x.toml"]).output().unwrap();
+    let assert_refused = |reason: &str| {
+        let (mut cli, _) = unprivileged_command(&dir);
+        let run = cli.args(["check", "--fix", "x.toml"]).output().unwrap();
         let printed = text(&run.stderr);
         assert_eq!(run.status.code(), Some(2), "{run:?}");
         assert!(printed.contains("cannot write x.toml") && printed.contains(reason), "{printed}");
         assert!(printed.contains("nothing was written") && !printed.contains("fixed"), "{printed}");
-        assert_eq!(read(&dir, "specs/x.toml"), ODD);
+        assert_eq!(read(&dir, "specs/x.toml"), UNFORMATTED);
         assert_eq!(std::fs::read_dir(&specs).unwrap().count(), 1, "no other files are left");
     };
     let (_, uid) = unprivileged_command(&dir);
     std::os::unix::fs::chown(&specs, Some(uid), None).unwrap();
     // A read-only file in a writable directory, where it could be replaced.
     set_mode(&file, 0o444);
-    refused("Permission denied");
+    assert_refused("Permission denied");
     // A directory where no temporary file can be created.
     set_mode(&file, 0o666);
     set_mode(&specs, 0o555);
-    refused("Permission denied");
+    assert_refused("Permission denied");
     set_mode(&specs, 0o755);
     // A file of another user, whose owner could not be restored.
     if std::fs::metadata(&file).unwrap().uid() != uid {
-        refused("Operation not permitted");
+        assert_refused("Operation not permitted");
     }
     let gid = (uid == NOBODY).then_some(NOBODY);
     std::os::unix::fs::chown(&file, Some(uid), gid).unwrap();
-    let (mut program, _) = unprivileged_command(&dir);
-    assert_eq!(program.args(["check", "--fix", "x.toml"]).status().unwrap().code(), Some(0));
-    assert_eq!(read(&dir, "specs/x.toml"), with_fixes(ODD));
+    let (mut cli, _) = unprivileged_command(&dir);
+    assert_eq!(cli.args(["check", "--fix", "x.toml"]).status().unwrap().code(), Some(0));
+    assert_eq!(read(&dir, "specs/x.toml"), with_fixes(UNFORMATTED));
 }
 
 #[test]
 fn a_file_keeps_its_owner_and_its_mode() {
-    let dir = temp_dir_with(&[("x.toml", ODD)]);
+    let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
     let file = dir.path().join("x.toml");
     if is_root() {
         std::os::unix::fs::chown(&file, Some(NOBODY), Some(NOBODY - 1)).unwrap();
@@ -180,12 +180,12 @@ fn a_file_keeps_its_owner_and_its_mode() {
     let ownership = || std::fs::metadata(&file).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
     let before = ownership();
     assert_eq!(fix(dir.path(), &["x.toml"]).status.code(), Some(0));
-    assert_eq!((ownership(), read(&dir, "x.toml")), (before, with_fixes(ODD)));
+    assert_eq!((ownership(), read(&dir, "x.toml")), (before, with_fixes(UNFORMATTED)));
 }
 
-/// A pipe as a layer blocks the binary while somebody saves the spec.
+/// A named pipe among the inputs blocks the binary while the test modifies the spec.
 #[test]
-fn files_that_changed_meanwhile_are_not_overwritten() {
+fn concurrently_modified_files_are_not_overwritten() {
     let other = "format = 1\nname = \"y\"\nhosts.a.address = \"127.0.0.1\"\n[redis.s]\nversion = \"7.2\"\n\
                  topology = \"standalone\"\nhosts = [\"a\"]\nconfig.slave-priority = 90\n";
     let changing = other.replace("\"y\"", "\"x\"");
@@ -197,7 +197,7 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
         .current_dir(dir.path())
         .args(["check", "--fix", "y.toml", "x.toml", "pipe.toml"])
         .stdin(Stdio::null());
-    let program = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let saved = format!("{changing}# saved\n");
     // The binary opens the pipe after it has read the spec, and again after each fix. The thread ends with the test
     // process, when nothing opens the pipe any more.
@@ -211,7 +211,7 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
             std::thread::sleep(std::time::Duration::from_millis(20));
         }
     });
-    let run = program.wait_with_output().unwrap();
+    let run = child.wait_with_output().unwrap();
     assert_eq!(run.status.code(), Some(2), "{run:?}");
     let printed = text(&run.stderr);
     assert!(printed.contains("x.toml changed in the meantime: nothing was written"), "{printed}");
@@ -224,16 +224,16 @@ fn files_that_changed_meanwhile_are_not_overwritten() {
 #[test]
 fn a_long_and_messy_spec_keeps_its_layout() {
     let spec = include_str!("../data/messy.toml").replace('\n', "\r\n");
-    let wanted = include_str!("../data/messy_fixed.toml").replace('\n', "\r\n");
+    let expected = include_str!("../data/messy_fixed.toml").replace('\n', "\r\n");
     let dir = temp_dir_with(&[("x.toml", &spec)]);
     let run = fix(dir.path(), &["x.toml"]);
-    assert_eq!(read(&dir, "x.toml"), wanted, "{run:?}");
+    assert_eq!(read(&dir, "x.toml"), expected, "{run:?}");
     assert_eq!((run.status.code(), text(&run.stdout).contains("no findings")), (Some(0), true), "{run:?}");
 }
 
 #[test]
 fn secrets_are_neither_touched_nor_shown() {
-    let spec = ODD
+    let spec = UNFORMATTED
         .replace("  unset = [\"hz\",]", "  masterauth = \"c4n4ry-b1rd\"\r\n  requirepass = [\"c4n4ry-b1rd\"]")
         .replace("unused-host=", "port-clash=");
     let dir = temp_dir_with(&[("x.toml", &spec)]);

@@ -69,7 +69,7 @@ fn the_schema_includes_learned_facts() {
 }
 
 #[test]
-fn files_of_others_are_not_overwritten() {
+fn unrelated_files_are_not_overwritten() {
     let dir = tempfile::tempdir().unwrap();
     let refused = |args: &[&str], path: &str| {
         let file = dir.path().join(path);

@@ -1,4 +1,4 @@
-//! For every line of tests/data/observed-values.tsv, `value` gives the same result as nine real servers.
+//! For every line of tests/data/observed-values.tsv, `servers::value` gives the same result as nine real servers.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ const SERVERS: [&str; 9] = [
 ];
 
 /// Results that depended on the machine of the measurement, and why.
-const ENVIRONMENT: [(&str, &str); 7] = [
+const HOST_DEPENDENT: [(&str, &str); 7] = [
     ("dir .", "the current folder"),
     ("dir ..", "the current folder"),
     ("dir /tmp/", "CONFIG GET prints getcwd(), without the last slash"),
@@ -104,7 +104,7 @@ fn load(conf: &str, target: &Target) -> Result<BTreeMap<&'static str, Value>, St
     let mut settings = FileSettings::default();
     for (name, (directive, lines)) in lines {
         let folded = fold_lines(directive, &lines, target);
-        if let Some((_, reason)) = folded.validations.iter().find_map(|j| j.rejection()) {
+        if let Some((_, reason)) = folded.validations.iter().find_map(|validation| validation.rejection()) {
             return Err(format!("{name}: {reason:?}"));
         }
         settings.has_user_lines |= name == "user";
@@ -133,7 +133,7 @@ fn printed(name: &str, values: &BTreeMap<&'static str, Value>, target: &Target) 
 fn expected_output_matches_that_of_servers() {
     let cases = cases();
     let (mut tried, mut disagreements) = (0, Vec::new());
-    for case in cases.iter().filter(|case| ENVIRONMENT.iter().all(|(conf, _)| case.conf != *conf)) {
+    for case in cases.iter().filter(|case| HOST_DEPENDENT.iter().all(|(conf, _)| case.conf != *conf)) {
         let target = target(case.server);
         let ours = load(&case.conf, &target)
             .map(|values| case.get.iter().map(|name| printed(name, &values, &target)).collect::<Vec<_>>());
@@ -149,7 +149,7 @@ fn expected_output_matches_that_of_servers() {
 }
 
 #[test]
-fn a_cluster_hides_the_number_of_databases() {
+fn some_versions_report_one_database_in_cluster_mode() {
     for (server, shown) in [
         ("redis-6.2.16", 16),
         ("redis-7.0.15", 16),
@@ -164,7 +164,7 @@ fn a_cluster_hides_the_number_of_databases() {
 }
 
 #[test]
-fn stages_are_distinguished() {
+fn a_startup_crash_is_not_a_parse_error() {
     let target = target("redis-6.0.20");
     let hz = directive(Engine::Redis, "hz").unwrap();
     let folded = fold_lines(hz, &[vec!["0"]], &target);

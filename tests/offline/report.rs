@@ -1,4 +1,4 @@
-//! Messages as users see them: each snapshot shows the texts and then the messages about them.
+//! Messages as users see them: each snapshot shows the source files and then the messages about them.
 
 use cachewright::diagnostic::{Diagnostic, Diagnostics, Location, Rule, SourceId, Sources, Span, builtin};
 use cachewright::report::{self, PrintOptions, human};
@@ -41,8 +41,8 @@ impl Case {
         (case, shop)
     }
 
-    /// The place of the first `needle`.
-    fn at(&self, id: SourceId, needle: &str) -> Span {
+    /// The span of the first `needle`.
+    fn span_of(&self, id: SourceId, needle: &str) -> Span {
         let start = self.sources.get(id).text.find(needle).expect("the text holds it");
         Sources::span(id, start..start + needle.len())
     }
@@ -80,7 +80,7 @@ fn one_span() {
     case.diagnostics.push(
         Diagnostic::new(
             builtin::UNAVAILABLE_DIRECTIVE,
-            case.at(shop, "maxmemory-clients"),
+            case.span_of(shop, "maxmemory-clients"),
             "`maxmemory-clients` needs Redis 7.0, and `sessions` runs 6.2",
         )
         .label("not known to 6.2")
@@ -95,10 +95,10 @@ fn two_spans() {
     case.diagnostics.push(
         Diagnostic::new(
             builtin::UNAVAILABLE_DIRECTIVE,
-            case.at(shop, "maxmemory-clients"),
+            case.span_of(shop, "maxmemory-clients"),
             "`maxmemory-clients` needs Redis 7.0, and `sessions` runs 6.2",
         )
-        .related(case.at(shop, "\"6.2\""), "the version is set here")
+        .related(case.span_of(shop, "\"6.2\""), "the version is set here")
         .help("raise `version` to 7.0 or later, or remove the directive")
         .note("a 6.2 server refuses to start with it (\"Bad directive or wrong number of arguments\")"),
     );
@@ -112,16 +112,16 @@ fn two_files() {
     case.diagnostics.push(
         Diagnostic::new(
             builtin::PORT_CLASH,
-            case.at(shop, "host = \"cache-a1\""),
+            case.span_of(shop, "host = \"cache-a1\""),
             "two servers on port 6379 of `cache-a1`",
         )
         .label("this one")
-        .related(case.at(base, "cache-a1"), "the host is declared here")
-        .related(case.at(shop, "[redis.sessions]"), "the deployment"),
+        .related(case.span_of(base, "cache-a1"), "the host is declared here")
+        .related(case.span_of(shop, "[redis.sessions]"), "the deployment"),
     );
     case.diagnostics.push(Diagnostic::new(
         builtin::UNUSED_HOST,
-        case.at(base, "cache-a1"),
+        case.span_of(base, "cache-a1"),
         "nothing runs on `cache-a1`",
     ));
     insta::assert_snapshot!(case.snapshot());
@@ -132,9 +132,9 @@ fn several_lines() {
     let (mut case, shop) = Case::shop();
     let list = "[\n  \"900 1\",\n  \"300 10\",\n  \"sixty 10000\",\n]";
     case.diagnostics.push(
-        Diagnostic::new(builtin::INVALID_VALUE, case.at(shop, list), "`save` takes pairs of numbers")
+        Diagnostic::new(builtin::INVALID_VALUE, case.span_of(shop, list), "`save` takes pairs of numbers")
             .label("the third is none")
-            .related(case.at(shop, "\"sixty 10000\""), "`sixty` is not a number"),
+            .related(case.span_of(shop, "\"sixty 10000\""), "`sixty` is not a number"),
     );
     insta::assert_snapshot!(case.snapshot());
 }
@@ -157,7 +157,7 @@ fn no_span() {
             Location::Output { path: "cache-a1/redis.conf".into(), line: 17 },
             "the template changed `maxmemory`",
         )
-        .related(case.at(base, "address"), "the host of the file")
+        .related(case.span_of(base, "address"), "the host of the file")
         .help("remove the line from the template"),
     );
     case.diagnostics.push(Diagnostic::at(
@@ -171,12 +171,12 @@ fn no_span() {
 #[test]
 fn a_fix() {
     let (mut case, shop) = Case::shop();
-    let value = case.at(shop, "\"volatile-lur\"");
+    let value = case.span_of(shop, "\"volatile-lur\"");
     let diagnostic =
         Diagnostic::new(builtin::INVALID_VALUE, value, "`maxmemory-policy` has no choice `volatile-lur`");
     case.diagnostics.push(diagnostic.clone().fix(value, "\"volatile-lru\""));
-    case.diagnostics.push(diagnostic.clone().fix(case.at(shop, "maxmemory-policy"), "policy"));
-    case.diagnostics.push(diagnostic.clone().fix(case.at(shop, "maxmemory-clients = \"10%\"\n"), ""));
+    case.diagnostics.push(diagnostic.clone().fix(case.span_of(shop, "maxmemory-policy"), "policy"));
+    case.diagnostics.push(diagnostic.clone().fix(case.span_of(shop, "maxmemory-clients = \"10%\"\n"), ""));
     case.diagnostics.push(diagnostic.clone().fix(Sources::span(shop, 0..0), "# checked\n"));
     case.diagnostics.push(diagnostic.fix(value, "[\n  \"a\",\n  \"b\",\n]"));
     insta::assert_snapshot!(case.snapshot());
@@ -187,7 +187,7 @@ fn many_helps() {
     let (mut case, shop) = Case::shop();
     let mut diagnostic = Diagnostic::new(
         builtin::DOES_NOT_SURVIVE,
-        case.at(shop, "standalone"),
+        case.span_of(shop, "standalone"),
         "`sessions` dies with its host",
     );
     for help in ["run a replica", "run a cluster", "say `survives = \"nothing\"`:\nthen nobody is surprised"]
@@ -203,18 +203,18 @@ fn crlf_tabs_and_wide_characters() {
     let mut case = Case::new();
     let id = case.sources.add("dos.toml", "[hosts]\r\n\t漢字 =\t{ addres = \"größe\" }\t# x\r\n\tb = 1\r\n");
     case.diagnostics.push(
-        Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "addres"), "no key `addres`")
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "addres"), "no key `addres`")
             .label("here")
-            .related(case.at(id, "漢字"), "of this host"),
+            .related(case.span_of(id, "漢字"), "of this host"),
     );
     case.diagnostics.push(Diagnostic::new(
         builtin::WRONG_TYPE,
-        case.at(id, "b = 1\r\n"),
+        case.span_of(id, "b = 1\r\n"),
         "the line break is not marked",
     ));
     case.diagnostics.push(Diagnostic::new(
         builtin::WRONG_TYPE,
-        case.at(id, "\"größe\""),
+        case.span_of(id, "\"größe\""),
         "umlauts are one column wide",
     ));
     insta::assert_snapshot!(case.snapshot());
@@ -242,14 +242,18 @@ fn long_lines() {
     let id = case.sources.add("hosts.json", format!("[{}]\n", text.join(", ")));
     for needle in ["\"cache-00\"", "\"cache-15\"", "\"cache-29\""] {
         case.diagnostics.push(
-            Diagnostic::new(builtin::UNUSED_HOST, case.at(id, needle), format!("nothing runs on {needle}"))
-                .label("this one"),
+            Diagnostic::new(
+                builtin::UNUSED_HOST,
+                case.span_of(id, needle),
+                format!("nothing runs on {needle}"),
+            )
+            .label("this one"),
         );
     }
     case.diagnostics.push(
-        Diagnostic::new(builtin::PORT_CLASH, case.at(id, "\"cache-20\""), "far apart")
+        Diagnostic::new(builtin::PORT_CLASH, case.span_of(id, "\"cache-20\""), "far apart")
             .label("this one")
-            .related(case.at(id, "\"cache-02\""), "too far to be seen"),
+            .related(case.span_of(id, "\"cache-02\""), "too far to be seen"),
     );
     insta::assert_snapshot!(case.snapshot());
 }
@@ -259,20 +263,21 @@ fn secrets_are_not_shown() {
     let mut case = Case::new();
     let text = "[users.app]\npassword = \"hunter2-geheim\" # rules\nkey = '''\nfirst-part\nsecond-part''' # end\nrules = \"~*\"\n";
     let id = case.sources.add("shop.toml", text);
-    case.redact = vec![case.at(id, "\"hunter2-geheim\""), case.at(id, "'''\nfirst-part\nsecond-part'''")];
+    case.redact =
+        vec![case.span_of(id, "\"hunter2-geheim\""), case.span_of(id, "'''\nfirst-part\nsecond-part'''")];
     let (one, many) = (case.redact[0], case.redact[1]);
     case.diagnostics.push(
         Diagnostic::new(builtin::LITERAL_SECRET, one, "a password stands in the spec").label("this one"),
     );
     case.diagnostics.push(Diagnostic::new(
         builtin::UNKNOWN_KEY,
-        case.at(id, "# rules"),
+        case.span_of(id, "# rules"),
         "on the same line, behind it",
     ));
     case.diagnostics.push(
         Diagnostic::new(
             builtin::UNKNOWN_KEY,
-            case.at(id, "password"),
+            case.span_of(id, "password"),
             "on the same line, before `hunter2-geheim`",
         )
         .label("not first-part")
@@ -288,10 +293,12 @@ fn secrets_are_not_shown() {
     case.diagnostics
         .push(Diagnostic::new(builtin::LITERAL_SECRET, many, "on several lines").label("all of it"));
     case.diagnostics.push(
-        Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "# end"), "behind the last line").fix(many, "x"),
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "# end"), "behind the last line")
+            .fix(many, "x"),
     );
-    case.diagnostics
-        .push(Diagnostic::new(builtin::UNKNOWN_KEY, case.at(id, "rules = "), "the line below").fix(one, "y"));
+    case.diagnostics.push(
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "rules = "), "the line below").fix(one, "y"),
+    );
 
     let json = report::json::render(&case.diagnostics, &case.sources, &case.options());
     for part in ["hunter2", "geheim", "first", "second"] {
@@ -310,10 +317,10 @@ fn secrets_on_long_lines_are_not_shown() {
         let tail = "y".repeat(300);
         let text = format!("\"{padding}\" \"{}\" here {tail}", "s3cr3t".repeat(60));
         let id = case.sources.add("hosts.json", text);
-        case.redact = vec![case.at(id, &format!("\"{}\"", "s3cr3t".repeat(60)))];
+        case.redact = vec![case.span_of(id, &format!("\"{}\"", "s3cr3t".repeat(60)))];
         case.diagnostics.push(Diagnostic::new(
             builtin::UNKNOWN_KEY,
-            case.at(id, "here"),
+            case.span_of(id, "here"),
             "behind a long secret",
         ));
         case.diagnostics.push(Diagnostic::new(builtin::UNKNOWN_KEY, Sources::span(id, 0..1), "before it"));
@@ -327,9 +334,9 @@ fn secrets_on_long_lines_are_not_shown() {
 fn colors() {
     let (mut case, shop) = Case::shop();
     case.diagnostics.push(
-        Diagnostic::new(builtin::RENAMED_DIRECTIVE, case.at(shop, "maxmemory-policy"), "an old name")
+        Diagnostic::new(builtin::RENAMED_DIRECTIVE, case.span_of(shop, "maxmemory-policy"), "an old name")
             .label("old")
-            .related(case.at(shop, "\"6.2\""), "since this version")
+            .related(case.span_of(shop, "\"6.2\""), "since this version")
             .help("use the new one"),
     );
     let options = PrintOptions { color: true, redact: &[] };
@@ -365,10 +372,10 @@ fn the_summary_counts_levels_and_files() {
 mod json {
     use super::*;
 
-    /// Findings with two kinds of places.
+    /// Findings with two kinds of locations.
     fn example() -> Case {
         let (mut case, shop) = Case::shop();
-        let policy = case.at(shop, "\"volatile-lur\"");
+        let policy = case.span_of(shop, "\"volatile-lur\"");
         case.diagnostics.push(
             Diagnostic::new(
                 builtin::INVALID_VALUE,
@@ -376,7 +383,7 @@ mod json {
                 "`maxmemory-policy` has no choice `volatile-lur`",
             )
             .label("not one of the 8 choices")
-            .related(case.at(shop, "\"6.2\""), "the version is set here")
+            .related(case.span_of(shop, "\"6.2\""), "the version is set here")
             .help("did you mean `volatile-lru`?")
             .note("a 6.2 server refuses to start with it")
             .unsafe_fix(policy, "\"volatile-lru\"")
@@ -474,7 +481,7 @@ mod any_span {
         fn is_shown_without_panic_and_without_secrets(
             (first, at) in text(),
             (second, other_at) in text(),
-            place in span(ids()[0]),
+            primary in span(ids()[0]),
             related in prop::collection::vec(prop_oneof![span(ids()[0]), span(ids()[1])], 0..4),
             fix in span(ids()[0]),
             color in any::<bool>(),
@@ -483,7 +490,7 @@ mod any_span {
             let a = sources.add("a.toml", first);
             let b = sources.add("b.toml", second);
             let redact = [Sources::span(a, at..at + SECRET.len()), Sources::span(b, other_at..other_at + SECRET.len())];
-            let mut diagnostic = Diagnostic::new(builtin::SYNTAX, place, "title").label("label").fix(fix, "new");
+            let mut diagnostic = Diagnostic::new(builtin::SYNTAX, primary, "title").label("label").fix(fix, "new");
             for span in related {
                 diagnostic = diagnostic.related(span, "related");
             }

@@ -59,7 +59,7 @@ fn run(dir: &Path, args: &[&str]) -> Run {
     capture(cachewright().args(args).current_dir(dir).envs(secrets))
 }
 
-/// Templates and what `check` says about them.
+/// Templates and the output of `check`, for a snapshot.
 fn page(spec: &str, files: &[(&str, &str)]) -> String {
     let dir = spec_dir(spec, files);
     let run = run(dir.path(), &["check", "shop.toml"]);
@@ -82,7 +82,7 @@ fn with_artifact(per: &str, path: &str) -> String {
 }
 
 #[test]
-fn templates_build_on_each_other() {
+fn templates_can_extend_and_import() {
     let own = "{% extends \"base.j2\" %}{% from \"parts/macros.j2\" import line %}{% block head %}{{ line(spec) }}{% endblock %}";
     let files = [
         ("templates/a.j2", own),
@@ -201,13 +201,15 @@ fn artifacts_are_where_they_are_declared() {
         "{}engines = [\"sentinel\", \"valkey\"]\nmode = \"0755\"\n",
         with_artifact("deployment", "a")
     );
-    let some = spec_dir(&spec, &[("templates/a.j2", per)]);
-    assert_eq!(run(some.path(), &["render", "shop.toml", "-o", "out"]).code, Some(0));
-    assert_eq!(std::fs::read_to_string(some.path().join("out/sentinels-main/a")).unwrap(), "main 1");
-    assert_eq!(std::fs::read_to_string(some.path().join("out/carts/a")).unwrap(), "carts 0");
-    assert!(!some.path().join("out/sessions/a").exists() && !some.path().join("out/fragments/a").exists());
+    let filtered = spec_dir(&spec, &[("templates/a.j2", per)]);
+    assert_eq!(run(filtered.path(), &["render", "shop.toml", "-o", "out"]).code, Some(0));
+    assert_eq!(std::fs::read_to_string(filtered.path().join("out/sentinels-main/a")).unwrap(), "main 1");
+    assert_eq!(std::fs::read_to_string(filtered.path().join("out/carts/a")).unwrap(), "carts 0");
+    assert!(
+        !filtered.path().join("out/sessions/a").exists() && !filtered.path().join("out/fragments/a").exists()
+    );
     let mode = std::os::unix::fs::PermissionsExt::mode(
-        &std::fs::metadata(some.path().join("out/carts/a")).unwrap().permissions(),
+        &std::fs::metadata(filtered.path().join("out/carts/a")).unwrap().permissions(),
     );
     assert_eq!(mode & 0o777, 0o755);
 }
@@ -292,17 +294,17 @@ fn conflicting_artifact_paths_in_host_layout() {
         let printed = format!("{}{}", render.out, render.err);
         (render.code, printed.contains("error[artifact-clash]"), dir.path().join("out").exists())
     };
-    let (refused, fine) = ((Some(1), true, false), (Some(0), false, true));
+    let (refused, accepted) = ((Some(1), true, false), (Some(0), false, true));
     // A file of a node, and the directory of a host, are in the way in one layout only.
     for path in ["cache-b/carts/cache-b/valkey.conf", "cache-b", "cache-b/carts/cache-b"] {
         assert_eq!(clash("architecture", path, "host"), refused, "{path}");
-        assert_eq!(clash("architecture", path, "deployment"), fine, "{path}");
+        assert_eq!(clash("architecture", path, "deployment"), accepted, "{path}");
     }
-    assert_eq!(clash("architecture", "carts/cache-b/valkey.conf", "host"), fine);
+    assert_eq!(clash("architecture", "carts/cache-b/valkey.conf", "host"), accepted);
     assert_eq!(clash("architecture", "carts/cache-b/valkey.conf", "deployment"), refused);
     assert_eq!(clash("node", "sysctl.conf", "host"), refused);
     assert_eq!(clash("deployment", "cache-b", "deployment"), refused);
-    assert_eq!(clash("deployment", "cache-b", "host"), fine);
+    assert_eq!(clash("deployment", "cache-b", "host"), accepted);
     assert_eq!(clash("deployment", "bootstrap.sh", "host"), refused);
 }
 

@@ -87,7 +87,7 @@ fn wrong_names_and_versions() {
     insta::assert_snapshot!(errors.join("\n"));
 }
 
-/// Removed, renamed and new settings: what is certain is written, the rest is reported.
+/// Removed, renamed and new settings: safe fixes are written, the rest is reported.
 #[test]
 fn settings_that_the_new_version_lacks() {
     let spec =

@@ -6,14 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
 use cachewright::model::users::validate_rules;
 use cachewright::servers::catalog::{self, acl};
 use cachewright::servers::text::SyntaxErrorKind;
 use cachewright::servers::text::acl::{AclFile, write_acl_line};
 
-/// Up to this length of a file, servers send the complete error text.
+/// For files of up to this many lines, servers send the complete error text.
 const LINES_PER_FILE: usize = 400;
 
 /// Interesting lines, without the user name.
@@ -256,7 +256,7 @@ struct Case {
     strict: bool,
 }
 
-fn case(rules: String, target: (catalog::Engine, catalog::Version), open: bool) -> Case {
+fn case(rules: String, target: (catalog::Engine, catalog::Version), all_channels: bool) -> Case {
     let file = AclFile::parse(format!("user u {rules}"));
     let mut reason: Vec<String> = file.errors().map(|error| format!("{:?}", error.kind)).collect();
     let strict = file.errors().count() > 0
@@ -265,9 +265,9 @@ fn case(rules: String, target: (catalog::Engine, catalog::Version), open: bool) 
         });
     for (_, user) in file.users() {
         reason.extend(
-            validate_rules(&user.rules.rules, target.0, target.1, open)
+            validate_rules(&user.rules.rules, target.0, target.1, all_channels)
                 .iter()
-                .map(|one| format!("{:?}", one.problem)),
+                .map(|error| format!("{:?}", error.problem)),
         );
     }
     // 6.x does not know `%RW~a`, but it is written as `~a`.
@@ -336,22 +336,22 @@ fn random_lines(count: usize) -> Vec<String> {
 }
 
 /// Whether a server accepts each of the lines, tested in large files.
-fn load_on_server(running: &RunningServer, path: &std::path::Path, cases: &[Case]) -> Vec<bool> {
+fn load_on_server(instance: &RunningServer, path: &std::path::Path, cases: &[Case]) -> Vec<bool> {
     let mut verdicts = Vec::new();
     for chunk in cases.chunks(LINES_PER_FILE) {
         let text: String =
             chunk.iter().enumerate().map(|(index, case)| format!("user u{index} {}\n", case.rules)).collect();
         std::fs::write(path, text).unwrap();
-        let refused: BTreeSet<usize> = match running.try_command(&["ACL", "LOAD"]) {
+        let rejected: BTreeSet<usize> = match instance.try_command(&["ACL", "LOAD"]) {
             Ok(_) => BTreeSet::new(),
-            Err(error) => refused_lines(&error.to_string()),
+            Err(error) => rejected_lines(&error.to_string()),
         };
-        verdicts.extend((1..=chunk.len()).map(|line| !refused.contains(&line)));
+        verdicts.extend((1..=chunk.len()).map(|line| !rejected.contains(&line)));
     }
     verdicts
 }
 
-fn refused_lines(text: &str) -> BTreeSet<usize> {
+fn rejected_lines(text: &str) -> BTreeSet<usize> {
     let numbers = text.split("users.acl:").skip(1).filter_map(|rest| {
         let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
         digits.parse().ok()
@@ -370,9 +370,10 @@ fn our_verdicts_match_those_of_servers() {
         if version >= catalog::Version::new(6, 2, 0) {
             defaults.extend([Some(true), Some(false)]);
         }
-        for open in defaults {
-            let (tried, strict, disagreements) = compare(server, (engine, version), open);
-            let setting = open.map_or("default", |open| if open { "allchannels" } else { "resetchannels" });
+        for all_channels in defaults {
+            let (tried, strict, disagreements) = compare(server, (engine, version), all_channels);
+            let setting = all_channels
+                .map_or("default", |all_channels| if all_channels { "allchannels" } else { "resetchannels" });
             eprintln!(
                 "{server}, acl-pubsub-default {setting}: {tried} lines, {} disagreements, {strict} refused by us alone on purpose",
                 disagreements.len()
@@ -390,23 +391,25 @@ fn compare(
     target: (catalog::Engine, catalog::Version),
     setting: Option<bool>,
 ) -> (usize, usize, Vec<String>) {
-    let open = setting.unwrap_or_else(|| acl::behaviour(target.0, target.1).unwrap().channels_open);
+    let all_channels = setting.unwrap_or_else(|| acl::behaviour(target.0, target.1).unwrap().channels_open);
     let lines = LINES.iter().map(|line| (*line).to_owned()).chain(catalog_lines()).chain(random_lines(3000));
-    let cases: Vec<Case> = lines.map(|line| case(line, target, open)).collect();
-    // 7.0.15 follows a null pointer after an unclosed selector, so these lines are tested one by one at startup.
+    let cases: Vec<Case> = lines.map(|line| case(line, target, all_channels)).collect();
+    // 7.0.15 dereferences a null pointer after an unclosed selector, so these lines are tested one by one at startup.
     let unclosed =
         |case: &Case| matches!(&case.ours, Err(reason) if reason.iter().any(|w| w == "AclUnclosedSelector"));
-    let (open_ended, cases): (Vec<_>, Vec<_>) = cases.into_iter().partition(unclosed);
+    let (unclosed_cases, cases): (Vec<_>, Vec<_>) = cases.into_iter().partition(unclosed);
 
     let launch = server.launch();
     let path = launch.write("users.acl", "");
     let mut launch = launch.line(format!("aclfile {}", path.display()));
-    if let Some(open) = setting {
-        launch =
-            launch.line(format!("acl-pubsub-default {}", if open { "allchannels" } else { "resetchannels" }));
+    if let Some(all_channels) = setting {
+        launch = launch.line(format!(
+            "acl-pubsub-default {}",
+            if all_channels { "allchannels" } else { "resetchannels" }
+        ));
     }
-    let running = launch.start();
-    let verdicts = load_on_server(&running, &path, &cases);
+    let instance = launch.start();
+    let verdicts = load_on_server(&instance, &path, &cases);
     let (mut strict, mut mismatches) = (0, Vec::new());
     for (case, accepted) in cases.iter().zip(&verdicts) {
         match (&case.ours, accepted) {
@@ -418,7 +421,7 @@ fn compare(
             _ => {}
         }
     }
-    for case in open_ended.iter().take(3) {
+    for case in unclosed_cases.iter().take(3) {
         let launch = server.launch();
         let path = launch.write("users.acl", &format!("user u {}\n", case.rules));
         if launch.line(format!("aclfile {}", path.display())).try_start().is_ok()
@@ -428,7 +431,7 @@ fn compare(
         }
     }
     mismatches.extend(start_error(server, setting, &cases));
-    (cases.len() + open_ended.len().min(3), strict, mismatches)
+    (cases.len() + unclosed_cases.len().min(3), strict, mismatches)
 }
 
 /// The server starts with a file with all lines that we accept.
@@ -439,9 +442,11 @@ fn start_error(server: &Server, setting: Option<bool>, cases: &[Case]) -> Option
     let launch = server.launch();
     let path = launch.write("users.acl", &text);
     let mut launch = launch.line(format!("aclfile {}", path.display()));
-    if let Some(open) = setting {
-        launch =
-            launch.line(format!("acl-pubsub-default {}", if open { "allchannels" } else { "resetchannels" }));
+    if let Some(all_channels) = setting {
+        launch = launch.line(format!(
+            "acl-pubsub-default {}",
+            if all_channels { "allchannels" } else { "resetchannels" }
+        ));
     }
-    launch.try_start().err().map(|refusal| format!("does not start on what we accept: {}", refusal.reason()))
+    launch.try_start().err().map(|failure| format!("does not start on what we accept: {}", failure.reason()))
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
 use cachewright::model::users::evaluate_rules;
 use cachewright::servers::catalog::{self, acl};
@@ -38,34 +38,34 @@ const NO_AUTH_COMMANDS: [&str; 4] = ["auth", "hello", "quit", "reset"];
 /// A command or subcommand with the number of arguments that the server needs.
 type Calls = BTreeMap<&'static str, Vec<String>>;
 
-fn dry_run(running: &RunningServer, user: &str, calls: &[&Vec<String>]) -> Vec<String> {
+fn dry_run(instance: &RunningServer, user: &str, calls: &[&Vec<String>]) -> Vec<String> {
     let mut pipe = redis::pipe();
     for call in calls {
         pipe.cmd("ACL").arg("DRYRUN").arg(user).arg(call);
     }
     pipe.ignore_errors();
-    let replies: Vec<redis::Value> = pipe.query(&mut running.connect().unwrap()).unwrap();
+    let replies: Vec<redis::Value> = pipe.query(&mut instance.connect().unwrap()).unwrap();
     replies.into_iter().map(|reply| format!("{reply:?}")).collect()
 }
 
-/// Finds out by trying how each command can be called.
-fn calls(running: &RunningServer, engine: catalog::Engine, version: catalog::Version) -> Calls {
-    running.command(&["ACL", "SETUSER", "all", "on", "nopass", "~*", "&*", "+@all"]);
+/// Finds a valid number of arguments for each command by trial.
+fn calls(instance: &RunningServer, engine: catalog::Engine, version: catalog::Version) -> Calls {
+    instance.command(&["ACL", "SETUSER", "all", "on", "nopass", "~*", "&*", "+@all"]);
     let mut calls = Calls::new();
     for command in acl::commands(engine) {
         let container = acl::subcommands(engine, command.name, version).next().is_some();
         if command.at(version).is_none() || container || NO_AUTH_COMMANDS.contains(&command.name) {
             continue;
         }
-        let tries: Vec<Vec<String>> = (0..8)
+        let candidates: Vec<Vec<String>> = (0..8)
             .map(|arguments| {
                 let words = command.name.split('|').map(str::to_owned);
                 words.chain((0..arguments).map(|_| "1".to_owned())).collect()
             })
             .collect();
-        let replies = dry_run(running, "all", &tries.iter().collect::<Vec<_>>());
-        let fits = replies.iter().position(|reply| reply.to_lowercase().contains("ok"));
-        calls.extend(fits.map(|index| (command.name, tries[index].clone())));
+        let replies = dry_run(instance, "all", &candidates.iter().collect::<Vec<_>>());
+        let first_valid = replies.iter().position(|reply| reply.to_lowercase().contains("ok"));
+        calls.extend(first_valid.map(|index| (command.name, candidates[index].clone())));
     }
     calls
 }
@@ -76,17 +76,17 @@ fn check(server: &Server) {
     if version < catalog::Version::new(7, 0, 0) {
         return;
     }
-    let running = server.launch().start();
-    let calls = calls(&running, engine, version);
+    let instance = server.launch().start();
+    let calls = calls(&instance, engine, version);
     assert!(calls.len() > 300, "{server}: {} commands can be called", calls.len());
     let list: Vec<&Vec<String>> = calls.values().collect();
     for rules in RULES {
         let mut set = vec!["ACL", "SETUSER", "u", "reset", "on", "nopass", "~*", "&*"];
         set.extend(rules.split(' '));
-        running.command(&set);
+        instance.command(&set);
         let read = read_rules(rules).without_spans();
         let ours = evaluate_rules(&read, engine, version, false);
-        for (name, reply) in calls.keys().zip(dry_run(&running, "u", &list)) {
+        for (name, reply) in calls.keys().zip(dry_run(&instance, "u", &list)) {
             let (command, sub) =
                 name.split_once('|').map_or((*name, None), |(command, sub)| (command, Some(sub)));
             let allowed = !reply.contains("no permissions to run");

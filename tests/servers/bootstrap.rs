@@ -10,7 +10,7 @@ use crate::support::interrupt;
 use crate::support::launch::Launch;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, Version, in_parallel};
 use crate::support::spec_files::SpecFiles;
 use cachewright::check::Checked;
@@ -26,7 +26,7 @@ use cachewright::spec::{self, SecretRef};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
 
-/// For servers that lose quotes when they rewrite their file: emit refuses [`PASSWORD`] for them.
+/// For servers that lose quotes when they rewrite their file: `render` rejects [`PASSWORD`] for them.
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
@@ -62,34 +62,34 @@ impl<'s> FleetBuilder<'s> {
              [{engine}.fleet.config]\nsave = []\nrepl-diskless-sync-delay = 0\n{config}\n",
             server.version
         );
-        let mut findings = Diagnostics::default();
+        let mut diagnostics = Diagnostics::default();
         let layers = spec::load(
             Path::new("test.toml"),
             &SpecFiles::default().with(Path::new("test.toml"), text),
-            &mut findings,
+            &mut diagnostics,
         );
-        let spec = spec::decode(&layers, &mut findings).expect("a spec");
-        let mut model = model::lower(&spec, &layers, &mut findings);
-        assert_eq!(findings.len(), 0, "{findings:?}");
+        let spec = spec::decode(&layers, &mut diagnostics).expect("a spec");
+        let mut model = model::lower(&spec, &layers, &mut diagnostics);
+        assert_eq!(diagnostics.len(), 0, "{diagnostics:?}");
         let fleet = &mut model.deployments[0];
-        for (node, start) in fleet.nodes.iter_mut().zip(&launches) {
-            node.port = start.port_number();
-            let dir = start.dir().display().to_string();
+        for (node, launch) in fleet.nodes.iter_mut().zip(&launches) {
+            node.port = launch.port_number();
+            let dir = launch.dir().display().to_string();
             set(
                 &mut node.overrides,
                 engine,
                 "port",
-                SettingValue::Value(Value::Integer(start.port_number().into())),
+                SettingValue::Value(Value::Integer(launch.port_number().into())),
             );
             set(&mut node.overrides, engine, "dir", SettingValue::Value(Value::Text(dir.into())));
         }
-        let mut plan = FleetBuilder { server, engine, password, launches, model };
+        let mut builder = FleetBuilder { server, engine, password, launches, model };
         if password.is_some() {
             let secret = || SettingValue::Secret(SecretRef::Env("PASSWORD".into()));
-            plan.set_shared("requirepass", secret());
-            plan.set_shared(if engine == Engine::Valkey { "primaryauth" } else { "masterauth" }, secret());
+            builder.set_shared("requirepass", secret());
+            builder.set_shared(if engine == Engine::Valkey { "primaryauth" } else { "masterauth" }, secret());
         }
-        plan
+        builder
     }
 
     fn set_shared(&mut self, name: &str, value: SettingValue) {
@@ -146,7 +146,7 @@ struct Fleet {
 }
 
 impl Fleet {
-    /// The script as a file.
+    /// Writes bootstrap.sh, and returns its path.
     fn script(&self) -> PathBuf {
         let path = self.nodes[0].dir().join("bootstrap.sh");
         std::fs::write(&path, &self.script).expect("the script");
@@ -195,8 +195,8 @@ impl Fleet {
 /// Three shards with two nodes each; the index of a replica is that of its primary plus three. The slots have a gap,
 /// to test ranges and single slots.
 fn cluster(server: &'static Server, password: Option<&'static str>) -> Fleet {
-    let mut plan = FleetBuilder::new(server, password, NODES, "cluster-node-timeout = 5000");
-    plan.set_shared("cluster-enabled", SettingValue::Value(Value::Bool(true)));
+    let mut builder = FleetBuilder::new(server, password, NODES, "cluster-node-timeout = 5000");
+    builder.set_shared("cluster-enabled", SettingValue::Value(Value::Bool(true)));
     let slots = |list: &[(u16, u16)]| {
         Slots(list.iter().map(|(first, last)| SlotRange { first: *first, last: *last }).collect())
     };
@@ -208,8 +208,8 @@ fn cluster(server: &'static Server, password: Option<&'static str>) -> Fleet {
         replicas: vec![index + 3],
         slots,
     });
-    plan.model.deployments[0].topology = Topology::Cluster { shards: shards.collect() };
-    plan.start()
+    builder.model.deployments[0].topology = Topology::Cluster { shards: shards.collect() };
+    builder.start()
 }
 
 /// The oldest Redis and the newest Valkey; all servers with `scripts/test --long`.
@@ -251,19 +251,19 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
         crate::support::wait::until("the replica is primary", || fleet.myself_lines()[3].contains("master"));
         crate::support::wait::until("the primary is a replica", || fleet.myself_lines()[0].contains("slave"));
         fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
-        slots_without_a_node_may_have_had_keys(&fleet);
+        assert_orphaned_slots_need_an_operator(&fleet);
         eprintln!("{server}: formed after {} killed runs", runs.len());
     });
 }
 
 /// An operator must check orphaned slots and assign them manually.
-fn slots_without_a_node_may_have_had_keys(fleet: &Fleet) {
+fn assert_orphaned_slots_need_an_operator(fleet: &Fleet) {
     fleet.nodes[1].command(&["SET", "c", "value"]);
     // The others are not informed about this. The slot of the key is 7365.
     fleet.nodes[1].command(&["CLUSTER", "DELSLOTS", "7365", "7366"]);
     fleet.assert_exit(&fleet.run(), 0, "returning slots to nodes that gave them up");
     assert_eq!(fleet.nodes[1].text(&["GET", "c"]), "value", "{}", fleet.server);
-    // Their owner first, because it would keep informing the others.
+    // Start with the slots' owner, which would otherwise keep gossiping them to the others.
     for node in fleet.nodes[2..].iter().chain(&fleet.nodes[..2]) {
         node.command(&["CLUSTER", "DELSLOTS", "16000", "16001"]);
     }
@@ -325,9 +325,9 @@ fn nothing_changes_without_permission() {
 
 /// A primary and two replicas of 127.0.0.1, in this order.
 fn replicated(server: &'static Server, password: Option<&'static str>) -> Fleet {
-    let mut plan = FleetBuilder::new(server, password, 3, "");
-    plan.model.deployments[0].topology = Topology::Replicated { primary: 0 };
-    plan.start()
+    let mut builder = FleetBuilder::new(server, password, 3, "");
+    builder.model.deployments[0].topology = Topology::Replicated { primary: 0 };
+    builder.start()
 }
 
 #[test]
@@ -346,12 +346,12 @@ fn replication_is_set_up_and_failovers_are_kept() {
             // The role survives a restart.
             fleet.nodes[2].restart();
             fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
-            // A server that lost its primary follows it again.
+            // A server that lost its primary becomes its replica again.
             fleet.nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
             fleet.nodes[1].command(&["FLUSHALL"]);
             fleet.assert_exit(&fleet.run(), 0, "follow one primary");
             assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("slave"));
-            // A manual failover is kept, but the script does not decide about an unfinished one.
+            // A manual failover is kept, but the script stops at an unfinished one.
             fleet.nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
             fleet.assert_exit(&fleet.run(), 1, "would lose their keys");
             let primary_port = fleet.nodes[1].port().to_string();
@@ -360,7 +360,7 @@ fn replication_is_set_up_and_failovers_are_kept() {
             }
             fleet.assert_exit(&fleet.run(), 0, "nothing was changed");
             assert_eq!(fleet.nodes[1].info("role").as_deref(), Some("master"));
-            // It does not decide about a replica of an unknown server, and says how to continue.
+            // It also stops at a replica of an unknown server, and says how to continue.
             fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", "1"]);
             fleet.assert_exit(&fleet.run(), 1, "do not all follow one primary");
             fleet.nodes[2].command(&["REPLICAOF", "127.0.0.1", &primary_port]);
@@ -385,7 +385,7 @@ fn no_server_with_keys_becomes_a_replica() {
 /// Replaces the client with one that loses a response.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn a_missing_response_does_not_mean_no_keys() {
+fn a_server_that_does_not_reply_is_not_assumed_empty() {
     let server = Servers::redis_and_valkey().next().expect("a server");
     for (sections, fleet) in
         [(["keyspace", "memory"], replicated(server, None)), (["keyspace", "memory"], cluster(server, None))]

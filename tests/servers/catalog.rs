@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::support::cli::cachewright;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use cachewright::learn::{facts_file, learn_from_binary};
 use cachewright::servers::catalog::{
@@ -13,7 +13,7 @@ use cachewright::servers::catalog::{
 use redis::Value;
 
 /// A server with default settings, apart from its address and directory.
-fn fresh(server: &Server) -> RunningServer {
+fn start_with_defaults(server: &Server) -> RunningServer {
     let launch = server.launch();
     let text = format!("port {}\nbind 127.0.0.1\ndir {}\n", launch.port_number(), launch.dir().display());
     let file = launch.write("fresh.conf", &text);
@@ -63,8 +63,8 @@ fn values(kind: ValueKind) -> String {
         ValueKind::Octal(numeric) => bounds("octal", numeric),
         ValueKind::MemoryOrPercent { numeric, max_percent } => bounds(&format!("{max_percent}%"), numeric),
         ValueKind::Enum(words) | ValueKind::Flags(words) => {
-            let several = matches!(kind, ValueKind::Flags(_));
-            format!("{several} {:?}", words.iter().map(|word| word.word).collect::<Vec<_>>())
+            let is_flags = matches!(kind, ValueKind::Flags(_));
+            format!("{is_flags} {:?}", words.iter().map(|word| word.word).collect::<Vec<_>>())
         }
         other => format!("{other:?}"),
     }
@@ -118,45 +118,45 @@ fn run_cli(args: &[&str], dir: &Path) -> (Option<i32>, String) {
 #[ignore = "needs servers: run scripts/test"]
 fn learned_facts_can_be_used_in_a_spec() {
     let server = Servers::redis_and_valkey().filter(|server| server.engine == Engine::Redis).last().unwrap();
-    let running = fresh(server);
+    let instance = start_with_defaults(server);
     let dir = tempfile::tempdir().unwrap();
     let run = |args: &[&str]| run_cli(args, dir.path());
     let file = dir.path().join("redis.toml");
-    let address = format!("127.0.0.1:{}", running.port());
+    let address = format!("127.0.0.1:{}", instance.port());
     assert_eq!(run(&["learn", &address, "-o", "redis.toml"]).0, Some(0));
-    let stats = running.command(&["INFO", "commandstats"]);
+    let stats = instance.command(&["INFO", "commandstats"]);
     let Value::BulkString(stats) = stats else { panic!("{stats:?}") };
     let stats = String::from_utf8(stats).unwrap();
     let sent = stats.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split(':').next());
-    let changing: Vec<&str> = sent
+    let unexpected: Vec<&str> = sent
         .filter(|name| {
             !["acl|cat", "client|setinfo", "command", "config|get", "info", "module|list", "ping"]
                 .contains(name)
         })
         .collect();
-    assert!(changing.is_empty(), "{changing:?}");
+    assert!(unexpected.is_empty(), "{unexpected:?}");
 
     let spec = |version: &str, facts: &str| {
         let text = format!(
             "format = 1\nname = \"x\"\n{facts}\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\n\
              version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n\
              [redis.s.config]\nmaxmemory = \"1gb\"\nprotected-mode = false\n",
-            running.port()
+            instance.port()
         );
         std::fs::write(dir.path().join("spec.toml"), text).unwrap();
     };
-    let named = "facts = [\"redis.toml\"]";
+    let facts_line = "facts = [\"redis.toml\"]";
     let version = server.version.to_string();
     let learned = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, learned.replace(&version, "99.2.5")).unwrap();
-    for (facts, is_known) in [("", false), (named, true)] {
+    for (facts, is_known) in [("", false), (facts_line, true)] {
         spec("99.2", facts);
         let printed = run(&["check", "spec.toml"]).1;
         assert_eq!(!printed.contains("unverified-version"), is_known, "{printed}");
     }
 
     std::fs::write(&file, format!("{learned}[settings]\nhz = {{ default = \"77\" }}\n")).unwrap();
-    for (facts, differs) in [("", false), (named, true)] {
+    for (facts, differs) in [("", false), (facts_line, true)] {
         spec(&version, facts);
         let printed = run(&["drift", "spec.toml"]).1;
         assert!(printed.contains("maxmemory") && printed.contains("hz ") == differs, "{printed}");

@@ -11,7 +11,7 @@ use std::process::Command;
 use crate::support::files::{repo_path, set_mode, write};
 use crate::support::is_root;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, Version};
 use crate::support::spec_files::SpecFiles;
 use crate::support::wait;
@@ -24,16 +24,16 @@ fn example_dir(example: &str) -> PathBuf {
 }
 
 /// Every rendered file and its directories, including start.sh.
-fn paths(example: &str) -> BTreeSet<String> {
+fn rendered_paths(example: &str) -> BTreeSet<String> {
     let artifacts = SpecFiles::default().render(&example_dir(example).join("cache.toml"));
-    let mut paths = BTreeSet::new();
+    let mut rendered_paths = BTreeSet::new();
 
     for artifact in &artifacts {
-        paths.insert(artifact.path.clone());
+        rendered_paths.insert(artifact.path.clone());
         let Some((dir, _)) = artifact.path.rsplit_once('/') else { continue };
-        paths.insert(dir.to_owned());
+        rendered_paths.insert(dir.to_owned());
     }
-    paths
+    rendered_paths
 }
 
 fn documents(file: &Path) -> Vec<Value> {
@@ -48,7 +48,7 @@ fn texts(list: &Value) -> Vec<&str> {
 
 #[test]
 fn compose_mounts_what_is_rendered() {
-    let (example, rendered) = (example_dir("container"), paths("container"));
+    let (example, rendered) = (example_dir("container"), rendered_paths("container"));
     let compose = &documents(&example.join("compose.yaml"))[0];
     let services = compose["services"].as_mapping().unwrap();
     for (name, service) in services {
@@ -77,7 +77,7 @@ fn compose_mounts_what_is_rendered() {
 
 #[test]
 fn pods_mount_what_is_rendered() {
-    let (example, rendered) = (example_dir("kubernetes"), paths("kubernetes"));
+    let (example, rendered) = (example_dir("kubernetes"), rendered_paths("kubernetes"));
     let kustomization = &documents(&example.join("kustomization.yaml"))[0];
     let mut maps = BTreeSet::new();
     for map in kustomization["configMapGenerator"].as_sequence().unwrap() {
@@ -123,7 +123,7 @@ fn pods_mount_what_is_rendered() {
 /// The user for servers if the tests run as root: a user without any files.
 const NOBODY: &str = "nobody";
 
-/// The example on this machine, declared for a server.
+/// The container example, rendered for one server version into a temporary directory.
 struct ContainerHost {
     root: TempDir,
     conf: &'static str,
@@ -150,9 +150,9 @@ impl ContainerHost {
             writeln!(layer, "nodes.{node}.data-dir = \"{}\"", data.display()).unwrap();
         }
         let top = example_dir("container").join("here.toml");
-        let texts =
+        let spec_files =
             SpecFiles { retarget: Some((engine, format!("{major}.{minor}"))), ..SpecFiles::default() };
-        let artifacts = texts.with(&top, layer).render(&top);
+        let artifacts = spec_files.with(&top, layer).render(&top);
         for artifact in &artifacts {
             let path = root.path().join("out").join(&artifact.path);
             write(&path, &artifact.bytes, artifact.mode);
@@ -197,17 +197,17 @@ fn chown_to_server_user(data: &Path) {
 #[ignore = "needs servers: run scripts/test"]
 fn the_entry_point_starts_every_server() {
     for server in Servers::redis_and_valkey() {
-        let site = ContainerHost::new(server);
-        let primary = site.start(server, "sessions-1", 2);
-        let replica = site.start(server, "sessions-2", 3);
-        for (running, node) in [(&primary, "sessions-1"), (&replica, "sessions-2")] {
-            let working = site.data(node).join(site.conf);
+        let host = ContainerHost::new(server);
+        let primary = host.start(server, "sessions-1", 2);
+        let replica = host.start(server, "sessions-2", 3);
+        for (instance, node) in [(&primary, "sessions-1"), (&replica, "sessions-2")] {
+            let working = host.data(node).join(host.conf);
             let owner = std::fs::metadata(&working).unwrap();
             assert_eq!(owner.mode() & 0o077, 0, "{server}: {} is private", working.display());
-            let process = std::fs::metadata(format!("/proc/{}", running.pid())).unwrap();
+            let process = std::fs::metadata(format!("/proc/{}", instance.pid())).unwrap();
             assert_eq!(process.uid(), owner.uid(), "{server}");
             assert_ne!(process.uid(), 0, "{server} runs as root");
-            let environment = std::fs::read(format!("/proc/{}/environ", running.pid())).unwrap();
+            let environment = std::fs::read(format!("/proc/{}/environ", instance.pid())).unwrap();
             assert!(!String::from_utf8_lossy(&environment).contains("the replica"), "{server}");
         }
         wait::until("the replica follows by name and password", || {

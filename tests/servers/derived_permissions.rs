@@ -1,8 +1,8 @@
-//! The permissions derived for replication and Sentinel are sufficient on real servers: replicas follow, a sentinel does a
-//! failover, and no server logs a rejected command.
+//! The permissions derived for replication and Sentinel are sufficient on real servers: replicas sync, a sentinel does
+//! a failover, and no server logs a rejected command.
 
 use crate::support::fleet::{sentinel_field, wait_for_replica};
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
 use cachewright::model::users::{replication_rules, sentinel_rules};
@@ -17,7 +17,7 @@ fn user(name: &str, rules: Vec<AclRule>) -> String {
 
 /// Whether INFO has this line; false while the server does not respond, because sentinels disconnect clients during a
 /// failover (CLIENT KILL).
-fn info(server: &RunningServer, line: &str) -> bool {
+fn info_has_line(server: &RunningServer, line: &str) -> bool {
     let response = server.try_command(&["INFO", "replication"]).ok();
     let text: Option<String> = response.and_then(|response| redis::from_redis_value(response).ok());
     text.is_some_and(|text| text.lines().any(|other| other == line))
@@ -41,7 +41,7 @@ fn check(server: &Server) {
             .line("masterauth replica-pw")
             .line("repl-diskless-sync-delay 0");
         if engine == catalog::Engine::Valkey && version >= catalog::Version::new(8, 0, 0) {
-            // Its second connection needs an additional right.
+            // Its second connection needs an additional permission.
             launch = launch.line("dual-channel-replication-enabled yes").line("repl-diskless-sync yes");
         }
         if let Some(primary) = primary {
@@ -63,21 +63,22 @@ fn check(server: &Server) {
     });
     let fails_over = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m"]).is_ok();
     wait::until("the sentinel begins a failover", fails_over);
-    wait::until("the replica is primary", || info(&replica, "role:master"));
-    wait::until("the old primary is a replica", || info(&primary, "role:slave"));
-    wait::until("it is in sync", || info(&primary, "master_link_status:up"));
+    wait::until("the replica is primary", || info_has_line(&replica, "role:master"));
+    wait::until("the old primary is a replica", || info_has_line(&primary, "role:slave"));
+    wait::until("it is in sync", || info_has_line(&primary, "master_link_status:up"));
     // A coordinated failover can crash the sentinel of 9.1.0.
     if engine == catalog::Engine::Valkey && version >= catalog::Version::new(9, 1, 1) {
-        let back = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m", "COORDINATED"]).is_ok();
-        wait::until("the sentinel begins a coordinated failover", back);
-        let is_primary = wait::try_until(wait::TIMEOUT, || info(&primary, "role:master").then_some(()));
+        let fails_back = || sentinel.try_command(&["SENTINEL", "FAILOVER", "m", "COORDINATED"]).is_ok();
+        wait::until("the sentinel begins a coordinated failover", fails_back);
+        let is_primary =
+            wait::try_until(wait::TIMEOUT, || info_has_line(&primary, "role:master").then_some(()));
         let logs = [&primary, &replica].map(|node| format!("{:?}", node.try_command(&["ACL", "LOG"])));
         assert!(
             is_primary.is_some(),
             "{server}: the first primary does not lead again: {logs:?}\n{}",
             sentinel.log()
         );
-        wait::until("the other follows", || info(&replica, "role:slave"));
+        wait::until("the other follows", || info_has_line(&replica, "role:slave"));
         wait::until("the sentinel is done", || sentinel.log().matches("+switch-master").count() >= 2);
     }
     for node in [&primary, &replica] {

@@ -12,7 +12,7 @@ use crate::support::files::repo_path;
 use crate::support::fleet::sentinel_field;
 use crate::support::passwords::Passwords;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::sampling::is_exhaustive;
 use crate::support::servers::{Engine, Server, Servers, Version, in_parallel};
 use crate::support::site::{ADMIN, Site, SiteError, log_in, loopback};
@@ -59,20 +59,20 @@ struct Stats {
 
 /// A spec of the repository, adapted to a server and this machine with an additional layer.
 struct LocalExample {
-    texts: SpecFiles,
+    spec_files: SpecFiles,
     top: PathBuf,
     _ports: Vec<Port>,
 }
 
-/// Adapts an example to a server. `more` goes into the additional layer.
-fn localize(example: &str, server: &Server, more: impl Fn(&Model) -> String) -> LocalExample {
+/// Adapts an example to a server. `extra_lines` go into the additional layer.
+fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> String) -> LocalExample {
     let Version(major, minor, _) = server.version;
-    let texts = SpecFiles {
+    let spec_files = SpecFiles {
         retarget: Some((server.engine.name(), format!("{major}.{minor}"))),
         ..SpecFiles::default()
     };
     let example = repo_path(example);
-    let model = texts.compile(&example).model.expect("a model");
+    let model = spec_files.compile(&example).model.expect("a model");
     let mut ports = Vec::new();
     let mut layer = format!(
         "format = 1\nname = \"moved\"\nextends = [\"{}\"]\n[hosts]\n",
@@ -82,18 +82,19 @@ fn localize(example: &str, server: &Server, more: impl Fn(&Model) -> String) -> 
         writeln!(layer, "{} = {{ address = \"127.0.0.{}\" }}", host.name.value, index + 2).unwrap();
     }
     // Every deployment has its own range of ports on all hosts.
-    let mut row = |count: usize| {
-        let row = Port::reserve_range(count.max(1), true);
-        let first = row[0].number();
-        ports.extend(row);
+    let mut reserve_ports = |count: usize| {
+        let range = Port::reserve_range(count.max(1), true);
+        let first = range[0].number();
+        ports.extend(range);
         first
     };
-    let build = build(server);
+    let build_key = build_key(server);
     for deployment in &model.deployments {
         let (engine, name) = (deployment.target.engine, &deployment.name.value);
-        writeln!(layer, "[{engine}.{name}]\nport = {}\n{build}", row(deployment.nodes.len())).unwrap();
+        writeln!(layer, "[{engine}.{name}]\nport = {}\n{build_key}", reserve_ports(deployment.nodes.len()))
+            .unwrap();
         if !deployment.users.is_empty() {
-            writeln!(layer, "{}", admin(deployment)).unwrap();
+            writeln!(layer, "{}", admin_table(deployment)).unwrap();
         }
         // With other ports, nodes on the same host have other names.
         let nodes = deployment.spec.nodes.entries().map(|entry| &entry.name.value);
@@ -104,28 +105,34 @@ fn localize(example: &str, server: &Server, more: impl Fn(&Model) -> String) -> 
         }
     }
     for set in &model.sentinels {
-        writeln!(layer, "[sentinels.{}]\nport = {}\n{build}", set.name.value, row(set.nodes.len())).unwrap();
+        writeln!(
+            layer,
+            "[sentinels.{}]\nport = {}\n{build_key}",
+            set.name.value,
+            reserve_ports(set.nodes.len())
+        )
+        .unwrap();
         // Sentinels have users since 6.2.
         if set.spec.observer.is_some() && server.version < Version(6, 2, 0) {
             layer.push_str("unset = [\"observer\"]\n");
         }
     }
     for deployment in &model.memcached {
-        let port = row(deployment.nodes.len());
+        let port = reserve_ports(deployment.nodes.len());
         writeln!(layer, "[memcached.{}]\nport = {port}", deployment.name.value).unwrap();
     }
-    layer.push_str(&more(&model));
+    layer.push_str(&extra_lines(&model));
     let top = example.with_file_name("moved.toml");
-    LocalExample { texts: texts.with(&top, layer), top, _ports: ports }
+    LocalExample { spec_files: spec_files.with(&top, layer), top, _ports: ports }
 }
 
-fn admin(deployment: &Deployment) -> String {
+fn admin_table(deployment: &Deployment) -> String {
     let (engine, name) = (deployment.target.engine, &deployment.name.value);
     format!("[{engine}.{name}.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"")
 }
 
 /// The `build` key that describes the server.
-fn build(server: &Server) -> String {
+fn build_key(server: &Server) -> String {
     if !server.engine.is_redis_like() {
         return String::new();
     }
@@ -142,7 +149,7 @@ fn every_example_starts_on_every_server() {
         for example in EXAMPLES {
             let local = localize(example, server, |_| String::new());
             for passwords in [Some(Passwords::default()), None] {
-                match Site::render(&local.texts, &local.top, passwords) {
+                match Site::render(&local.spec_files, &local.top, passwords) {
                     Ok(site) => start_site(&site, server, &mut stats),
                     Err(reason) => stats.refused.push(format!("{example}: {reason}")),
                 }
@@ -176,7 +183,7 @@ fn the_newest_versions_start_on_the_nearest_server() {
              version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\n\
              [{known}.s.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n",
             port.number(),
-            build(server)
+            build_key(server)
         );
         let top = repo_path("examples/newest.toml");
         let site =
@@ -196,26 +203,26 @@ fn start_site(site: &Site, server: &Server, stats: &mut Stats) {
         return;
     }
     // Nodes of a deployment are nearly the same.
-    let started = if is_exhaustive() { usize::MAX } else { 1 };
+    let max_nodes = if is_exhaustive() { usize::MAX } else { 1 };
     for deployment in &site.model.deployments {
-        for node in deployment.nodes.iter().take(started) {
-            let running = log_in(site.launch(server, deployment, node), site, deployment).start();
+        for node in deployment.nodes.iter().take(max_nodes) {
+            let instance = log_in(site.launch(server, deployment, node), site, deployment).start();
             // redis.conf, and users.acl if there are users.
             stats.files += 1 + usize::from(!deployment.users.is_empty());
             if site.passwords.is_none() && !deployment.users.is_empty() {
-                assert_locked(&running);
+                assert_locked(&instance);
                 continue;
             }
-            let compared = compare::config(&running, deployment, node, site.passwords.as_ref());
+            let compared = compare::config(&instance, deployment, node, site.passwords.as_ref());
             assert_eq!(compared.mismatches, [""; 0], "{server}, {} {}", deployment.name.value, node.id);
             stats.settings += compared.rows;
             if let Some(passwords) = &site.passwords {
-                stats.users += compare_users(&running, deployment, passwords);
+                stats.users += compare_users(&instance, deployment, passwords);
             }
         }
     }
     for set in &site.model.sentinels {
-        for node in set.nodes.iter().take(started) {
+        for node in set.nodes.iter().take(max_nodes) {
             let launch = site.launch_sentinel(server, set, node);
             let password = set.setting(node, "requirepass").map(|setting| &setting.value);
             let launch = match (password, &site.passwords) {
@@ -235,39 +242,39 @@ fn start_site(site: &Site, server: &Server, stats: &mut Stats) {
 }
 
 /// A password is needed to log in.
-fn assert_locked(running: &RunningServer) {
-    let refusal = running.try_command(&["PING"]).unwrap_err();
-    assert_eq!(refusal.code(), Some("NOAUTH"), "{}: {refusal}", running.server());
+fn assert_locked(instance: &RunningServer) {
+    let error = instance.try_command(&["PING"]).unwrap_err();
+    assert_eq!(error.code(), Some("NOAUTH"), "{}: {error}", instance.server());
 }
 
 /// ACL LIST has the declared users with their passwords and permissions, and each can log in.
-fn compare_users(running: &RunningServer, deployment: &Deployment, passwords: &Passwords) -> usize {
+fn compare_users(instance: &RunningServer, deployment: &Deployment, passwords: &Passwords) -> usize {
     if deployment.users.is_empty() {
         return 0;
     }
-    let server = running.server();
-    let listed = acl_list(running);
+    let server = instance.server();
+    let listed = acl_list(instance);
     let names: BTreeSet<&str> = deployment.users.iter().map(|user| user.name.value.as_str()).collect();
     assert_eq!(listed.keys().map(String::as_str).collect::<BTreeSet<_>>(), names, "{server}");
     for user in &deployment.users {
         let name = &user.name.value;
-        let expected = expected_user(running, user, passwords);
+        let expected = expected_user(instance, user, passwords);
         if server.version < Version(7, 0, 0) {
-            // They generate rules from the permissions, in the order of a hash table that may be growing.
+            // These versions generate rules from the permissions, in the order of a hash table that may be growing.
             assert_eq!(words(&listed[name]), words(&expected), "{server}, user {name}");
         } else {
             assert_eq!(listed[name], expected, "{server}, user {name}");
         }
         for password in &user.passwords {
             let login = format!("{name}: {:?}", password.value);
-            let reply = running.try_command(&["AUTH", name, &passwords.value(&password.value.secret)]);
+            let reply = instance.try_command(&["AUTH", name, &passwords.value(&password.value.secret)]);
             assert_eq!(reply.is_ok(), user.rules[0].value == AclRule::On, "{server}, {login}: {reply:?}");
         }
     }
     assert!(deployment.users.iter().any(|user| {
         user.name.value == "default" && user.rules.iter().all(|rule| rule.value == AclRule::Off)
     }));
-    let anonymous = std::net::TcpStream::connect(running.socket()).unwrap();
+    let anonymous = std::net::TcpStream::connect(instance.socket()).unwrap();
     assert!(ping(anonymous).starts_with("-NOAUTH"), "{server}: the default user is off");
     deployment.users.len()
 }
@@ -287,8 +294,8 @@ fn words(text: &str) -> BTreeSet<&str> {
 
 /// ACL LIST by name. `sanitize-payload` is removed, because it depends on how a user was created and is also the
 /// default.
-fn acl_list(running: &RunningServer) -> BTreeMap<String, String> {
-    let lines: Vec<String> = redis::from_redis_value(running.command(&["ACL", "LIST"])).unwrap();
+fn acl_list(instance: &RunningServer) -> BTreeMap<String, String> {
+    let lines: Vec<String> = redis::from_redis_value(instance.command(&["ACL", "LIST"])).unwrap();
     let split = |line: String| {
         let (name, rest) = line.strip_prefix("user ").unwrap().split_once(' ').unwrap();
         (name.to_owned(), rest.replace(" sanitize-payload", ""))
@@ -296,8 +303,8 @@ fn acl_list(running: &RunningServer) -> BTreeMap<String, String> {
     lines.into_iter().map(split).collect()
 }
 
-/// How the server itself reads the rules and passwords, one by one.
-fn expected_user(running: &RunningServer, user: &User, passwords: &Passwords) -> String {
+/// The expected `ACL LIST` entry: that of a temporary user with the same rules and passwords.
+fn expected_user(instance: &RunningServer, user: &User, passwords: &Passwords) -> String {
     const PROBE: &str = "cachewright-probe";
     let mut command = redis::cmd("ACL");
     command.arg("SETUSER").arg(PROBE);
@@ -307,9 +314,9 @@ fn expected_user(running: &RunningServer, user: &User, passwords: &Passwords) ->
     for password in &user.passwords {
         command.arg(format!(">{}", passwords.value(&password.value.secret)));
     }
-    command.query::<()>(&mut running.connect().unwrap()).unwrap();
-    let listed = acl_list(running).remove(PROBE).unwrap();
-    running.command(&["ACL", "DELUSER", PROBE]);
+    command.query::<()>(&mut instance.connect().unwrap()).unwrap();
+    let listed = acl_list(instance).remove(PROBE).unwrap();
+    instance.command(&["ACL", "DELUSER", PROBE]);
     listed
 }
 
@@ -350,9 +357,9 @@ fn start_memcached(site: &Site, server: &Server, deployment: &Memcached, stats: 
         let arguments: Vec<String> =
             String::from_utf8(argv.to_vec()).unwrap().lines().map(str::to_owned).collect();
         let address = loopback(&site.model.host(node.host).address.value);
-        let running = server.launch().only_args(arguments).at(SocketAddrV4::new(address, node.port)).start();
+        let instance = server.launch().only_args(arguments).at(SocketAddrV4::new(address, node.port)).start();
         stats.files += 1;
-        let lines = running.memcached("stats settings");
+        let lines = instance.memcached("stats settings");
         let shown: BTreeMap<&str, &str> =
             lines.iter().filter_map(|line| line.strip_prefix("STAT ")?.split_once(' ')).collect();
         for (name, value) in node.overrides.arguments() {
@@ -415,7 +422,7 @@ fn password_works(server: &Server, user: Option<&str>, login: &str, password: &s
          [{engine}.odd]\nversion = \"{major}.{minor}\"\ntopology = \"standalone\"\nhosts = [\"h\"]\n\
          port = {}\n{}\n{login}\n",
         port.number(),
-        build(server),
+        build_key(server),
     );
     let spec = Path::new("odd.toml");
     let passwords = Passwords { all: Some(password.to_owned()) };
@@ -429,13 +436,13 @@ fn password_works(server: &Server, user: Option<&str>, login: &str, password: &s
     };
     let deployment = &site.model.deployments[0];
     let node = &deployment.nodes[0];
-    let running = site.launch(server, deployment, node).login(user, password).start();
-    let compared = compare::config(&running, deployment, node, Some(&passwords));
+    let instance = site.launch(server, deployment, node).login(user, password).start();
+    let compared = compare::config(&instance, deployment, node, Some(&passwords));
     assert_eq!(compared.mismatches, [""; 0], "{server}, {password:?}");
     true
 }
 
-/// One server for each minor to test a sentinel set with.
+/// The servers on which the Sentinel failover is tested.
 fn fleet_servers() -> Vec<&'static Server> {
     Servers::get_each(&[
         (Engine::Redis, "6.2"),
@@ -458,7 +465,7 @@ fn the_local_sentinel_set_fails_over() {
                  [{engine}.sessions.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n"
             )
         });
-        let site = Site::render(&local.texts, &local.top, Some(Passwords::default()))
+        let site = Site::render(&local.spec_files, &local.top, Some(Passwords::default()))
             .unwrap_or_else(|reason| panic!("{server}: {reason}"));
         fail_over(&site, server, "sessions");
         println!("{server}: a sentinel set failed over");

@@ -36,24 +36,24 @@ fn a_server_is_found_by_its_version() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_server_starts_answers_saves_rewrites_and_stops() {
     for server in Servers::redis_like() {
-        let running = server.launch().line("maxmemory 100mb").start();
-        let pid = running.pid();
-        assert_eq!(running.info("process_id"), Some(pid.to_string()), "{server}: the wrapper must exec");
-        assert_eq!(running.config_get_all()["maxmemory"], "104857600", "{server}");
+        let instance = server.launch().line("maxmemory 100mb").start();
+        let pid = instance.pid();
+        assert_eq!(instance.info("process_id"), Some(pid.to_string()), "{server}: the wrapper must exec");
+        assert_eq!(instance.config_get_all()["maxmemory"], "104857600", "{server}");
 
-        running.command(&["SET", "key", "value"]);
-        running.command(&["BGSAVE"]);
+        instance.command(&["SET", "key", "value"]);
+        instance.command(&["BGSAVE"]);
         wait::until("the background save is done", || {
-            running.info("rdb_bgsave_in_progress").as_deref() == Some("0")
-                && running.info("rdb_last_bgsave_status").as_deref() == Some("ok")
-                && running.dir().join("dump.rdb").exists()
+            instance.info("rdb_bgsave_in_progress").as_deref() == Some("0")
+                && instance.info("rdb_last_bgsave_status").as_deref() == Some("ok")
+                && instance.dir().join("dump.rdb").exists()
         });
 
-        running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
-        running.command(&["CONFIG", "REWRITE"]);
-        assert!(running.config_text().contains("maxmemory 1gb"), "{server}: {}", running.config_text());
+        instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
+        instance.command(&["CONFIG", "REWRITE"]);
+        assert!(instance.config_text().contains("maxmemory 1gb"), "{server}: {}", instance.config_text());
 
-        let (status, log) = running.stop();
+        let (status, log) = instance.stop();
         assert!(status.success(), "{server}: {status}\n{log}");
         assert!(!is_alive(pid), "{server}");
     }
@@ -63,13 +63,13 @@ fn a_server_starts_answers_saves_rewrites_and_stops() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_restart_keeps_data_and_rewritten_settings() {
     for server in Servers::redis_like() {
-        let mut running = server.launch().line("appendonly yes").start();
-        running.command(&["SET", "key", "value"]);
-        running.command(&["CONFIG", "SET", "hz", "17"]);
-        running.command(&["CONFIG", "REWRITE"]);
-        running.restart();
-        assert_eq!(running.text(&["GET", "key"]), "value", "{server}");
-        assert_eq!(running.config_get_all()["hz"], "17", "{server}");
+        let mut instance = server.launch().line("appendonly yes").start();
+        instance.command(&["SET", "key", "value"]);
+        instance.command(&["CONFIG", "SET", "hz", "17"]);
+        instance.command(&["CONFIG", "REWRITE"]);
+        instance.restart();
+        assert_eq!(instance.text(&["GET", "key"]), "value", "{server}");
+        assert_eq!(instance.config_get_all()["hz"], "17", "{server}");
     }
 }
 
@@ -77,11 +77,11 @@ fn a_restart_keeps_data_and_rewritten_settings() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_server_behind_a_password_counts_as_started() {
     for server in Servers::redis_like() {
-        let mut running = server.launch().line("requirepass old").login(None, "old").start();
-        running.command(&["CONFIG", "SET", "requirepass", "new"]);
-        assert!(running.try_command(&["PING"]).is_err(), "{server}");
-        running.set_login(Some("default"), "new");
-        assert_eq!(running.text(&["PING"]), "PONG", "{server}");
+        let mut instance = server.launch().line("requirepass old").login(None, "old").start();
+        instance.command(&["CONFIG", "SET", "requirepass", "new"]);
+        assert!(instance.try_command(&["PING"]).is_err(), "{server}");
+        instance.set_login(Some("default"), "new");
+        assert_eq!(instance.text(&["PING"]), "PONG", "{server}");
     }
 }
 
@@ -91,11 +91,11 @@ fn a_rejected_configuration_says_where_and_why() {
     for server in Servers::redis_like() {
         let launch = server.launch();
         let file = launch.write("own.conf", &format!("port {}\n\nmaxmemory 1x\n", launch.port_number()));
-        let refusal = launch.file(file).try_start().unwrap_err();
-        let fatal = refusal.fatal.as_ref().unwrap();
+        let failure = launch.file(file).try_start().unwrap_err();
+        let fatal = failure.fatal.as_ref().unwrap();
         assert_eq!((fatal.line, fatal.text.as_str()), (3, "maxmemory 1x"), "{server}");
         assert_eq!(fatal.message, "argument must be a memory value", "{server}");
-        assert!(!refusal.is_crash() && !refusal.status.unwrap().success(), "{server}");
+        assert!(!failure.is_crash() && !failure.status.unwrap().success(), "{server}");
     }
 }
 
@@ -103,22 +103,22 @@ fn a_rejected_configuration_says_where_and_why() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_start_that_fails_after_parsing_says_why() {
     for server in Servers::redis_like() {
-        let refusal = server.launch().line("aclfile /does/not/exist").try_start().unwrap_err();
+        let failure = server.launch().line("aclfile /does/not/exist").try_start().unwrap_err();
         assert!(
-            refusal.fatal.is_none() && refusal.output.contains("Aborting"),
+            failure.fatal.is_none() && failure.output.contains("Aborting"),
             "{server}: {}",
-            refusal.output
+            failure.output
         );
     }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn crashes_differ_from_refusals() {
+fn a_crash_is_detected() {
     // `hz 0` divides by zero in 6.0; later versions raise it to 1.
     let server = Servers::get(Engine::Redis, "6.0");
-    let refusal = server.launch().line("dynamic-hz no").line("hz 0").try_start();
-    assert!(refusal.is_err_and(|r| r.is_crash()));
+    let failure = server.launch().line("dynamic-hz no").line("hz 0").try_start();
+    assert!(failure.is_err_and(|failure| failure.is_crash()));
 }
 
 #[test]
@@ -136,22 +136,22 @@ fn sentinel_mode_starts_and_rewrites_its_file() {
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_answers() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let running = server.launch().arg("-m").arg("100").start();
-        assert_eq!(running.memcached("version"), [format!("VERSION {}", server.version)]);
-        assert!(running.memcached("stats").contains(&format!("STAT pid {}", running.pid())), "{server}");
+        let instance = server.launch().arg("-m").arg("100").start();
+        assert_eq!(instance.memcached("version"), [format!("VERSION {}", server.version)]);
+        assert!(instance.memcached("stats").contains(&format!("STAT pid {}", instance.pid())), "{server}");
         assert!(
-            running.memcached("stats settings").contains(&"STAT maxbytes 104857600".to_owned()),
+            instance.memcached("stats settings").contains(&"STAT maxbytes 104857600".to_owned()),
             "{server}"
         );
-        assert_eq!(running.memcached("get nothing"), [""; 0]);
-        let refusal = server.launch().arg("-m").arg("0x").arg("--no-such-option").try_start().unwrap_err();
-        assert!(refusal.reason().contains("exit status"), "{server}: {}", refusal.reason());
+        assert_eq!(instance.memcached("get nothing"), [""; 0]);
+        let failure = server.launch().arg("-m").arg("0x").arg("--no-such-option").try_start().unwrap_err();
+        assert!(failure.reason().contains("exit status"), "{server}: {}", failure.reason());
     }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn sentinels_see_their_set() {
+fn sentinels_discover_their_replicas_and_peers() {
     in_parallel(Servers::redis_like(), |server| {
         let replicated = fleet::replicated(server, 1, &[]);
         let sentinels = fleet::sentinels(server, &replicated, "main", 2, 1);
@@ -229,8 +229,8 @@ fn a_server_is_gone_after_a_panic() {
     let server = Servers::redis_like().next().unwrap();
     let (sender, receiver) = std::sync::mpsc::channel();
     let outcome = std::thread::spawn(move || {
-        let running = server.launch().start();
-        sender.send(running.pid()).unwrap();
+        let instance = server.launch().start();
+        sender.send(instance.pid()).unwrap();
         panic!("on purpose");
     })
     .join();
@@ -243,8 +243,8 @@ fn a_server_is_gone_after_a_panic() {
 fn a_server_is_gone_after_its_test_process_was_killed() {
     // The test runs itself in a child process, which starts a server and waits to be killed.
     if let Some(report) = std::env::var_os("HARNESS_REPORT") {
-        let running = Servers::get(Engine::Redis, "7.0").launch().start();
-        let text = format!("{}\n{}", running.pid(), running.dir().display());
+        let instance = Servers::get(Engine::Redis, "7.0").launch().start();
+        let text = format!("{}\n{}", instance.pid(), instance.dir().display());
         write(Path::new(&report), text.as_bytes(), 0o600);
         wait::until("the parent kills this process", || false);
     }

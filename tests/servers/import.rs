@@ -9,7 +9,7 @@ use crate::support::cli::{cachewright, combined};
 use crate::support::corpus::Corpus;
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::spec_files::SpecFiles;
 use cachewright::import::{ConfigKind, ServerFiles};
@@ -49,7 +49,7 @@ const HOST_SETTINGS: [&str; 24] = [
     "user",
 ];
 
-/// Settings of a sentinel that follow from the machine.
+/// Settings of a sentinel that depend on the machine.
 const SENTINEL_HOST_SETTINGS: [&str; 4] =
     ["announce-ip", "announce-port", "resolve-hostnames", "announce-hostnames"];
 
@@ -97,8 +97,8 @@ fn start(server: &Server, text: &[u8]) -> RunningServer {
 
 /// What differs in `CONFIG GET *`, except for the port and paths.
 fn differences(before: &RunningServer, after: &RunningServer) -> Vec<String> {
-    let read = |running: &RunningServer| -> BTreeMap<String, String> {
-        let mut all = running.config_get_all();
+    let read = |instance: &RunningServer| -> BTreeMap<String, String> {
+        let mut all = instance.config_get_all();
         all.retain(|name, _| !["port", "dir", "pidfile"].contains(&name.as_str()));
         all
     };
@@ -125,8 +125,8 @@ fn accepted(corpus: &Corpus, kind: &str) -> Vec<PathBuf> {
     corpus.files(&[kind]).into_iter().filter(|file| !file.is_rejected()).map(|file| file.path).collect()
 }
 
-/// Imports a file, and renders the spec with its passwords. Returns the rendered files whose name ends like this, and the
-/// spec.
+/// Imports a file, and renders the spec with its passwords. Returns the rendered file whose path ends in `name`, and
+/// the spec.
 fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String), String> {
     let text = std::fs::read_to_string(path).unwrap();
     let kind = ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
@@ -146,22 +146,22 @@ fn imported(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>, String),
     Ok((file.bytes.to_vec(), imported.text))
 }
 
-/// Compares what every file gives before and after, and prints a summary.
+/// Runs `compare` on every file. It returns the differences between the original and the imported configuration.
 fn assert_lossless(
     files: &[PathBuf],
     min_files: usize,
     compare: impl Fn(&Path) -> Result<Vec<String>, String>,
 ) {
-    let (mut same, mut wrong) = (0, Vec::new());
+    let (mut same, mut failures) = (0, Vec::new());
     for path in files {
         match compare(path) {
             Ok(found) if found.is_empty() => same += 1,
-            Ok(found) => wrong.push(format!("{}: {}", path.display(), found.join("\n  "))),
-            Err(reason) => wrong.push(format!("{}: {reason}", path.display())),
+            Ok(found) => failures.push(format!("{}: {}", path.display(), found.join("\n  "))),
+            Err(reason) => failures.push(format!("{}: {reason}", path.display())),
         }
     }
-    eprintln!("{same} files give the same server, {} do not", wrong.len());
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+    eprintln!("{same} files give the same server, {} do not", failures.len());
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
     assert!(same >= min_files, "only {same} files");
 }
 
@@ -183,12 +183,12 @@ fn acl_files_give_the_same_users(corpus: &Corpus) {
     let users = |text: &[u8]| {
         let launch = server.launch();
         let file = launch.write("users.acl", &String::from_utf8_lossy(text));
-        let mut running =
+        let mut instance =
             launch.line(format!("aclfile {}", file.display())).login(None, "corpus-secret").start();
-        // Some files only let another user in.
+        // Some files disable the default user.
         for name in [None, Some("admin"), Some("app"), Some("agp32"), Some("thep200"), Some("myuser2")] {
-            running.set_login(name, "corpus-secret");
-            if let Ok(users) = running.try_command(&["ACL", "LIST"]) {
+            instance.set_login(name, "corpus-secret");
+            if let Ok(users) = instance.try_command(&["ACL", "LIST"]) {
                 // Redis 7.0 lists commands in the order of a randomly seeded hash table.
                 let users: Vec<String> = redis::from_redis_value(users).unwrap();
                 let users: Vec<BTreeSet<&str>> = users.iter().map(|user| user.split(' ').collect()).collect();
@@ -224,8 +224,8 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
             lines.push('\n');
         }
         let file = launch.write("sentinel.conf", &lines);
-        let running = launch.file(file).start();
-        let masters = running.command(&["SENTINEL", "MASTERS"]);
+        let instance = launch.file(file).start();
+        let masters = instance.command(&["SENTINEL", "MASTERS"]);
         let mut all = BTreeMap::new();
         for master in masters.as_sequence().unwrap_or_default() {
             let fields: Vec<String> = redis::from_redis_value(master.clone()).unwrap();
@@ -240,7 +240,7 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
         for name in ["deny-scripts-reconfig", "sentinel-user", "sentinel-pass", "loglevel"] {
             all.insert(
                 name.to_owned(),
-                format!("{:?}", running.command(&["SENTINEL", "CONFIG", "GET", name])),
+                format!("{:?}", instance.command(&["SENTINEL", "CONFIG", "GET", name])),
             );
         }
         all
@@ -362,7 +362,7 @@ fn running_servers_are_taken_over() {
         launch
             .login(None, "old-secret")
             .try_start()
-            .unwrap_or_else(|refusal| panic!("{}\n{spec}", refusal.output))
+            .unwrap_or_else(|failure| panic!("{}\n{spec}", failure.output))
     };
     let replica = take_over(replica, second);
     wait_for_replica(&replica);

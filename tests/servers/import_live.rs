@@ -5,7 +5,7 @@ use std::process::Output;
 
 use crate::support::cli::cachewright;
 use crate::support::fleet::{cluster_nodes, join, replicated, sentinels};
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Servers};
 use crate::support::tls::Certificates;
 
@@ -91,7 +91,7 @@ fn a_server_with_tls_is_imported() {
     let files =
         [("cert", certificates.cert()), ("key", certificates.key()), ("ca-cert", certificates.ca_cert())];
     let files = files.map(|(name, file)| format!("tls-{name}-file {file}"));
-    let _running = launch.lines(lines).lines(files).tls(certificates.anonymous()).start();
+    let _instance = launch.lines(lines).lines(files).tls(certificates.anonymous()).start();
     let dir = tempfile::tempdir().unwrap();
     let address = format!("127.0.0.1:{port}");
     let plain = run_cli(dir.path(), &["import", "--live", &address]);

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::support::servers::{Engine as Product, Server, Servers};
+use crate::support::servers::{Engine as ServerEngine, Server, Servers};
 use cachewright::servers::catalog::memcached::{
     MemcachedFeature, MemcachedOption, OptionFacts, OptionSyntax, OptionValue, StatFormat, option, options,
 };
@@ -147,8 +147,8 @@ fn cases(target: &Target, sasl: bool) -> Vec<CommandLine> {
             cases.push(vec![(known.name, None)]);
             continue;
         };
-        let special = facts.build == Some(MemcachedFeature::Sasl) && !sasl;
-        if EXCLUDED.contains(&known.name) || matches!(facts.value, OptionValue::Action { .. }) || special {
+        let lacks_sasl = facts.build == Some(MemcachedFeature::Sasl) && !sasl;
+        if EXCLUDED.contains(&known.name) || matches!(facts.value, OptionValue::Action { .. }) || lacks_sasl {
             continue;
         }
         cases.push(vec![(known.name, None)]);
@@ -157,8 +157,8 @@ fn cases(target: &Target, sasl: bool) -> Vec<CommandLine> {
         }
     }
     let pair = |a: &'static str, x: &str, b: &'static str, y: &str| -> CommandLine {
-        let command_line = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        vec![(a, command_line(x)), (b, command_line(y))]
+        let value = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        vec![(a, value(x)), (b, value(y))]
     };
     for (item, chunk) in [
         ("2m", "16"),
@@ -220,18 +220,18 @@ fn cases(target: &Target, sasl: bool) -> Vec<CommandLine> {
 }
 
 /// Whether a start would need too many resources.
-fn needs_too_much(command_line: &CommandLine) -> bool {
+fn exceeds_resource_limits(command_line: &CommandLine) -> bool {
     command_line.iter().any(|(name, value)| {
         let digits = |text: &str| {
             text.trim().trim_start_matches('+').chars().take_while(char::is_ascii_digit).collect::<String>()
         };
         let number = value.as_deref().and_then(|text| digits(text).parse::<i64>().ok());
         // With such a low limit, the server cannot open its own files.
-        let starved = *name == "conn-limit" && number.is_some_and(|number| number > 0 && number < 64);
+        let too_few_files = *name == "conn-limit" && number.is_some_and(|number| number > 0 && number < 64);
         // Read as a huge number: the result depends on the available memory.
         let huge =
             *name == "slab_automove_window" && value.as_deref().is_some_and(|text| text.starts_with('-'));
-        starved
+        too_few_files
             || huge
             || RESOURCE_LIMITS
                 .iter()
@@ -243,8 +243,8 @@ fn needs_too_much(command_line: &CommandLine) -> bool {
 fn our_verdict(command_line: &CommandLine, target: &Target) -> Result<Vec<(&'static str, String)>, String> {
     let mut canonical = Vec::new();
     for (name, value) in command_line {
-        let judgement = validate_option(option(name).unwrap(), value.as_deref(), target);
-        match (judgement.rejection(), judgement.value()) {
+        let validation = validate_option(option(name).unwrap(), value.as_deref(), target);
+        match (validation.rejection(), validation.value()) {
             (Some((_, reason)), _) => return Err(reason.to_string()),
             (None, Some(value)) => canonical.push((*name, value.to_string())),
             (None, None) => return Err("no value".to_owned()),
@@ -292,7 +292,7 @@ fn printed(facts: &OptionFacts, value: &str) -> Option<(&'static str, String)> {
 }
 
 /// Starts the server once. Returns a difference to our verdict, if any, and the number of compared values.
-fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec<String>, usize) {
+fn compare_start(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec<String>, usize) {
     let mut launch = server.launch().timeout(Duration::from_secs(4));
     launch.write("auth", "user:password\n");
     let dir = launch.dir().display().to_string();
@@ -306,21 +306,21 @@ fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec
         }
     }
     let ours = our_verdict(&command_line, target);
-    let (running, canonical) = match (launch.try_start(), ours) {
-        (Ok(running), Ok(canonical)) => (running, canonical),
+    let (instance, canonical) = match (launch.try_start(), ours) {
+        (Ok(instance), Ok(canonical)) => (instance, canonical),
         (Err(_), Err(_)) => return (Vec::new(), 0),
         // It runs, but does not respond to the harness: it needs a login or another protocol.
-        (Err(refusal), Ok(_)) if refusal.status.is_none() => return (Vec::new(), 0),
+        (Err(failure), Ok(_)) if failure.status.is_none() => return (Vec::new(), 0),
         // The configuration of SASL depends on the machine.
-        (Err(refusal), Ok(_)) if refusal.output.contains("Error initializing sasl") => {
+        (Err(failure), Ok(_)) if failure.output.contains("Error initializing sasl") => {
             return (Vec::new(), 0);
         }
         (Ok(_), Err(reason)) => {
             return (vec![format!("{server}: {command_line:?}: it starts, we say: {reason}")], 0);
         }
-        (Err(refusal), Ok(_)) => {
+        (Err(failure), Ok(_)) => {
             return (
-                vec![format!("{server}: {command_line:?}: we accept, it says: {}", refusal.reason())],
+                vec![format!("{server}: {command_line:?}: we accept, it says: {}", failure.reason())],
                 0,
             );
         }
@@ -333,7 +333,7 @@ fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec
     if canonical.iter().any(|(name, _)| unsafe_row(name)) {
         return (Vec::new(), 0);
     }
-    let rows = running.memcached("stats settings");
+    let rows = instance.memcached("stats settings");
     let mut mismatches = Vec::new();
     let mut compared = 0;
     for (name, value) in &canonical {
@@ -357,19 +357,19 @@ fn attempt(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec
 #[ignore = "needs servers: run scripts/test"]
 fn starts_and_settings_agree() {
     let mut disagreements = Vec::new();
-    for server in Servers::by_engine(Product::Memcached) {
+    for server in Servers::by_engine(ServerEngine::Memcached) {
         let started = Instant::now();
         let target = target(server);
         let all: Vec<CommandLine> = cases(&target, built_with(server, "-S"));
         let tried: Vec<&CommandLine> =
-            all.iter().filter(|command_line| !needs_too_much(command_line)).collect();
+            all.iter().filter(|command_line| !exceeds_resource_limits(command_line)).collect();
         let (next, compared) = (AtomicUsize::new(0), AtomicUsize::new(0));
         let mismatches = Mutex::new(Vec::new());
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
                     while let Some(command_line) = tried.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        let (found, values) = attempt(server, &target, command_line);
+                        let (found, values) = compare_start(server, &target, command_line);
                         mismatches.lock().unwrap().extend(found);
                         compared.fetch_add(values, Ordering::Relaxed);
                     }

@@ -32,7 +32,7 @@ const MAX_REJECTED_PERCENT: usize = 5;
 struct Stats {
     specs: usize,
     with_tls: usize,
-    refused: Vec<String>,
+    rejected: Vec<String>,
     started: usize,
     rows: usize,
     set: usize,
@@ -43,37 +43,37 @@ struct Stats {
 #[ignore = "needs servers: run scripts/test"]
 fn valid_specs_start_and_match_the_model() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<usize>().expect("a number"));
-    let usual = if is_exhaustive() { CASES_IN_LONG_RUNS } else { CASES };
-    let cases = number("PROPERTY_CASES").unwrap_or(usual);
+    let default_cases = if is_exhaustive() { CASES_IN_LONG_RUNS } else { CASES };
+    let cases = number("PROPERTY_CASES").unwrap_or(default_cases);
     let mut seeds = number("PROPERTY_SEED").unwrap_or(1) as u64..;
     let certificates = Arc::new(Certificates::generate());
-    let (mut specs, mut refused, mut mismatches) = (0, 0, 0);
+    let (mut specs, mut rejected, mut mismatches) = (0, 0, 0);
     for server in Servers::redis_and_valkey() {
         let exact = crate::support::target::target(server);
         let mut stats = Stats::default();
         for seed in seeds.by_ref().take(cases) {
-            try_one(seed, server, &exact, &certificates, &mut stats);
+            try_seed(seed, server, &exact, &certificates, &mut stats);
         }
         println!(
             "{server}: {} specs ({} with TLS), {} refused, {} nodes started, {} rows compared ({} of them set), {} wrong",
             stats.specs,
             stats.with_tls,
-            stats.refused.len(),
+            stats.rejected.len(),
             stats.started,
             stats.rows,
             stats.set,
             stats.mismatches.len()
         );
-        stats.refused.iter().chain(&stats.mismatches).for_each(|details| println!("    {details}"));
+        stats.rejected.iter().chain(&stats.mismatches).for_each(|details| println!("    {details}"));
         specs += stats.specs;
-        refused += stats.refused.len();
+        rejected += stats.rejected.len();
         mismatches += stats.mismatches.len();
     }
     assert_eq!(mismatches, 0, "see above");
-    assert!(refused * 100 <= specs * MAX_REJECTED_PERCENT, "{refused} of {specs} specs were refused");
+    assert!(rejected * 100 <= specs * MAX_REJECTED_PERCENT, "{rejected} of {specs} specs were refused");
 }
 
-fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certificates>, stats: &mut Stats) {
+fn try_seed(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certificates>, stats: &mut Stats) {
     // Every third spec is declared for exactly this patch, the others for all patches of the minor.
     let versions = if seed.is_multiple_of(3) {
         exact.versions
@@ -82,13 +82,13 @@ fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certif
     };
     let spec = random_spec::spec(seed, &Target { versions, ..*exact }, certificates);
     let path = Path::new("random.toml");
-    let texts = SpecFiles::default().with(path, spec.text.clone());
+    let spec_files = SpecFiles::default().with(path, spec.text.clone());
     stats.specs += 1;
     stats.with_tls += usize::from(spec.has_tls);
-    let site = match Site::render(&texts, path, Some(Passwords::default())) {
+    let site = match Site::render(&spec_files, path, Some(Passwords::default())) {
         Ok(site) => site.with_certificates(certificates),
         Err(SiteError::Diagnostics(findings)) => {
-            stats.refused.push(format!("seed {seed}, {}:\n{findings}", spec.topology));
+            stats.rejected.push(format!("seed {seed}, {}:\n{findings}", spec.topology));
             return;
         }
         Err(SiteError::Render(cause)) => {
@@ -99,15 +99,15 @@ fn try_one(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certif
     let deployment = &site.model.deployments[0];
     for node in deployment.nodes.iter().take(NODES_STARTED) {
         match log_in(site.launch(server, deployment, node), &site, deployment).try_start() {
-            Err(refusal) => {
-                let reason = refusal.reason();
+            Err(failure) => {
+                let reason = failure.reason();
                 stats
                     .mismatches
                     .push(format!("seed {seed}, {}: does not start: {reason}\n{}", node.id, spec.text));
             }
-            Ok(running) => {
+            Ok(instance) => {
                 let ConfigComparison { rows, set, mismatches } =
-                    compare::config(&running, deployment, node, site.passwords.as_ref());
+                    compare::config(&instance, deployment, node, site.passwords.as_ref());
                 stats.started += 1;
                 stats.rows += rows;
                 stats.set += set;

@@ -1,5 +1,5 @@
 //! Our verdicts on lines of sentinel.conf match the real parser of every available server: for each directive with
-//! values from its types and bounds, mutations of valid lines, and known traps.
+//! values from its types and bounds, mutations of valid lines, and known edge cases.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::support::probe;
 use crate::support::sampling::is_sampled;
-use crate::support::servers::{Engine as Product, Server, Servers};
+use crate::support::servers::{Engine as ServerEngine, Server, Servers};
 use crate::support::target::target;
 use cachewright::servers::catalog::sentinel::{
     SentinelArg, SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directive, directives,
@@ -22,7 +22,7 @@ const SCRIPT: &str = "/bin/sh";
 fn sentinels() -> impl Iterator<Item = (&'static Server, Target)> {
     Servers::all()
         .iter()
-        .filter(|server| matches!(server.engine, Product::Redis | Product::Valkey))
+        .filter(|server| matches!(server.engine, ServerEngine::Redis | ServerEngine::Valkey))
         .map(|server| (server, target(server)))
 }
 
@@ -30,7 +30,7 @@ fn sentinels() -> impl Iterator<Item = (&'static Server, Target)> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Prediction {
     Accepted,
-    Refused,
+    Rejected,
     /// It depends on more than Sentinel: whether a name can be resolved or a script exists; or, on Valkey 9.1,
     /// whether a closing quote ends an argument (which is not required there).
     Skipped,
@@ -43,13 +43,13 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
         Err(_) if target.engine == Engine::Valkey && target.versions.first.major > 8 => {
             return Prediction::Skipped;
         }
-        Err(_) => return Prediction::Refused,
+        Err(_) => return Prediction::Rejected,
     };
     let words: Vec<String> = words.iter().map(|word| String::from_utf8_lossy(&word.value).into()).collect();
     let Some((name, args)) = words[1..].split_first() else { return Prediction::Accepted };
     let version = target.versions.first;
-    let Some(directive) = directive(target.engine, name) else { return Prediction::Refused };
-    let Some(facts) = directive.at(version) else { return Prediction::Refused };
+    let Some(directive) = directive(target.engine, name) else { return Prediction::Rejected };
+    let Some(facts) = directive.at(version) else { return Prediction::Rejected };
     let known = facts.name.eq_ignore_ascii_case(name)
         || facts.aliases.iter().any(|alias| alias.eq_ignore_ascii_case(name));
     let args = match (directive.scope, args.split_first()) {
@@ -59,14 +59,14 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
             let skipped = directive.name == "known-sentinel" && rest.len() == 2;
             let is_monitored = primaries.contains(primary);
             if !skipped && is_monitored == (directive.name == "monitor") {
-                return Prediction::Refused;
+                return Prediction::Rejected;
             }
             rest
         }
-        (SentinelScope::Primary, None) => return Prediction::Refused,
+        (SentinelScope::Primary, None) => return Prediction::Rejected,
     };
     if !known {
-        return Prediction::Refused;
+        return Prediction::Rejected;
     }
     let (min_count, max_count) = facts.arity();
     if (min_count..=max_count).contains(&args.len()) && depends_on_host(facts, args, names, target) {
@@ -74,13 +74,13 @@ fn predict(line: &str, primaries: &BTreeSet<String>, names: HostNames, target: &
     }
     match validate_sentinel(directive, args, names, target).verdict {
         Verdict::Accepted | Verdict::Reinterpreted => Prediction::Accepted,
-        Verdict::Rejected | Verdict::DependsOnBuild => Prediction::Refused,
+        Verdict::Rejected | Verdict::DependsOnBuild => Prediction::Rejected,
     }
 }
 
 /// Whether the result depends on the machine.
 fn depends_on_host(facts: &SentinelFacts, args: &[String], names: HostNames, target: &Target) -> bool {
-    let once = !behaviour(target.engine, target.versions.first).unwrap().host_names;
+    let resolves_at_startup = !behaviour(target.engine, target.versions.first).unwrap().host_names;
     facts.args.iter().zip(args).any(|(kind, arg)| match kind.kind {
         SentinelArgKind::Executable => arg != SCRIPT && !arg.is_empty(),
         // Unlike 6.2.14, 6.2.6 does not start if a lookup fails, which the catalog does not model.
@@ -89,7 +89,7 @@ fn depends_on_host(facts: &SentinelFacts, args: &[String], names: HostNames, tar
         }
         SentinelArgKind::Host if arg == "localhost" || arg.is_empty() => false,
         // Host names are resolved: 6.0 refuses unknown ones, later versions wait for them.
-        SentinelArgKind::Host => (once || names == HostNames::Resolved) && !is_address(arg),
+        SentinelArgKind::Host => (resolves_at_startup || names == HostNames::Resolved) && !is_address(arg),
         _ => false,
     })
 }
@@ -285,15 +285,15 @@ fn cases(target: &Target) -> Vec<Case> {
     for line in lines {
         let host = line.contains("monitor") || line.contains("known-");
         cases.push(Case { line: line.clone(), names: HostNames::AddressesOnly });
-        let named = behaviour(target.engine, target.versions.first).unwrap().host_names;
-        if host && named {
+        let supports_host_names = behaviour(target.engine, target.versions.first).unwrap().host_names;
+        if host && supports_host_names {
             cases.push(Case { line, names: HostNames::Resolved });
         }
     }
     cases
 }
 
-/// Generic changes at some places of a line after its first word.
+/// Variants of a line with one character deleted, doubled, replaced or inserted after the first word.
 fn mutations(line: &str, seed: usize) -> Vec<String> {
     const BYTES: [char; 12] = [' ', '"', '\'', '-', 'x', '\t', '#', '\\', '%', '.', ':', '$'];
     let start = "sentinel ".len();
@@ -315,7 +315,7 @@ fn mutations(line: &str, seed: usize) -> Vec<String> {
     mutated
 }
 
-/// When a sentinel from 6.2 on reads a line: first those about itself, then `monitor`, then others
+/// The pass in which a sentinel from 6.2 on reads a line: first those about itself, then `monitor`, then others
 /// (`queueSentinelConfig` in sentinel.c).
 fn queue(line: &str) -> u8 {
     const FIRST: [&str; 9] = [
@@ -338,11 +338,12 @@ fn queue(line: &str) -> u8 {
     }
 }
 
-/// Rejected lines are sampled: each server tries others. Each of them needs a run of the server binary, while
-/// accepted ones share a few runs.
+/// Rejected lines are sampled: each server gets a different sample. Each of them needs a run of the server binary,
+/// while accepted ones share a few runs.
 const SAMPLE_ONE_IN: usize = 8;
 
-/// Tests lines of one queue and host names together, on the server with this index.
+/// Tests cases that share a queue and a `HostNames` mode. Returns the numbers of tried and skipped lines, and the
+/// mismatches. `offset` selects the sample.
 fn try_chunk(
     server: &Server,
     offset: usize,
@@ -370,7 +371,7 @@ fn try_chunk(
     let mut names = BTreeSet::new();
     let is_tried = |index: &usize| match predictions[*index] {
         Prediction::Accepted => queue(&lines[*index]) != 1 || names.insert(lines[*index].split(' ').nth(2)),
-        Prediction::Refused => is_sampled(*index, SAMPLE_ONE_IN, offset),
+        Prediction::Rejected => is_sampled(*index, SAMPLE_ONE_IN, offset),
         Prediction::Skipped => false,
     };
     let tried: Vec<usize> = (0..lines.len()).filter(is_tried).collect();
@@ -401,8 +402,8 @@ fn verdicts_agree() {
             std::collections::BTreeMap::new();
         for case in &all {
             // With an open quote, the file is rejected before anything is queued.
-            let whole = split_args(case.line.as_bytes(), 0).is_ok();
-            let queue = if whole { queue(&case.line) } else { 9 };
+            let has_balanced_quotes = split_args(case.line.as_bytes(), 0).is_ok();
+            let queue = if has_balanced_quotes { queue(&case.line) } else { 9 };
             groups.entry((queue, case.names == HostNames::Resolved)).or_default().push(case);
         }
         let before = disagreements.lock().unwrap().len();
@@ -434,9 +435,9 @@ fn verdicts_agree() {
 
 /// The primaries of a sentinel, as name and fields.
 fn primaries(
-    running: &crate::support::running::RunningServer,
+    instance: &crate::support::running_server::RunningServer,
 ) -> Vec<std::collections::BTreeMap<String, String>> {
-    redis::from_redis_value(running.command(&["SENTINEL", "MASTERS"])).unwrap()
+    redis::from_redis_value(instance.command(&["SENTINEL", "MASTERS"])).unwrap()
 }
 
 /// A sentinel uses the same numbers that we expect it to read.
@@ -447,34 +448,34 @@ fn numbers_are_read_as_expected() {
         ["30000", "30s", " 7", "+5", "007", "5.9", "4294967297", "1e3", "99999999999999999999"];
     for (server, target) in sentinels() {
         let mut lines = Vec::new();
-        let mut claims = Vec::new();
+        let mut expectations = Vec::new();
         for (option, field) in [
             ("down-after-milliseconds", "down-after-milliseconds"),
             ("failover-timeout", "failover-timeout"),
             ("parallel-syncs", "parallel-syncs"),
         ] {
             for (number, text) in TEXTS.iter().enumerate() {
-                let judgement = validate_sentinel(
+                let validation = validate_sentinel(
                     directive(target.engine, option).unwrap(),
                     &[text],
                     HostNames::AddressesOnly,
                     &target,
                 );
-                let Some(value) = judgement.value() else { continue };
+                let Some(value) = validation.value() else { continue };
                 let name = format!("{option}-{number}");
                 // Nothing listens there, and it is never asked.
                 lines.push(format!("sentinel monitor {name} 127.0.0.1 {} 1", 2 + lines.len()));
                 lines.push(write_directive("sentinel", &[option, &name, text]).unwrap());
-                claims.push((name, field, value.to_string()));
+                expectations.push((name, field, value.to_string()));
             }
         }
-        let running = server.launch_sentinel().lines(lines).start();
-        let primaries = primaries(&running);
-        for (name, field, value) in &claims {
+        let instance = server.launch_sentinel().lines(lines).start();
+        let primaries = primaries(&instance);
+        for (name, field, value) in &expectations {
             let fields = primaries.iter().find(|fields| fields["name"] == *name).unwrap();
             assert_eq!(&fields[*field], value, "{server}: {field} of {name}");
         }
-        eprintln!("{server}: {} numbers read as claimed", claims.len());
+        eprintln!("{server}: {} numbers read as claimed", expectations.len());
     }
 }
 
@@ -488,7 +489,7 @@ fn rewrites_lose_what_we_expect() {
         for text in TEXTS {
             let version = target.versions.first;
             let mut lines = Vec::new();
-            let mut claims = Vec::new();
+            let mut expectations = Vec::new();
             for (name, args) in [
                 ("auth-pass", vec![text]),
                 ("auth-user", vec![text]),
@@ -506,23 +507,23 @@ fn rewrites_lose_what_we_expect() {
                 let kept = check_sentinel_rewrite(facts, &args, &target).is_ok();
                 all.extend(args);
                 lines.push(write_directive("sentinel", &all).unwrap());
-                claims.push((all.into_iter().map(str::to_owned).collect::<Vec<_>>(), kept));
+                expectations.push((all.into_iter().map(str::to_owned).collect::<Vec<_>>(), kept));
             }
-            let running =
+            let instance =
                 server.launch_sentinel().line("sentinel monitor main 127.0.0.1 1 1").lines(lines).start();
             // The file is rewritten before the port is served (`sentinelIsRunning`).
-            let written: Vec<Vec<String>> = running
+            let written: Vec<Vec<String>> = instance
                 .config_text()
                 .lines()
                 .filter_map(|line| split_args(line.as_bytes(), 0).ok())
                 .map(|words| words.iter().skip(1).map(|word| word.lossy().into_owned()).collect())
                 .collect();
-            for (words, kept) in claims {
+            for (words, kept) in expectations {
                 assert_eq!(
                     written.contains(&words),
                     kept,
                     "{server}: {words:?} in\n{}",
-                    running.config_text()
+                    instance.config_text()
                 );
                 count += 1;
             }

@@ -109,10 +109,10 @@ impl Installed {
 }
 
 /// The same server, started by a program that first lowers the limit of open files and sets a variable.
-fn wrapped(server: &Server, dir: &Path, files: &str, variable: &str) -> Server {
+fn wrapped(server: &Server, dir: &Path, max_files: &str, variable: &str) -> Server {
     let program = dir.join("program");
     let text = format!(
-        "#!/bin/sh\nulimit -n {files}\n{variable}\nexec '{}' \"$@\"\n",
+        "#!/bin/sh\nulimit -n {max_files}\n{variable}\nexec '{}' \"$@\"\n",
         server.binary.canonicalize().unwrap().display()
     );
     write(&program, text.as_bytes(), 0o755);
@@ -125,18 +125,18 @@ fn build(server: &Server) -> String {
     format!("build = {{ tls = {tls}, defrag = false }}")
 }
 
-fn head() -> String {
+fn spec_header() -> String {
     "format = 1\nname = \"units\"\n[hosts]\nh = { address = \"127.0.0.1\" }\n".to_owned()
 }
 
-/// A standalone server, its program a wrapper in `programs`.
-fn standalone(server: &Server, root: &Path, port: u16, programs: &Path, extra: &str) -> String {
+/// A standalone server, whose binary is a wrapper in `bin_dir`.
+fn standalone(server: &Server, root: &Path, port: u16, bin_dir: &Path, extra: &str) -> String {
     let (engine, version, build) = (server.engine.name(), server.minor(), build(server));
-    let (root, program) = (root.display(), programs.join("program"));
+    let (root, program) = (root.display(), bin_dir.join("program"));
     format!(
         "{}[{engine}.s]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"h\"]\nport = {port}\n{build}\n\
          data-dir = \"{root}/data one\"\ninstall-dir = \"{root}/out/s\"\nservice.program = \"{}\"\n{extra}\n",
-        head(),
+        spec_header(),
         program.display()
     )
 }
@@ -147,25 +147,25 @@ fn standalone(server: &Server, root: &Path, port: u16, programs: &Path, extra: &
 #[ignore = "needs servers: run scripts/test"]
 fn servers_start_like_their_units() {
     for server in Servers::redis_and_valkey() {
-        let programs = TempDir::new().unwrap();
-        let site = Installed::new(|root, port| standalone(server, root, port, programs.path(), ""));
-        let unit = site.unit();
-        let files = unit.get("LimitNOFILE").unwrap().to_owned();
-        let server = wrapped(server, programs.path(), &files, "");
+        let bin_dir = TempDir::new().unwrap();
+        let installed = Installed::new(|root, port| standalone(server, root, port, bin_dir.path(), ""));
+        let unit = installed.unit();
+        let max_files = unit.get("LimitNOFILE").unwrap().to_owned();
+        let server = wrapped(server, bin_dir.path(), &max_files, "");
         Installed::prepare(&unit);
-        let model = site.model.clone();
+        let model = installed.model.clone();
         let (deployment, node) = (&model.deployments[0], &model.deployments[0].nodes[0]);
-        let (running, _root) = site.start(&server, &unit);
-        let compared = compare::config(&running, deployment, node, None);
+        let (instance, _root) = installed.start(&server, &unit);
+        let compared = compare::config(&instance, deployment, node, None);
         assert_eq!(compared.mismatches, [""; 0], "{server}");
-        assert_eq!(running.config_get_all()["maxclients"], "10000", "{server}");
-        assert_eq!(open_files(running.pid()), files, "{server} had to raise its limit");
-        println!("{server}: {} settings as declared, {files} files", compared.rows);
+        assert_eq!(instance.config_get_all()["maxclients"], "10000", "{server}");
+        assert_eq!(open_files_limit(instance.pid()), max_files, "{server} had to raise its limit");
+        println!("{server}: {} settings as declared, {max_files} files", compared.rows);
     }
 }
 
 /// The limit of open files of a process.
-fn open_files(pid: u32) -> String {
+fn open_files_limit(pid: u32) -> String {
     let limits = std::fs::read_to_string(format!("/proc/{pid}/limits")).unwrap();
     let line = limits.lines().find(|line| line.starts_with("Max open files")).unwrap();
     line.split_whitespace().nth(3).unwrap().to_owned()
@@ -173,7 +173,11 @@ fn open_files(pid: u32) -> String {
 
 impl Installed {
     /// Starts it and keeps its directory.
-    fn start(mut self, server: &Server, unit: &Unit) -> (crate::support::running::RunningServer, TempDir) {
+    fn start(
+        mut self,
+        server: &Server,
+        unit: &Unit,
+    ) -> (crate::support::running_server::RunningServer, TempDir) {
         let root = std::mem::replace(&mut self.root, TempDir::new().unwrap());
         (self.launch(server, unit).start(), root)
     }
@@ -182,23 +186,23 @@ impl Installed {
 /// `Type=notify` works: the server sends `READY=1`, unless it was built without it.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn servers_of_notifying_units_notify() {
+fn servers_with_type_notify_report_readiness() {
     let mut notified = 0;
     for server in Servers::redis_and_valkey() {
-        let programs = TempDir::new().unwrap();
+        let bin_dir = TempDir::new().unwrap();
         let extra = "config.supervised = \"systemd\"";
-        let site = Installed::new(|root, port| standalone(server, root, port, programs.path(), extra));
-        let unit = site.unit();
+        let installed = Installed::new(|root, port| standalone(server, root, port, bin_dir.path(), extra));
+        let unit = installed.unit();
         assert_eq!(unit.get("Type"), Some("notify"));
-        let socket = UnixDatagram::bind(programs.path().join("notify")).unwrap();
-        let variable = format!("export NOTIFY_SOCKET='{}/notify'", programs.path().display());
-        let server = wrapped(server, programs.path(), "4096", &variable);
+        let socket = UnixDatagram::bind(bin_dir.path().join("notify")).unwrap();
+        let variable = format!("export NOTIFY_SOCKET='{}/notify'", bin_dir.path().display());
+        let server = wrapped(server, bin_dir.path(), "4096", &variable);
         Installed::prepare(&unit);
-        let (running, _root) = site.start(&server, &unit);
+        let (instance, _root) = installed.start(&server, &unit);
         if sends_ready(&socket) {
             notified += 1;
         } else {
-            let log = running.log();
+            let log = instance.log();
             assert!(log.contains("libsystemd"), "{server} could notify and does not: {log}");
         }
     }
@@ -220,33 +224,33 @@ fn sends_ready(socket: &UnixDatagram) -> bool {
 #[ignore = "needs servers: run scripts/test"]
 fn sentinels_start_like_their_units() {
     for server in Servers::redis_and_valkey() {
-        let programs = TempDir::new().unwrap();
+        let bin_dir = TempDir::new().unwrap();
         let watched = Port::reserve();
-        let site = Installed::new(|root, port| {
+        let installed = Installed::new(|root, port| {
             let (engine, version, build) = (server.engine.name(), server.minor(), build(server));
-            let (root, program) = (root.display(), programs.path().join("program"));
+            let (root, program) = (root.display(), bin_dir.path().join("program"));
             format!(
                 "{}[sentinels.main]\nengine = \"{engine}\"\nversion = \"{version}\"\nhosts = [\"h\"]\nport = {port}\n{build}\n\
                  data-dir = \"{root}/data\"\ninstall-dir = \"{root}/out/sentinels-main\"\nservice.program = \"{}\"\n\
                  [{engine}.s]\nversion = \"{version}\"\ntopology = \"sentinel\"\ninitial-primary = \"h\"\nport = {}\n\
                  {build}\nsentinel = {{ set = \"main\", quorum = 1 }}\nsurvives = \"nothing\"\n",
-                head(),
+                spec_header(),
                 program.display(),
                 watched.number(),
             )
         });
-        let unit = site.artifacts.iter().find(|file| file.path.contains("-sentinel-main-")).unwrap();
+        let unit = installed.artifacts.iter().find(|file| file.path.contains("-sentinel-main-")).unwrap();
         let unit = Unit::parse(std::str::from_utf8(&unit.bytes).unwrap());
-        let server = wrapped(server, programs.path(), unit.get("LimitNOFILE").unwrap(), "");
+        let server = wrapped(server, bin_dir.path(), unit.get("LimitNOFILE").unwrap(), "");
         Installed::prepare(&unit);
-        let (running, _root) = site.start(&server, &unit);
+        let (instance, _root) = installed.start(&server, &unit);
         let reply: Vec<String> = redis::cmd("SENTINEL")
             .arg("GET-MASTER-ADDR-BY-NAME")
             .arg("s")
-            .query(&mut running.connect().unwrap())
+            .query(&mut instance.connect().unwrap())
             .unwrap();
         assert_eq!(reply, ["127.0.0.1".to_owned(), watched.number().to_string()], "{server}");
-        assert_eq!(open_files(running.pid()), unit.get("LimitNOFILE").unwrap(), "{server}");
+        assert_eq!(open_files_limit(instance.pid()), unit.get("LimitNOFILE").unwrap(), "{server}");
     }
 }
 
@@ -254,23 +258,23 @@ fn sentinels_start_like_their_units() {
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_starts_like_its_unit() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let programs = TempDir::new().unwrap();
-        let site = Installed::new(|_, port| {
+        let bin_dir = TempDir::new().unwrap();
+        let installed = Installed::new(|_, port| {
             format!(
                 "{}[memcached.m]\nversion = \"1.6\"\nhosts = [\"h\"]\nport = {port}\nservice.program = \"{}\"\n\
                  config = {{ conn-limit = 3000, D = \"$\", threads = 2 }}\n",
-                head(),
-                programs.path().join("program").display()
+                spec_header(),
+                bin_dir.path().join("program").display()
             )
         });
-        let unit = site.unit();
+        let unit = installed.unit();
         assert_eq!(unit.get("LimitNOFILE"), Some("3000"));
-        let argv = site.artifacts.iter().find(|file| file.path.ends_with("memcached.argv")).unwrap();
+        let argv = installed.artifacts.iter().find(|file| file.path.ends_with("memcached.argv")).unwrap();
         let argv = String::from_utf8(argv.bytes.to_vec()).unwrap();
         assert_eq!(unit.command("ExecStart")[1..], argv.lines().collect::<Vec<_>>());
-        let server = wrapped(server, programs.path(), "3000", "");
-        let (running, _root) = site.start(&server, &unit);
-        assert_eq!(open_files(running.pid()), "3000", "{server}");
+        let server = wrapped(server, bin_dir.path(), "3000", "");
+        let (instance, _root) = installed.start(&server, &unit);
+        assert_eq!(open_files_limit(instance.pid()), "3000", "{server}");
     }
 }
 
@@ -283,7 +287,7 @@ const EXAMPLES: [&str; 5] = [
 ];
 
 /// A spec that uses everything that units can have.
-const ODD: &str = r#"
+const ALL_FEATURES_SPEC: &str = r#"
 format = 1
 name = "odd"
 [hosts]
@@ -317,7 +321,7 @@ fn systemd_understands_every_unit() {
     let dir = TempDir::new().unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let odd = dir.path().join("odd.toml");
-    std::fs::write(&odd, ODD).unwrap();
+    std::fs::write(&odd, ALL_FEATURES_SPEC).unwrap();
     let specs = EXAMPLES.iter().map(|example| root.join(example)).chain([odd]);
     let mut units = Vec::new();
     for spec in specs {

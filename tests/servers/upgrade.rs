@@ -1,4 +1,5 @@
-//! `upgrade` is right about real servers: what `CONFIG GET` shows before and after, and who loads whose data.
+//! Compares the predictions of `upgrade` with real servers: which settings change, and which versions can load each
+//! other's data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -38,15 +39,15 @@ impl ServerRun {
         let site = site.unwrap_or_else(|reason| panic!("{server}: {reason}"));
         let deployment = &site.model.deployments[0];
         let data = PathBuf::from(text_setting(deployment, &deployment.nodes[0], "dir").unwrap());
-        let running = site.launch(server, deployment, &deployment.nodes[0]).start();
-        let mut config = running.config_get_all();
+        let instance = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let mut config = instance.config_get_all();
         for name in hidden_directives(&deployment.target) {
             let values =
-                redis::from_redis_value::<Vec<String>>(running.command(&["CONFIG", "GET", name])).unwrap();
+                redis::from_redis_value::<Vec<String>>(instance.command(&["CONFIG", "GET", name])).unwrap();
             config.extend(values.chunks(2).map(|pair| (pair[0].clone(), pair[1].clone())));
         }
         for command in ["SET k v", "HSET h f v", "XADD s 1-1 f v", "ZADD z 1 m", "SAVE"] {
-            running.command(&command.split(' ').collect::<Vec<_>>());
+            instance.command(&command.split(' ').collect::<Vec<_>>());
         }
         ServerRun { server, engine, site, config, data }
     }
@@ -83,13 +84,13 @@ impl ServerRun {
         std::fs::copy(other.data.join("dump.rdb"), launch.dir().join("dump.rdb")).unwrap();
         launch
             .try_start()
-            .is_ok_and(|running| running.info("db0").is_some_and(|keys| keys.starts_with("keys=4,")))
+            .is_ok_and(|instance| instance.info("db0").is_some_and(|keys| keys.starts_with("keys=4,")))
     }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn upgrades_go_as_reported() {
+fn predicted_changes_match_real_upgrades() {
     let port = Port::reserve();
     let is_redis_or_valkey = |server: &&&Server| matches!(server.engine, Engine::Redis | Engine::Valkey);
     let all: Vec<ServerRun> = Servers::all()
@@ -103,9 +104,9 @@ fn upgrades_go_as_reported() {
     };
     let neighbours = all.windows(2).map(|pair| (&pair[0], &pair[1]));
     let before_valkey = find_run(Engine::Redis, "7.2");
-    let moves = ["8.", "9."].map(|valkey| before_valkey.zip(find_run(Engine::Valkey, valkey)));
+    let migrations = ["8.", "9."].map(|valkey| before_valkey.zip(find_run(Engine::Valkey, valkey)));
     let (mut pairs, mut differing) = (0, 0);
-    for (old, new) in neighbours.chain(moves.map(Option::unwrap)) {
+    for (old, new) in neighbours.chain(migrations.map(Option::unwrap)) {
         for (old, new) in [(old, new), (new, old)] {
             let what = format!("{} to {}", old.server, new.server);
             assert_eq!(old.differing(new), old.reported(new), "{what}");

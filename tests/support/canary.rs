@@ -1,4 +1,4 @@
-//! Searches for a canary in any encoding.
+//! Canaries are unique fake secrets. Tests search output for them, in many encodings, to detect leaks.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
@@ -6,11 +6,10 @@ use std::sync::{Mutex, OnceLock};
 use sha2::{Digest, Sha256};
 
 /// The start and end of every canary. Neither occurs in normal output, so that parts of a canary are found too.
-const HEAD: &str = "c4n4ry";
-const TAIL: &str = "b1rd";
-/// Characters after the letters of a canary that change with quoting. There are no spaces and quotes, because old
-/// servers lose them.
-const ODD: &str = "$HOME#%&;|x";
+const PREFIX: &str = "c4n4ry";
+const SUFFIX: &str = "b1rd";
+/// A suffix that needs quoting. It has no spaces or quotes, which old servers mangle.
+const SPECIAL_CHARS: &str = "$HOME#%&;|x";
 
 /// A secret that occurs nowhere else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,19 +18,19 @@ pub(crate) struct Canary(pub(crate) usize);
 impl Canary {
     /// The part that does not change with quoting.
     pub(crate) fn core(self) -> String {
-        format!("{HEAD}{:04}{TAIL}", self.0)
+        format!("{PREFIX}{:04}{SUFFIX}", self.0)
     }
 
     /// The whole secret.
     pub(crate) fn value(self) -> String {
-        self.core() + ODD
+        self.core() + SPECIAL_CHARS
     }
 
     /// Its SHA-256, as ACL files have it.
     pub(crate) fn hash(self) -> String {
-        static KNOWN: Mutex<BTreeMap<usize, String>> = Mutex::new(BTreeMap::new());
-        let mut known = KNOWN.lock().unwrap();
-        known.entry(self.0).or_insert_with(|| hex(&Sha256::digest(self.value()))).clone()
+        static CACHE: Mutex<BTreeMap<usize, String>> = Mutex::new(BTreeMap::new());
+        let mut cache = CACHE.lock().unwrap();
+        cache.entry(self.0).or_insert_with(|| hex(&Sha256::digest(self.value()))).clone()
     }
 
     /// Whether a text contains the secret, apart from quoting.
@@ -44,20 +43,20 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The part of a canary in a text, and its encoding; `None` if there is none. Also searches for the checksums of
-/// `canaries`.
+/// Describes the first canary fragment in `text` and its encoding. Also searches for the SHA-256 hashes of `canaries`.
 pub(crate) fn find_leak(text: &[u8], canaries: &[Canary]) -> Option<String> {
     static BASE64: OnceLock<Vec<String>> = OnceLock::new();
     static FORMS: OnceLock<Vec<(&str, String)>> = OnceLock::new();
     let text = String::from_utf8_lossy(text);
     let lower = text.to_ascii_lowercase();
     // Remove quoting characters.
-    let bare: String = lower.chars().filter(|c| !"\\'\"`".contains(*c)).collect();
-    let forms = FORMS.get_or_init(|| [HEAD, TAIL].into_iter().flat_map(forms).collect());
-    if let Some((name, form)) = forms.iter().find(|(_, form)| bare.contains(form)) {
+    let unquoted: String = lower.chars().filter(|c| !"\\'\"`".contains(*c)).collect();
+    let forms = FORMS.get_or_init(|| [PREFIX, SUFFIX].into_iter().flat_map(forms).collect());
+    if let Some((name, form)) = forms.iter().find(|(_, form)| unquoted.contains(form)) {
         return Some(format!("{form}, {name}"));
     }
-    let forms = BASE64.get_or_init(|| [HEAD, TAIL].iter().flat_map(|part| base64(part.as_bytes())).collect());
+    let forms =
+        BASE64.get_or_init(|| [PREFIX, SUFFIX].iter().flat_map(|part| base64(part.as_bytes())).collect());
     if let Some(form) = forms.iter().find(|form| text.contains(form.as_str())) {
         return Some(format!("{form}, in base64"));
     }
@@ -67,20 +66,21 @@ pub(crate) fn find_leak(text: &[u8], canaries: &[Canary]) -> Option<String> {
 
 /// The encoded forms of a part of a canary, in lower case and without backslashes.
 fn forms(part: &str) -> Vec<(&'static str, String)> {
-    let each =
-        |form: &dyn Fn(u8) -> String, between: &str| part.bytes().map(form).collect::<Vec<_>>().join(between);
+    let encode = |form: &dyn Fn(u8) -> String, separator: &str| {
+        part.bytes().map(form).collect::<Vec<_>>().join(separator)
+    };
     vec![
         ("as it is", part.to_owned()),
         ("backwards", part.chars().rev().collect()),
-        ("in hexadecimal", each(&|byte| format!("{byte:02x}"), "")),
-        ("in hexadecimal with blanks", each(&|byte| format!("{byte:02x}"), " ")),
-        ("with percent signs", each(&|byte| format!("%{byte:02x}"), "")),
-        ("in escapes", each(&|byte| format!("x{byte:02x}"), "")),
-        ("in octal escapes", each(&|byte| format!("{byte:03o}"), "")),
-        ("in short octal escapes", each(&|byte| format!("{byte:o}"), "")),
-        ("in Unicode escapes", each(&|byte| format!("u00{byte:02x}"), "")),
-        ("as numbers", each(&|byte| byte.to_string(), ", ")),
-        ("as numbers", each(&|byte| byte.to_string(), ",")),
+        ("in hexadecimal", encode(&|byte| format!("{byte:02x}"), "")),
+        ("in hexadecimal with blanks", encode(&|byte| format!("{byte:02x}"), " ")),
+        ("with percent signs", encode(&|byte| format!("%{byte:02x}"), "")),
+        ("in escapes", encode(&|byte| format!("x{byte:02x}"), "")),
+        ("in octal escapes", encode(&|byte| format!("{byte:03o}"), "")),
+        ("in short octal escapes", encode(&|byte| format!("{byte:o}"), "")),
+        ("in Unicode escapes", encode(&|byte| format!("u00{byte:02x}"), "")),
+        ("as numbers", encode(&|byte| byte.to_string(), ", ")),
+        ("as numbers", encode(&|byte| byte.to_string(), ",")),
     ]
 }
 

@@ -8,7 +8,7 @@ use cachewright::servers::catalog::Version;
 use cachewright::servers::value::Value;
 
 use super::passwords::Passwords;
-use super::running::RunningServer;
+use super::running_server::RunningServer;
 
 #[derive(Debug, Default)]
 pub(crate) struct ConfigComparison {
@@ -21,40 +21,40 @@ pub(crate) struct ConfigComparison {
 
 /// Compares CONFIG GET * with the expected values of the node, row by row, in both directions.
 pub(crate) fn config(
-    running: &RunningServer,
+    instance: &RunningServer,
     deployment: &Deployment,
     node: &Node,
     passwords: Option<&Passwords>,
 ) -> ConfigComparison {
-    let mut connection = running.connect().unwrap();
-    let printed: BTreeMap<String, Vec<u8>> =
+    let mut connection = instance.connect().unwrap();
+    let actual: BTreeMap<String, Vec<u8>> =
         redis::cmd("CONFIG").arg("GET").arg("*").query(&mut connection).expect("CONFIG GET *");
-    let version = running.server().catalog_version();
+    let version = instance.server().catalog_version();
     let rows = listed_config(deployment, node, version);
-    let mut compared = ConfigComparison::default();
+    let mut comparison = ConfigComparison::default();
     for (name, row) in &rows {
-        compared.rows += 1;
-        compared.set += usize::from(row.setting.is_some());
-        let Some(printed) = printed.get(*name) else {
-            compared.mismatches.push(format!("{name} is not printed"));
+        comparison.rows += 1;
+        comparison.set += usize::from(row.setting.is_some());
+        let Some(actual) = actual.get(*name) else {
+            comparison.mismatches.push(format!("{name} is not printed"));
             continue;
         };
-        if let Some(expected) = difference(row, version, printed, passwords) {
-            let printed = String::from_utf8_lossy(printed);
-            compared.mismatches.push(format!("{name} prints {printed:?}, expected {expected}"));
+        if let Some(expected) = difference(row, version, actual, passwords) {
+            let actual = String::from_utf8_lossy(actual);
+            comparison.mismatches.push(format!("{name} prints {actual:?}, expected {expected}"));
         }
     }
-    for name in printed.keys().filter(|name| !rows.contains_key(name.as_str())) {
-        compared.mismatches.push(format!("{name} is printed and not expected"));
+    for name in actual.keys().filter(|name| !rows.contains_key(name.as_str())) {
+        comparison.mismatches.push(format!("{name} is printed and not expected"));
     }
-    compared
+    comparison
 }
 
 /// The expected value if it differs.
 fn difference(
     row: &ConfigRow<'_>,
     version: Version,
-    printed: &[u8],
+    actual: &[u8],
     passwords: Option<&Passwords>,
 ) -> Option<String> {
     let text = |value: &Value| value.printed(row.directive, version);
@@ -62,27 +62,27 @@ fn difference(
     match &row.expected {
         ExpectedValue::Value(value) => {
             let expected = text(value);
-            (expected != printed).then(|| quoted(expected))
+            (expected != actual).then(|| quoted(expected))
         }
         ExpectedValue::Secret(reference) => {
             let expected = passwords.map(|known| known.value(reference).into_bytes()).unwrap_or_default();
-            (expected != printed).then(|| quoted(expected))
+            (expected != actual).then(|| quoted(expected))
         }
         ExpectedValue::RuntimeDependent(RuntimeFactor::ResolvedDir, Some(value)) => {
             let declared = String::from_utf8(text(value)).unwrap();
             let real = Path::new(&declared).canonicalize().unwrap().into_os_string().into_encoded_bytes();
-            (real != printed).then(|| quoted(real))
+            (real != actual).then(|| quoted(real))
         }
         ExpectedValue::RuntimeDependent(RuntimeFactor::OpenFiles, Some(Value::Integer(max))) => {
-            let number: Option<i128> = std::str::from_utf8(printed).ok()?.parse().ok();
+            let number: Option<i128> = std::str::from_utf8(actual).ok()?.parse().ok();
             number.is_none_or(|number| number > *max).then(|| format!("at most {max}"))
         }
         ExpectedValue::RuntimeDependent(RuntimeFactor::PidFile, _) => {
-            printed.is_empty().then(|| "a file".to_owned())
+            actual.is_empty().then(|| "a file".to_owned())
         }
         ExpectedValue::RuntimeDependent(RuntimeFactor::Role, Some(value)) => {
             let expected = text(value);
-            (expected != printed).then(|| quoted(expected))
+            (expected != actual).then(|| quoted(expected))
         }
         ExpectedValue::RuntimeDependent(..) => None,
     }

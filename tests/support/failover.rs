@@ -1,10 +1,10 @@
-//! A rendered set of servers and its sentinels, from the first start to a failover.
+//! Takes a rendered Sentinel deployment from its first start through a failover.
 
 use cachewright::spec::SecretRef;
 
 use super::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
 use super::passwords::Passwords;
-use super::running::RunningServer;
+use super::running_server::RunningServer;
 use super::servers::Server;
 use super::site::{ADMIN, Site, start_all};
 use super::wait;
@@ -18,13 +18,13 @@ pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
     let (code, output) = site.bootstrap(server, name, Some((ADMIN, &password)));
     assert_eq!(code, Some(0), "{server}: {output}");
     // Sentinel closes all connections to a server when it changes its role.
-    let role = |running: &RunningServer| {
+    let role = |instance: &RunningServer| {
         let info: String =
-            redis::from_redis_value(running.try_command(&["INFO", "replication"]).ok()?).ok()?;
+            redis::from_redis_value(instance.try_command(&["INFO", "replication"]).ok()?).ok()?;
         info.lines().find_map(|line| line.strip_prefix("role:").map(str::to_owned))
     };
-    let linked = |running: &RunningServer| {
-        let output = running.try_command(&["INFO", "replication"]);
+    let is_link_up = |instance: &RunningServer| {
+        let output = instance.try_command(&["INFO", "replication"]);
         output.is_ok_and(|output| format!("{output:?}").contains("master_link_status:up"))
     };
     assert_eq!(role(&servers[0]).as_deref(), Some("master"));
@@ -48,16 +48,16 @@ pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
     });
     wait::until("another is primary", || servers[1..].iter().any(|s| role(s).as_deref() == Some("master")));
     wait::until("the old primary is a replica", || role(&servers[0]).as_deref() == Some("slave"));
-    wait::until("it is in sync", || linked(&servers[0]));
+    wait::until("it is in sync", || is_link_up(&servers[0]));
     for sentinel in &sentinels {
         let old = [servers[0].socket().ip().to_string(), servers[0].port().to_string()].map(Some);
         wait::until("every sentinel knows the new primary", || {
-            let now = ["ip", "port"].map(|field| sentinel_field(sentinel, name, field));
-            now.iter().all(Option::is_some) && now != old
+            let current = ["ip", "port"].map(|field| sentinel_field(sentinel, name, field));
+            current.iter().all(Option::is_some) && current != old
         });
     }
-    for running in &servers {
-        let log = format!("{:?}", running.command(&["ACL", "LOG"]));
+    for instance in &servers {
+        let log = format!("{:?}", instance.command(&["ACL", "LOG"]));
         assert!(!log.contains("\"replica\"") && !log.contains("\"sentinel\""), "{server}: {log}");
     }
 }

@@ -1,4 +1,4 @@
-//! The files of a spec, rendered without secrets and written to this machine.
+//! Helpers to render, write and read files.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
@@ -8,14 +8,14 @@ use cachewright::render::Artifact;
 
 use super::spec_files::SpecFiles;
 
-/// The files of a spec.
+/// Renders a spec without its secrets.
 #[track_caller]
 pub(crate) fn render(spec: &str) -> Vec<Artifact> {
     let path = Path::new("test.toml");
     SpecFiles::default().with(path, spec.to_owned()).render(path)
 }
 
-/// Writes a file with its mode.
+/// Writes a file atomically, and creates its parent directories.
 pub(crate) fn write(path: &Path, bytes: &[u8], mode: u32) {
     use std::io::Write as _;
 

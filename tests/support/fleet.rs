@@ -1,9 +1,9 @@
-//! Several servers that know each other.
+//! Starts groups of servers: a primary with replicas, sentinels, or a cluster.
 
 use redis::Value;
 
 use super::port::Port;
-use super::running::RunningServer;
+use super::running_server::RunningServer;
 use super::servers::Server;
 use super::wait;
 
@@ -17,12 +17,12 @@ pub(crate) struct Replicated {
 /// Starts a primary with `replicas` replicas, each with these additional lines, and waits until all are in sync.
 #[track_caller]
 pub(crate) fn replicated(server: &Server, replicas: usize, lines: &[&str]) -> Replicated {
-    // By default, it waits 5 s for more replicas before it sends its data (repl-diskless-sync-delay).
+    // By default, a primary waits 5 s for more replicas before it sends its data (repl-diskless-sync-delay).
     let primary = server.launch().line("repl-diskless-sync-delay 0").lines(lines.iter().copied()).start();
     let replicas = (0..replicas)
         .map(|_| {
-            let follow = format!("replicaof 127.0.0.1 {}", primary.port());
-            server.launch().lines(lines.iter().copied()).line(follow).start()
+            let replicaof = format!("replicaof 127.0.0.1 {}", primary.port());
+            server.launch().lines(lines.iter().copied()).line(replicaof).start()
         })
         .collect();
     let fleet = Replicated { primary, replicas };
@@ -38,7 +38,8 @@ pub(crate) fn wait_for_replica(replica: &RunningServer) {
     wait::until("the replica is in sync", || replica.info("master_link_status").as_deref() == Some("up"));
 }
 
-/// Starts sentinels that watch `primary` as `name`, and waits until each knows all replicas and all other sentinels.
+/// Starts sentinels that monitor the primary of `watched` as `name`, and waits until each knows all replicas and all
+/// other sentinels.
 #[track_caller]
 pub(crate) fn sentinels(
     server: &Server,
@@ -73,7 +74,7 @@ pub(crate) fn wait_for_sentinel(sentinel: &RunningServer, name: &str, replicas: 
     });
 }
 
-/// A field of a primary in a sentinel.
+/// A field of the reply to `SENTINEL MASTER name`.
 pub(crate) fn sentinel_field(sentinel: &RunningServer, name: &str, field: &str) -> Option<String> {
     let reply = sentinel.try_command(&["SENTINEL", "MASTER", name]).ok()?;
     let fields: Vec<(String, String)> = redis::from_redis_value(reply).ok()?;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use super::port::Port;
-use super::running::{self, Login, RunningServer};
+use super::running_server::{self, Login, RunningServer};
 use super::servers::Server;
 use super::start_failure::StartFailure;
 use super::tls::TlsClient;
@@ -38,11 +38,11 @@ enum Config {
 /// When a server counts as started.
 #[derive(Clone, Debug)]
 pub(super) enum ReadyCheck {
-    /// It responds to PING there with PONG, or requires a login.
+    /// It responds to PING with PONG, or requires a login.
     Ping(SocketAddr),
-    /// It responds to PING there, over TLS.
+    /// It responds to PING over TLS.
     TlsPing(SocketAddr, TlsClient),
-    /// It responds to memcached's `version` there.
+    /// It responds to memcached's `version` command.
     MemcachedVersion(SocketAddr),
     /// Its output contains this text: for servers without a plain TCP port.
     LogLine(String),
@@ -111,7 +111,7 @@ impl<'a> Launch<'a> {
         }
     }
 
-    /// Adds a configuration line. It comes after the port, `bind 127.0.0.1`, `dir_path` and `save ""`, so it can replace
+    /// Adds a configuration line. It comes after the port, `bind 127.0.0.1`, `dir` and `save ""`, so it can replace
     /// them.
     pub(crate) fn line(mut self, line: impl Into<String>) -> Self {
         match &mut self.config {
@@ -172,7 +172,6 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// How the test logs in.
     pub(crate) fn login(mut self, user: Option<&str>, password: &str) -> Self {
         self.login = Some(Login { user: user.map(str::to_owned), password: password.to_owned() });
         self
@@ -196,7 +195,6 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// The port that it will listen on.
     pub(crate) fn port_number(&self) -> u16 {
         self.socket().port()
     }
@@ -326,8 +324,8 @@ fn answers_ping(reply: &str) -> bool {
 
 /// Whether the server answers PING over TLS.
 fn pings_over_tls(address: SocketAddr, client: &TlsClient) -> bool {
-    let reply = running::connect(address, None, Some(client))
-        .and_then(|mut connection| running::command(&mut connection, &["PING"]));
+    let reply = running_server::connect(address, None, Some(client))
+        .and_then(|mut connection| running_server::command(&mut connection, &["PING"]));
     match reply {
         Ok(_) => true,
         // An error from the server itself; a refused connection has no code.

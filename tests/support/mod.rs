@@ -22,7 +22,7 @@ pub(crate) mod port;
 pub(crate) mod probe;
 pub(crate) mod random;
 pub(crate) mod random_spec;
-pub(crate) mod running;
+pub(crate) mod running_server;
 pub(crate) mod sampling;
 pub(crate) mod servers;
 pub(crate) mod site;

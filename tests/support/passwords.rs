@@ -3,10 +3,10 @@
 use cachewright::render::{Secret, SecretSource};
 use cachewright::spec::SecretRef;
 
-/// Every secret has its own name as its value, unless a common one is set.
+/// Resolves each secret to `secret-of-REFERENCE`, such as `secret-of-env:ADMIN`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Passwords {
-    /// The value of all of them.
+    /// If set, every secret has this value instead.
     pub(crate) all: Option<String>,
 }
 

@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicU16, Ordering};
 const BUS_OFFSET: u16 = 10_000;
 
 /// Both ports of a node stay below 32768, where Linux begins to use ports for outgoing connections.
-const FIRST: u16 = 11_000;
-const COUNT: u16 = 11_000;
+const FIRST_PORT: u16 = 11_000;
+const PORT_COUNT: u16 = 11_000;
 
 /// A port that belongs to this test until it is dropped.
 #[derive(Debug)]
@@ -23,7 +23,6 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Reserves a port for a server.
     pub(crate) fn reserve() -> Self {
         Self::search(&[0])
     }
@@ -52,12 +51,12 @@ impl Port {
 
     fn search(offsets: &[u16]) -> Self {
         static NEXT: AtomicU16 = AtomicU16::new(0);
-        // Processes start at different places, so that they rarely try the same port.
-        let start = u16::try_from(std::process::id() % u32::from(COUNT)).unwrap().wrapping_mul(37);
-        (0..COUNT)
+        // Processes start at different offsets, so that they rarely try the same port.
+        let start = u16::try_from(std::process::id() % u32::from(PORT_COUNT)).unwrap().wrapping_mul(37);
+        (0..PORT_COUNT)
             .find_map(|_| {
                 let step = NEXT.fetch_add(1, Ordering::Relaxed);
-                let number = FIRST + start.wrapping_add(step) % COUNT;
+                let number = FIRST_PORT + start.wrapping_add(step) % PORT_COUNT;
                 let locks = offsets.iter().map(|offset| try_lock(number + offset)).collect::<Option<_>>()?;
                 Some(Self { number, _locks: locks })
             })

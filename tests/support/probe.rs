@@ -20,13 +20,12 @@ use super::start_failure::StartFailure;
 /// Rejected by every version, in a file and in CONFIG SET: `rdbcompression` only accepts yes and no.
 const GUARD: &str = "rdbcompression ?";
 
-/// Rejected by every sentinel, after everything that it reads first.
+/// Rejected by every sentinel, and parsed last even by versions that reorder lines.
 const SENTINEL_GUARD: &str = "sentinel ?";
 
 /// A probe only takes milliseconds.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The result of the parser.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ParseResult {
     /// Every line was parsed.
@@ -185,18 +184,18 @@ fn run(command: &mut Command) -> StartFailure {
     // The command keeps the writing end of the pipe open, and the reader would wait forever.
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let (sender, receiver) = mpsc::channel();
-    let reading = std::thread::spawn(move || {
+    let reader_thread = std::thread::spawn(move || {
         let mut output = Vec::new();
         let _ = reader.read_to_end(&mut output);
         let _ = sender.send(String::from_utf8_lossy(&output).into_owned());
     });
-    let in_time = receiver.recv_timeout(TIMEOUT);
-    let timed_out = in_time.is_err();
+    let received = receiver.recv_timeout(TIMEOUT);
+    let timed_out = received.is_err();
     if timed_out {
         let _ = child.kill();
     }
     let status = child.wait().expect("the end of a child");
-    let output = in_time.unwrap_or_else(|_| receiver.recv().unwrap_or_default());
-    let _ = reading.join();
+    let output = received.unwrap_or_else(|_| receiver.recv().unwrap_or_default());
+    let _ = reader_thread.join();
     StartFailure::new((!timed_out).then_some(status), output)
 }

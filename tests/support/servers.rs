@@ -63,12 +63,11 @@ impl FromStr for Version {
     }
 }
 
-/// An available server.
+/// An installed server binary. `RunningServer` is a process started from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Server {
     pub(crate) engine: Engine,
     pub(crate) version: Version,
-    /// The server binary.
     pub(crate) binary: PathBuf,
     /// The command line client; memcached has none.
     pub(crate) client: Option<PathBuf>,
@@ -183,7 +182,7 @@ impl Servers {
         Self::selected().filter(move |s| s.engine == engine)
     }
 
-    /// The chosen Redis and Valkey servers.
+    /// The selected Redis and Valkey servers.
     pub(crate) fn redis_and_valkey() -> impl Iterator<Item = &'static Server> {
         Self::redis_like().filter(|s| s.engine != Engine::Redict)
     }

@@ -14,12 +14,12 @@ use tempfile::TempDir;
 use super::files::write;
 use super::launch::Launch;
 use super::passwords::Passwords;
-use super::running::RunningServer;
+use super::running_server::RunningServer;
 use super::servers::Server;
 use super::spec_files::{SpecFiles, findings};
 use super::tls::Certificates;
 
-/// A checked spec whose directories are on this machine, and its files.
+/// A spec that is rendered and installed in a temporary directory, so that its nodes can run locally.
 #[derive(Debug)]
 pub(crate) struct Site {
     pub(crate) model: Checked<Model>,
@@ -27,17 +27,15 @@ pub(crate) struct Site {
     pub(crate) passwords: Option<Passwords>,
     /// The certificates of clients for servers that only have a TLS port.
     certificates: Option<Arc<Certificates>>,
-    /// The text of the additional layer.
+    /// The generated layer that gives every node its data directory.
     pub(crate) layer: String,
     dir: TempDir,
 }
 
-/// Why a site could not be created.
 #[derive(Debug)]
 pub(crate) enum SiteError {
     /// The findings of `check`.
     Diagnostics(String),
-    /// The error of rendering.
     Render(String),
 }
 
@@ -52,18 +50,18 @@ impl std::fmt::Display for SiteError {
 impl Site {
     /// Renders the spec at a path, with an additional layer that gives every node its own directory.
     pub(crate) fn render(
-        texts: &SpecFiles,
+        spec_files: &SpecFiles,
         spec: &Path,
         passwords: Option<Passwords>,
     ) -> Result<Self, SiteError> {
-        let compiled = texts.compile(spec);
-        let draft = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
+        let compiled = spec_files.compile(spec);
+        let base_model = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
         let dir = TempDir::with_prefix("cachewright-site-").expect("a temporary directory");
-        // `dir_path` is printed without symbolic links.
+        // `dir` is printed without symbolic links.
         let root = dir.path().canonicalize().expect("it exists");
-        let top = spec.with_file_name("on-this-machine.toml");
-        let layer = layer(&draft, &root, spec);
-        let compiled = texts.clone().with(&top, layer.clone()).compile(&top);
+        let layer_path = spec.with_file_name("on-this-machine.toml");
+        let layer = layer(&base_model, &root, spec);
+        let compiled = spec_files.clone().with(&layer_path, layer.clone()).compile(&layer_path);
         let model = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
         let options = RenderOptions {
             secrets: passwords.as_ref().map(|source| source as _),
@@ -78,7 +76,6 @@ impl Site {
         Ok(site)
     }
 
-    /// Gives its clients certificates.
     pub(crate) fn with_certificates(mut self, certificates: &Arc<Certificates>) -> Self {
         self.certificates = Some(Arc::clone(certificates));
         self
@@ -194,12 +191,10 @@ impl Site {
     }
 }
 
-/// The address as a loopback address.
 pub(crate) fn loopback(address: &str) -> Ipv4Addr {
     if address == "localhost" { Ipv4Addr::LOCALHOST } else { address.parse().expect("an IPv4 address") }
 }
 
-/// A text setting of a node.
 pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
     match &deployment.setting(node, name)?.value {
         SettingValue::Value(Value::Text(text)) => Some(String::from_utf8(text.clone()).unwrap()),
@@ -207,10 +202,10 @@ pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> 
     }
 }
 
-/// A login with all permissions, if a deployment has users at all.
+/// The user with all permissions that tests add to deployments with ACL users.
 pub(crate) const ADMIN: &str = "harness";
 
-/// Logs in as the user of the additional layer, if there are users.
+/// Logs in as [`ADMIN`], if the deployment has that user.
 pub(crate) fn log_in<'s>(launch: Launch<'s>, site: &Site, deployment: &Deployment) -> Launch<'s> {
     let user = deployment.users.iter().find(|user| user.name.value == ADMIN);
     match (user.and_then(|user| user.passwords.first()), &site.passwords) {
@@ -232,18 +227,18 @@ pub(crate) fn start_all(site: &Site, server: &Server, deployment: &Deployment) -
 fn layer(model: &Model, root: &Path, spec: &Path) -> String {
     let base = spec.file_name().unwrap().to_string_lossy();
     let mut text = format!("format = 1\nname = \"{}\"\nextends = [\"{base}\"]\n", model.name);
-    let mut node = |table: &str, name: &str, node: &str| {
+    let mut add_node = |table: &str, name: &str, node: &str| {
         let dir = root.join("data").join(name).join(node);
         writeln!(text, "[{table}.\"{name}\".nodes.\"{node}\"]\ndata-dir = \"{}\"", dir.display()).unwrap();
     };
     for deployment in &model.deployments {
-        for one in &deployment.nodes {
-            node(deployment.target.engine.name(), &deployment.name.value, &one.id.0);
+        for node in &deployment.nodes {
+            add_node(deployment.target.engine.name(), &deployment.name.value, &node.id.0);
         }
     }
     for set in &model.sentinels {
-        for one in &set.nodes {
-            node("sentinels", &set.name.value, &one.id.0);
+        for node in &set.nodes {
+            add_node("sentinels", &set.name.value, &node.id.0);
         }
     }
     text

@@ -9,13 +9,12 @@ use cachewright::render::{Artifact, RenderOptions, render_all};
 use cachewright::report::{self, PrintOptions};
 use cachewright::spec::{Date, ReadText};
 
-/// Decides which lint levels have expired: none.
+/// Early enough that no lint level has expired.
 const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
 
-/// Texts in memory and in the repository.
+/// Reads files from memory, and falls back to the disk.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SpecFiles {
-    /// Texts in memory, by path. They take precedence.
     pub(crate) in_memory: BTreeMap<PathBuf, String>,
     /// The engine and version that replace those in files of the repository.
     pub(crate) retarget: Option<(&'static str, String)>,
@@ -39,7 +38,6 @@ impl ReadText for SpecFiles {
 }
 
 impl SpecFiles {
-    /// The spec at a path.
     pub(crate) fn compile(&self, path: &Path) -> Compiled {
         compile(path, self, TODAY)
     }
@@ -52,7 +50,7 @@ impl SpecFiles {
         render_all(&model, &RenderOptions::default()).unwrap()
     }
 
-    /// Adds a text in memory.
+    /// Adds an in-memory file.
     pub(crate) fn with(mut self, path: &Path, text: String) -> Self {
         self.in_memory.insert(path.to_owned(), text);
         self

@@ -3,14 +3,12 @@
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
-/// A failed start, with all information about it.
 #[derive(Clone, Debug)]
 pub(crate) struct StartFailure {
     /// The exit status of the process; `None` if it was killed at the timeout.
     pub(crate) status: Option<ExitStatus>,
     /// The configuration error, if it was one.
     pub(crate) fatal: Option<ConfigError>,
-    /// Its whole output.
     pub(crate) output: String,
 }
 
@@ -19,7 +17,7 @@ impl StartFailure {
         Self { status, fatal: ConfigError::find(&output), output }
     }
 
-    /// Whether it was ended by a signal (a crash).
+    /// Whether it was killed by a signal or printed a crash report.
     pub(crate) fn is_crash(&self) -> bool {
         self.status.is_some_and(|s| s.signal().is_some())
             || self.output.contains("BUG REPORT START")
@@ -46,7 +44,6 @@ pub(crate) struct ConfigError {
     pub(crate) line: usize,
     /// The line as the server read it.
     pub(crate) text: String,
-    /// Why it was rejected.
     pub(crate) message: String,
 }
 

@@ -10,31 +10,32 @@ use redis::{ClientTlsConfig, TlsCertificates};
 use tempfile::TempDir;
 
 /// The addresses in the certificate of servers.
-const ADDRESSES: &str = "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:127.0.0.4,IP:127.0.0.5";
+const SUBJECT_ALT_NAMES: &str = "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:127.0.0.4,IP:127.0.0.5";
 
-/// The files of one authority, in a directory that is removed with this.
+/// A CA and one certificate that it signed, in a temporary directory.
 #[derive(Debug)]
 pub(crate) struct Certificates {
     dir: TempDir,
 }
 
 impl Certificates {
-    /// Creates an authority and a certificate for servers and their clients.
+    /// Creates a CA and a certificate for servers and their clients.
     pub(crate) fn generate() -> Self {
         let dir = TempDir::with_prefix("cachewright-tls-").expect("a temporary directory");
         let certificates = Self { dir };
         let path = |name| certificates.path(name);
         certificates.openssl(&format!(
-            "req -x509 {NEW_KEY} -days 2 -subj /CN=authority -keyout {} -out {}",
+            "req -x509 {NEW_KEY_ARGS} -days 2 -subj /CN=authority -keyout {} -out {}",
             path("ca.key"),
             path("ca.pem")
         ));
         certificates.openssl(&format!(
-            "req {NEW_KEY} -subj /CN=server -keyout {} -out {}",
+            "req {NEW_KEY_ARGS} -subj /CN=server -keyout {} -out {}",
             path("key.pem"),
             path("request.pem")
         ));
-        let extensions = format!("subjectAltName={ADDRESSES}\nextendedKeyUsage=serverAuth,clientAuth\n");
+        let extensions =
+            format!("subjectAltName={SUBJECT_ALT_NAMES}\nextendedKeyUsage=serverAuth,clientAuth\n");
         std::fs::write(certificates.path("extensions"), extensions).expect("the extensions");
         certificates.openssl(&format!(
             "x509 -req -in {} -CA {} -CAkey {} -set_serial 2 -days 2 -extfile {} -out {}",
@@ -61,7 +62,7 @@ impl Certificates {
         self.path("ca.pem")
     }
 
-    /// A directory with the authority, with the file name that OpenSSL expects.
+    /// A directory with the CA certificate, under the hashed file name that OpenSSL expects.
     pub(crate) fn ca_dir(&self) -> String {
         let dir = self.path("authorities");
         if Path::new(&dir).exists() {
@@ -89,12 +90,12 @@ impl Certificates {
         protected
     }
 
-    /// A client that trusts the authority and uses the certificate.
+    /// A client that trusts the CA and uses the certificate.
     pub(crate) fn client(&self) -> TlsClient {
         self.client_with_cert_from(self)
     }
 
-    /// A client that trusts the authority and uses the certificate of another one.
+    /// A client that trusts the CA and uses a certificate from another CA.
     pub(crate) fn client_with_cert_from(&self, other: &Self) -> TlsClient {
         let identity = ClientTlsConfig { client_cert: bytes(&other.cert()), client_key: bytes(&other.key()) };
         TlsClient {
@@ -102,7 +103,7 @@ impl Certificates {
         }
     }
 
-    /// A client that trusts the authority and has no certificate.
+    /// A client that trusts the CA and has no certificate.
     pub(crate) fn anonymous(&self) -> TlsClient {
         let root_cert = Some(bytes(&self.ca_cert()));
         TlsClient { certificates: TlsCertificates { client_tls: None, root_cert } }
@@ -126,7 +127,7 @@ impl Certificates {
 }
 
 /// A new key without a password, of the type that is fastest to generate.
-const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+const NEW_KEY_ARGS: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 
 fn bytes(path: &str) -> Vec<u8> {
     std::fs::read(path).unwrap_or_else(|error| panic!("{path}: {error}"))

@@ -7,7 +7,7 @@ use super::tree;
 use crate::support::canary::find_leak;
 use crate::support::cli::cachewright;
 
-/// Runs a command in the directory of a spec, and searches its output.
+/// Runs a command in the directory of a spec, checks its output for leaks, and returns its exit code.
 #[track_caller]
 pub(crate) fn run(canary_spec: &CanarySpec, args: &[&str]) -> Option<i32> {
     let mut command = cachewright();
@@ -21,7 +21,6 @@ pub(crate) fn run(canary_spec: &CanarySpec, args: &[&str]) -> Option<i32> {
     output.status.code()
 }
 
-/// Searches all written files.
 fn assert_no_leak_in_files(canary_spec: &CanarySpec) {
     let files = tree(canary_spec.dir.path());
     let written = files.iter().filter(|(path, _)| !path.starts_with("secrets"));
@@ -31,7 +30,7 @@ fn assert_no_leak_in_files(canary_spec: &CanarySpec) {
 }
 
 #[test]
-fn checking_and_rendering_show_no_secret_of_any_version() {
+fn check_and_render_leak_no_secret_for_any_version() {
     for canary_spec in CanarySpec::all() {
         assert_eq!(run(&canary_spec, &["check", "spec.toml", "--format", "json"]), Some(0));
         assert_eq!(run(&canary_spec, &["render", "spec.toml", "-o", "out"]), Some(0));
@@ -109,9 +108,8 @@ fn no_command_shows_a_secret() {
     }
 }
 
-/// Every command is in the list above.
 #[test]
-fn no_command_is_forgotten() {
+fn invocations_cover_every_command() {
     let output = cachewright().arg("--help").output().unwrap();
     let help = String::from_utf8(output.stdout).unwrap();
     let commands = help.split("Commands:\n").nth(1).unwrap().split("\n\n").next().unwrap();

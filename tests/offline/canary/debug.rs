@@ -35,7 +35,7 @@ fn compiled(text: String) -> cachewright::pipeline::Compiled {
 }
 
 #[test]
-fn rendering_with_secrets() {
+fn rendered_secrets_are_redacted() {
     for canary_spec in CanarySpec::newest() {
         let checked = compiled(canary_spec.text.clone()).take_checked().unwrap();
         let options = RenderOptions { secrets: Some(&canary_spec), ..RenderOptions::default() };
@@ -48,17 +48,17 @@ fn rendering_with_secrets() {
         assert_debug_is_redacted("artifacts", &artifacts);
         let out = canary_spec.dir.path().join("out");
         assert_debug_is_redacted("the written files", &write(&out, &checked, &artifacts).unwrap());
-        let bare = render_all(&checked, &RenderOptions::default()).unwrap();
-        let comparison = compare(&out, &checked, &bare).unwrap();
+        let without_secrets = render_all(&checked, &RenderOptions::default()).unwrap();
+        let comparison = compare(&out, &checked, &without_secrets).unwrap();
         assert!(comparison.changed.iter().any(|file| file.old.as_ref().unwrap().has_secrets));
         assert_debug_is_redacted("the comparison", &comparison);
-        let panic = catch_unwind(AssertUnwindSafe(|| assert_eq!(artifacts, bare))).unwrap_err();
+        let panic = catch_unwind(AssertUnwindSafe(|| assert_eq!(artifacts, without_secrets))).unwrap_err();
         assert_debug_is_redacted("a panic", panic.downcast_ref::<String>().unwrap());
     }
 }
 
 #[test]
-fn secrets_themselves() {
+fn secret_types_are_redacted() {
     let value = Canary(1).value();
     assert_debug_is_redacted("a secret", &Secret(value.clone().into_bytes()));
     assert_debug_is_redacted("bytes", &Bytes::from(value.clone()));
@@ -69,7 +69,7 @@ fn secrets_themselves() {
 
 /// Literal secrets in a spec are also hidden in everything derived from it.
 #[test]
-fn specs_with_literal_secrets() {
+fn literal_secrets_are_redacted() {
     let canary_spec = CanarySpec::newest().next().unwrap();
     let value = Canary(1).value();
     for (from, to) in [

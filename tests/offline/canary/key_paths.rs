@@ -1,5 +1,5 @@
-//! Every place for a secret in a spec, from the declarations of the language and the catalog, so new ones cannot be
-//! forgotten.
+//! Every key that can hold a secret. The list is derived from the declarations of the language and the catalog, so new
+//! ones cannot be forgotten.
 
 use std::collections::BTreeSet;
 
@@ -7,27 +7,27 @@ use cachewright::servers::catalog::{self, Engine, VersionRange, sentinel};
 use cachewright::spec::Spec;
 use cachewright::spec::shape::{Field, Shape};
 
-/// A place: the path of keys, with `*` for names that people choose and for items of lists.
+/// The keys from the root to a value, with `*` for user-chosen names.
 pub(crate) type KeyPath = Vec<String>;
 
-/// Every place that matters for specs of one engine and minor.
+/// Every key path that can hold a secret for this engine and these versions.
 pub(crate) fn declared(engine: Engine, versions: VersionRange) -> BTreeSet<KeyPath> {
-    let mut places = BTreeSet::new();
+    let mut paths = BTreeSet::new();
     fields(Spec::RECORD.fields, &mut Vec::new(), &mut |path, kind| {
         let other = [Engine::Redis, Engine::Valkey].into_iter().find(|other| *other != engine);
         if path.first().map(String::as_str) == other.map(Engine::name) {
             return;
         }
         match kind {
-            SecretKind::Reference => drop(places.insert(path.to_vec())),
+            SecretKind::Reference => drop(paths.insert(path.to_vec())),
             SecretKind::Directives(scope) => {
                 for name in names(engine, versions, scope, path) {
-                    places.insert([path, &[name]].concat());
+                    paths.insert([path, &[name]].concat());
                 }
             }
         }
     });
-    places
+    paths
 }
 
 /// The kind of value at a path.
@@ -62,7 +62,7 @@ fn walk(shape: &Shape, path: &mut KeyPath, found: &mut dyn FnMut(&[String], Secr
             found(path, SecretKind::Directives(Scope::WatchedPrimary));
         }
         Shape::Config => found(path, SecretKind::Directives(Scope::Config)),
-        // A single item without its list is the same place.
+        // List items have the key path of their list.
         Shape::List(item) => walk(item, path, found),
         Shape::Names(item) => {
             path.push("*".to_owned());
@@ -100,9 +100,9 @@ pub(crate) fn secret_directives(engine: Engine, versions: VersionRange) -> BTree
 }
 
 #[test]
-fn known_places_are_included() {
+fn known_key_paths_are_included() {
     let minor = catalog::supported_minors(Engine::Redis).last().unwrap();
-    let places: Vec<String> =
+    let paths: Vec<String> =
         declared(Engine::Redis, minor.range).iter().map(|key_path| key_path.join(".")).collect();
     for known in [
         "profiles.*.config.requirepass",
@@ -115,7 +115,7 @@ fn known_places_are_included() {
         "sentinels.*.auth.password",
         "sentinels.*.config.sentinel-pass",
     ] {
-        assert!(places.iter().any(|key_path| key_path == known), "{known} in {places:#?}");
+        assert!(paths.iter().any(|key_path| key_path == known), "{known} in {paths:#?}");
     }
     assert!(!catalog::memcached::options().iter().any(|option| option.name.contains("pass")));
 }

@@ -47,10 +47,10 @@ const FORMS: [&str; 26] = [
     "\"@\" \"@\"",
 ];
 
-/// The number of cases.
-struct Cases(usize);
+/// Prints the number of checked cases when dropped.
+struct CaseCounter(usize);
 
-impl Cases {
+impl CaseCounter {
     #[track_caller]
     fn assert_no_leak(&mut self, compiled: &Compiled, what: &str) {
         self.0 += 1;
@@ -58,13 +58,13 @@ impl Cases {
     }
 }
 
-impl Drop for Cases {
+impl Drop for CaseCounter {
     fn drop(&mut self) {
         println!("{} cases were searched", self.0);
     }
 }
 
-/// A few different places: a directive, a key, a list of passwords, and one for sentinels.
+/// A few representative references: a directive, a key, a list of passwords, and one for sentinels.
 fn sample(canary_spec: &CanarySpec) -> Vec<Reference> {
     let mut seen = BTreeSet::new();
     let mut all = distinct_references(canary_spec);
@@ -98,7 +98,7 @@ fn compile(text: &str) -> Compiled {
     SpecFiles::default().with(path, text.to_owned()).compile(path)
 }
 
-/// A reference in a text: the ranges of its key and of itself.
+/// The byte ranges of a secret reference and its key.
 struct Reference {
     key: std::ops::Range<usize>,
     value: std::ops::Range<usize>,
@@ -119,7 +119,7 @@ fn references(text: &str) -> Vec<Reference> {
     found
 }
 
-/// One reference for each key of each family, because others are handled in the same way.
+/// One reference per distinct key, separately for servers and sentinels.
 fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
     let mut seen = BTreeSet::new();
     let mut all = references(&canary_spec.text);
@@ -136,16 +136,16 @@ fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
 
 /// Replaces a reference with a form of the secret, and checks the findings.
 #[track_caller]
-fn try_form(cases: &mut Cases, canary_spec: &CanarySpec, reference: &Reference, form: &str) {
+fn try_form(cases: &mut CaseCounter, canary_spec: &CanarySpec, reference: &Reference, form: &str) {
     let mut text = canary_spec.text.clone();
     text.replace_range(reference.value.clone(), &form.replace('@', &CANARY.value()));
-    let index = canary_spec.text[..reference.value.start].rsplit("\n[").next().unwrap_or("");
-    cases.assert_no_leak(&compile(&text), &format!("{form} behind\n[{index}"));
+    let table_text = canary_spec.text[..reference.value.start].rsplit("\n[").next().unwrap_or("");
+    cases.assert_no_leak(&compile(&text), &format!("{form} behind\n[{table_text}"));
 }
 
 #[test]
-fn in_every_place() {
-    let mut cases = Cases(0);
+fn redacted_at_every_key() {
+    let mut cases = CaseCounter(0);
     for canary_spec in CanarySpec::newest() {
         for (index, reference) in distinct_references(&canary_spec).iter().enumerate() {
             // A different form in each place.
@@ -157,8 +157,8 @@ fn in_every_place() {
 }
 
 #[test]
-fn in_every_form() {
-    let mut cases = Cases(0);
+fn redacted_in_every_form() {
+    let mut cases = CaseCounter(0);
     let canary_spec = CanarySpec::newest().next().unwrap();
     for reference in sample(&canary_spec) {
         for form in FORMS {
@@ -167,9 +167,9 @@ fn in_every_form() {
     }
 }
 
-/// Not even under a key that looks harmless.
+/// This includes secrets under a key that looks harmless.
 #[test]
-fn in_files_that_do_not_parse() {
+fn redacted_in_files_that_do_not_parse() {
     for form in ["note = @", "note = '@'\n!", "@", "'@' = 1\n'@' = 2", "{\"@\": 1, \"@\": 2}"] {
         let text = form.replace('@', &CANARY.value());
         assert_no_leak(&compile(&text), form);
@@ -198,8 +198,8 @@ fn misspelled(key: &str) -> Vec<String> {
 }
 
 #[test]
-fn under_misspelled_keys() {
-    let mut cases = Cases(0);
+fn redacted_under_misspelled_keys() {
+    let mut cases = CaseCounter(0);
     // Both engines have nearly the same keys.
     let canary_spec = CanarySpec::newest().nth(1).unwrap();
     for (index, reference) in distinct_references(&canary_spec).iter().enumerate() {
@@ -218,8 +218,8 @@ fn under_misspelled_keys() {
 
 /// Mistakes around a secret that is written correctly itself.
 #[test]
-fn beside_other_mistakes() {
-    let mut cases = Cases(0);
+fn redacted_next_to_syntax_errors() {
+    let mut cases = CaseCounter(0);
     for canary_spec in CanarySpec::newest().take(1) {
         for reference in sample(&canary_spec) {
             for (before, after) in [
@@ -245,21 +245,20 @@ fn beside_other_mistakes() {
     }
 }
 
-/// After a key with another sign than `=`, or without any.
 #[test]
-fn after_other_separators() {
-    let mut cases = Cases(0);
+fn redacted_after_wrong_separators() {
+    let mut cases = CaseCounter(0);
     let canary_spec = CanarySpec::newest().next().unwrap();
     for reference in sample(&canary_spec) {
-        for sign in [" , ", ", ", " ; ", " ", " => ", " = , ", " == ", "\n", " , , ", ") "] {
+        for separator in [" , ", ", ", " ; ", " ", " => ", " = , ", " == ", "\n", " , , ", ") "] {
             let mut text = canary_spec.text.clone();
             text.replace_range(
                 reference.key.end..reference.value.end,
-                &format!("{sign}\"{}\"", CANARY.value()),
+                &format!("{separator}\"{}\"", CANARY.value()),
             );
             cases.assert_no_leak(
                 &compile(&text),
-                &format!("{}{sign:?}", &canary_spec.text[reference.key.clone()]),
+                &format!("{}{separator:?}", &canary_spec.text[reference.key.clone()]),
             );
         }
     }
@@ -267,8 +266,8 @@ fn after_other_separators() {
 
 /// In lower layers (TOML and JSON), if the layer above has a reference or another literal.
 #[test]
-fn in_layers() {
-    let mut cases = Cases(0);
+fn redacted_in_layers() {
+    let mut cases = CaseCounter(0);
     for canary_spec in CanarySpec::newest().take(1) {
         let value: toml::Value = toml::from_str(&canary_spec.text).unwrap();
         let json = serde_json::to_string_pretty(&value).unwrap();
@@ -279,21 +278,21 @@ fn in_layers() {
         for reference in sample(&canary_spec) {
             let mut text = canary_spec.text.clone();
             text.replace_range(reference.value.clone(), &format!("\"{}\"", CANARY.value()));
-            let texts = SpecFiles::default().with(Path::new("base.toml"), text.clone());
+            let spec_files = SpecFiles::default().with(Path::new("base.toml"), text.clone());
             // An upper layer overrides it, but the secret is still in the repository.
-            let compiled = texts.clone().with(main, top("base.toml")).compile(main);
+            let compiled = spec_files.clone().with(main, top("base.toml")).compile(main);
             let found = compiled.diagnostics.iter().any(|finding| finding.rule == builtin::LITERAL_SECRET);
             assert!(found, "{}", &canary_spec.text[reference.key.clone()]);
             cases.assert_no_leak(&compiled, "a layer of TOML below");
             let only = "format = 1\nname = \"top\"\nextends = [\"base.toml\"]\n";
-            cases.assert_no_leak(&texts.with(main, only.to_owned()).compile(main), "a layer of TOML");
+            cases.assert_no_leak(&spec_files.with(main, only.to_owned()).compile(main), "a layer of TOML");
 
             let written = &canary_spec.text[reference.value.clone()];
             let parsed: toml::Table = toml::from_str(&format!("v = {written}")).unwrap();
             let (key, source) = parsed["v"].as_table().unwrap().iter().next().unwrap();
-            let place = json.find(&format!("\"{key}\": {source}")).unwrap();
-            let open = json[..place].rfind('{').unwrap();
-            let close = place + json[place..].find('}').unwrap() + 1;
+            let offset = json.find(&format!("\"{key}\": {source}")).unwrap();
+            let open = json[..offset].rfind('{').unwrap();
+            let close = offset + json[offset..].find('}').unwrap() + 1;
             for form in [
                 "\"@\"",
                 "[\"@\"]",
@@ -306,19 +305,19 @@ fn in_layers() {
             ] {
                 let mut json = json.clone();
                 json.replace_range(open..close, &form.replace('@', &CANARY.value()));
-                let texts = SpecFiles::default()
+                let spec_files = SpecFiles::default()
                     .with(Path::new("base.json"), json)
                     .with(main, only.replace(".toml", ".json"));
-                cases.assert_no_leak(&texts.compile(main), &format!("{form} in a layer of JSON"));
+                cases.assert_no_leak(&spec_files.compile(main), &format!("{form} in a layer of JSON"));
             }
         }
     }
 }
 
-/// In a layer whose tables the spec replaces or removes: `check` finds each secret, and `reason` shows none, neither as
-/// a value nor in quoted lines.
+/// In a layer whose tables the spec replaces or removes: `check` finds each secret, and `why` shows none, neither as a
+/// value nor in quoted lines.
 #[test]
-fn in_tables_that_are_removed() {
+fn redacted_in_removed_tables() {
     let canary_spec = CanarySpec::newest().next().unwrap();
     let dir = canary_spec.dir.path();
     let secret = CANARY.value();
@@ -347,8 +346,8 @@ fn in_tables_that_are_removed() {
 
 /// In ACL rules, where secrets are not allowed at all.
 #[test]
-fn in_rules_of_users() {
-    let mut cases = Cases(0);
+fn redacted_in_acl_rules() {
+    let mut cases = CaseCounter(0);
     let canary_spec = CanarySpec::newest().next().unwrap();
     for rules in [
         "\"~* >@ +@read\"",
@@ -381,7 +380,7 @@ fn in_rules_of_users() {
 
 /// The commands that print findings or parts of a model.
 #[test]
-fn by_every_command() {
+fn redacted_by_every_command() {
     for canary_spec in CanarySpec::newest().take(1) {
         for reference in sample(&canary_spec).into_iter().take(3) {
             let mut text = canary_spec.text.clone();
@@ -412,8 +411,8 @@ fn by_every_command() {
 
 /// In the spec's custom templates, rendered like in `check`.
 #[test]
-fn in_templates() {
-    let mut cases = Cases(0);
+fn redacted_in_templates() {
+    let mut cases = CaseCounter(0);
     for canary_spec in CanarySpec::newest() {
         for line in [
             "requirepass {{ \"@\" | nope }}",
@@ -463,14 +462,13 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
         pipeline::compile(&canary_spec.spec(), &SpecFiles::default(), Date { year: 2026, month: 1, day: 1 });
     compiled.try_templates();
     let read = !compiled.diagnostics.iter().any(|finding| finding.rule == builtin::UNREADABLE_TEMPLATE);
-    let codes: Vec<&'static Rule> = compiled.diagnostics.iter().map(|finding| finding.rule).collect();
-    assert!(read && !codes.is_empty(), "{line}: {codes:?}");
+    let rules: Vec<&'static Rule> = compiled.diagnostics.iter().map(|finding| finding.rule).collect();
+    assert!(read && !rules.is_empty(), "{line}: {rules:?}");
     compiled
 }
 
-/// The same, but with commands.
 #[test]
-fn in_templates_by_every_command() {
+fn redacted_in_templates_by_every_command() {
     let canary_spec = CanarySpec::newest().next().unwrap();
     for line in ["requirepass {{ \"@\" | nope }}", "requirepass {% @ %}"] {
         compile_with_template(&canary_spec, line);

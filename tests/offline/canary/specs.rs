@@ -1,4 +1,4 @@
-//! Specs with a canary in every place for a secret.
+//! Specs with a canary at every key that can hold a secret.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use super::key_paths::{self, KeyPath};
 use crate::support::canary::Canary;
 
 /// The first version whose sentinels have users.
-const WITH_SENTINEL_USERS: Version = Version::new(6, 2, 0);
+const SENTINEL_USERS_SINCE: Version = Version::new(6, 2, 0);
 
 /// A spec in its own directory, with its secrets.
 pub(crate) struct CanarySpec {
@@ -82,7 +82,7 @@ impl CanarySpec {
         found.unwrap_or_else(|| panic!("{reference} is none of ours"))
     }
 
-    /// Other secrets in the same places.
+    /// Gives every secret a new value.
     pub(crate) fn rotate(&mut self) {
         for canary in &mut self.canaries {
             canary.0 += 5000;
@@ -101,7 +101,7 @@ impl CanarySpec {
     }
 
     /// A reference to a new secret; every third one is in a file.
-    fn plant(&mut self) -> String {
+    fn new_secret_ref(&mut self) -> String {
         let canary = Canary(self.canaries.len() + 1);
         self.canaries.push(canary);
         if canary.0.is_multiple_of(3) {
@@ -121,7 +121,7 @@ impl CanarySpec {
     fn directives(&mut self, names: &BTreeSet<String>, table: &str) -> String {
         let mut text = format!("[{table}]\n");
         for name in names {
-            let reference = self.plant();
+            let reference = self.new_secret_ref();
             writeln!(text, "{name} = {reference}").unwrap();
         }
         text
@@ -130,12 +130,12 @@ impl CanarySpec {
     fn write(&mut self, versions: VersionRange) -> String {
         let engine = self.engine;
         let names = key_paths::secret_directives(engine, versions);
-        let places = key_paths::declared(engine, versions);
-        let below = |table: &[&str]| -> BTreeSet<String> {
+        let paths = key_paths::declared(engine, versions);
+        let keys_in = |table: &[&str]| -> BTreeSet<String> {
             let in_table = |key_path: &&KeyPath| key_path[..key_path.len() - 1].iter().eq(table);
-            places.iter().filter(in_table).filter_map(|key_path| key_path.last().cloned()).collect()
+            paths.iter().filter(in_table).filter_map(|key_path| key_path.last().cloned()).collect()
         };
-        let for_sentinels = below(&["sentinels", "*", "config"]);
+        let for_sentinels = keys_in(&["sentinels", "*", "config"]);
         let mut text = String::from("format = 1\nname = \"canary\"\n[hosts]\n");
         for host in 1..=3 {
             writeln!(text, "h{host} = {{ address = \"127.0.9.{host}\" }}").unwrap();
@@ -160,21 +160,21 @@ impl CanarySpec {
             )
         };
         // Redis before 6.2.2 does not support passwords for keys.
-        let keys = names.iter().any(|name| name.starts_with("tls-"));
+        let has_key_passwords = names.iter().any(|name| name.starts_with("tls-"));
         let tls = |secret: String| {
             format!(
                 "tls = {{ cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\", key-file-password = {secret} }}\n"
             )
         };
         text += &watched("whole", "whole", 6004);
-        text += &format!("replication = {{ user = \"replica\", password = {} }}\n", self.plant());
-        text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.plant());
-        if keys {
-            text += &tls(self.plant());
+        text += &format!("replication = {{ user = \"replica\", password = {} }}\n", self.new_secret_ref());
+        text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.new_secret_ref());
+        if has_key_passwords {
+            text += &tls(self.new_secret_ref());
         }
-        let two = [self.plant(), self.plant()];
+        let two = [self.new_secret_ref(), self.new_secret_ref()];
         text += &format!("users.app = {{ passwords = [{}], rules = \"~* +@read\" }}\n", two.join(", "));
-        text += &format!("users.one = {{ passwords = {}, rules = \"~* +@read\" }}\n", self.plant());
+        text += &format!("users.one = {{ passwords = {}, rules = \"~* +@read\" }}\n", self.new_secret_ref());
         let set = |name: &str, port: u16| {
             format!(
                 "[sentinels.{name}]\nengine = \"{engine}\"\nversion = \"{versions}\"\n\
@@ -182,33 +182,33 @@ impl CanarySpec {
             )
         };
         text += &set("whole", 26001);
-        text += &format!("auth = {{ user = \"sentinel\", password = {} }}\n", self.plant());
+        text += &format!("auth = {{ user = \"sentinel\", password = {} }}\n", self.new_secret_ref());
         // Sentinels of 6.0 have no ACL users.
-        if versions.first >= WITH_SENTINEL_USERS {
-            text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.plant());
+        if versions.first >= SENTINEL_USERS_SINCE {
+            text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.new_secret_ref());
         }
-        if keys {
-            text += &tls(self.plant());
+        if has_key_passwords {
+            text += &tls(self.new_secret_ref());
         }
         // Sentinel's own settings, by name. Replicas log in with the same password as Sentinel.
-        let shared = self.plant();
+        let shared = self.new_secret_ref();
         text += &watched("named", "named", 6005);
         text += &format!("replication.password = {shared}\n");
-        for name in below(&[engine.name(), "*", "sentinel"]) {
+        for name in keys_in(&[engine.name(), "*", "sentinel"]) {
             text += &format!("sentinel.{name} = {shared}\n");
         }
         text += &set("named", 26002);
         text += &self.directives(&for_sentinels, "sentinels.named.config");
         text += &set("noded", 26003);
-        text += &format!("auth.password = {}\n", self.plant());
+        text += &format!("auth.password = {}\n", self.new_secret_ref());
         text += &self.directives(&for_sentinels, "sentinels.noded.nodes.h1.config");
         text += &watched("third", "noded", 6006);
-        text += &format!("replication.password = {}\n", self.plant());
+        text += &format!("replication.password = {}\n", self.new_secret_ref());
         text
     }
 
-    /// The places with a secret in the text.
-    fn used(&self) -> BTreeSet<KeyPath> {
+    /// The key paths at which the spec has a secret. Panics if a declared one has none.
+    fn used_key_paths(&self) -> BTreeSet<KeyPath> {
         fn walk(
             value: &toml::Value,
             path: &mut KeyPath,
@@ -246,14 +246,14 @@ impl CanarySpec {
         let mut found = BTreeSet::new();
         let value: toml::Value = toml::from_str(&self.text).unwrap();
         walk(&value, &mut Vec::new(), &declared, &mut found);
-        let protects_keys =
+        let has_key_passwords =
             declared.iter().any(|key_path| key_path.last().is_some_and(|key| key == "tls-key-file-pass"));
         let versions: VersionRange = version.trim_matches('"').parse().unwrap();
-        let observes = versions.first >= WITH_SENTINEL_USERS;
+        let has_sentinel_users = versions.first >= SENTINEL_USERS_SINCE;
         let needed = |key_path: &&KeyPath| {
             let key = key_path.last().map(String::as_str);
             let for_sentinels = key_path[0] == "sentinels" && key_path.contains(&"observer".to_owned());
-            (protects_keys || key != Some("key-file-password")) && (observes || !for_sentinels)
+            (has_key_passwords || key != Some("key-file-password")) && (has_sentinel_users || !for_sentinels)
         };
         let missing: Vec<_> = declared.difference(&found).filter(needed).collect();
         assert!(missing.is_empty(), "no canary is in {missing:?} of\n{}", self.text);
@@ -261,11 +261,11 @@ impl CanarySpec {
     }
 }
 
-/// Every declared place is used: a new one fails here until the spec above has it.
+/// A new secret key fails this test until `CanarySpec` uses it.
 #[test]
-fn every_place_has_a_canary_in_a_valid_spec() {
+fn every_key_path_has_a_canary_in_a_valid_spec() {
     for canary_spec in CanarySpec::all() {
-        assert!(canary_spec.used().len() >= 10, "{:?}", canary_spec.used());
+        assert!(canary_spec.used_key_paths().len() >= 10, "{:?}", canary_spec.used_key_paths());
         let path = Path::new("spec.toml");
         let compiled = crate::support::spec_files::SpecFiles::default()
             .with(path, canary_spec.text.clone())

@@ -18,18 +18,19 @@ const RENDER: [&str; 5] = ["render", "spec.toml", "-o", "out", "--with-secrets"]
 
 /// The secrets of a file according to the manifest, in plain text and as checksums.
 #[derive(Default)]
-struct Listed {
+struct ManifestEntry {
     plain: BTreeSet<Canary>,
     hashed: BTreeSet<Canary>,
     mode: String,
 }
 
-fn manifest(canary_spec: &CanarySpec) -> BTreeMap<String, Listed> {
+fn manifest(canary_spec: &CanarySpec) -> BTreeMap<String, ManifestEntry> {
     let text = std::fs::read(canary_spec.dir.path().join("out/manifest.json")).unwrap();
     let manifest: Value = serde_json::from_slice(&text).unwrap();
     let mut files = BTreeMap::new();
     for file in manifest["files"].as_array().unwrap() {
-        let mut listed = Listed { mode: file["mode"].as_str().unwrap().to_owned(), ..Listed::default() };
+        let mut listed =
+            ManifestEntry { mode: file["mode"].as_str().unwrap().to_owned(), ..ManifestEntry::default() };
         for slot in file["secrets"].as_array().into_iter().flatten() {
             if slot["filled"] == Value::Bool(true) {
                 let canary = canary_spec.canary_for(slot["secret"].as_str().unwrap());
@@ -58,7 +59,7 @@ fn secrets_are_only_where_the_manifest_says() {
         let out = canary_spec.dir.path().join("out");
         for (path, bytes) in tree(&out) {
             let (name, mut rest) = (path.to_str().unwrap(), String::from_utf8(bytes.clone()).unwrap());
-            let none = Listed::default();
+            let none = ManifestEntry::default();
             let listed = listed.get(name).unwrap_or(&none);
             for canary in &listed.plain {
                 assert!(canary.is_in(&bytes), "{name} holds {canary:?}");
@@ -112,10 +113,10 @@ fn differences_are_shown_without_secrets() {
 fn a_killed_run_leaves_no_readable_secrets() {
     let canary_spec = CanarySpec::newest().next().unwrap();
     let out = canary_spec.dir.path().join("out");
-    let mut left = 0;
+    let mut leftovers = 0;
     let mut round = 0;
     // The time when a file with a secret exists depends on the machine, so repeat until a run is killed then.
-    while round < 40 || left == 0 {
+    while round < 40 || leftovers == 0 {
         round += 1;
         assert!(round < 500, "no run left a file with a secret");
         let _ = std::fs::remove_dir_all(&out);
@@ -132,9 +133,9 @@ fn a_killed_run_leaves_no_readable_secrets() {
         child.kill().unwrap();
         child.wait().unwrap();
         for (path, bytes) in tree(&out) {
-            let holds = find_leak(&bytes, &canary_spec.canaries);
-            if let Some(leak) = holds {
-                left += 1;
+            let leak = find_leak(&bytes, &canary_spec.canaries);
+            if let Some(leak) = leak {
+                leftovers += 1;
                 assert_eq!(mode(&out.join(&path)), 0o600, "{} holds {leak}", path.display());
             }
         }

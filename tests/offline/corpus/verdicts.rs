@@ -52,8 +52,8 @@ fn our_verdicts_match_those_of_redis_7_0_15(corpus: &Corpus) {
     for entry in corpus.files(&["redis", "sentinel"]) {
         let doc = as_recorded(entry.bytes());
         let recorded = entry.verdict.unwrap();
-        let reader = if entry.kind == "sentinel" { ServerMode::Sentinel } else { ServerMode::Server };
-        let ours = first_error(&validate_conf(&doc, &target(), reader));
+        let mode = if entry.kind == "sentinel" { ServerMode::Sentinel } else { ServerMode::Server };
+        let ours = first_error(&validate_conf(&doc, &target(), mode));
         if ours.as_ref().map(|(line, _)| *line) == recorded.error_line {
             agreed += 1;
         } else {

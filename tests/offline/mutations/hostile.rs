@@ -1,4 +1,4 @@
-//! Texts that are hardly specs: cut off, random, deeply nested, long. They must neither panic nor take long.
+//! Malformed input: truncated, random, deeply nested, long. They must neither panic nor take long.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -7,17 +7,17 @@ use super::specs::{all, compile_text};
 use crate::support::random::Random;
 
 /// Much more time than any of these texts needs, but much less than anything exponential.
-const LIMIT: Duration = Duration::from_mins(5);
+const TIME_LIMIT: Duration = Duration::from_mins(5);
 
 fn compile_in_time(text: String) -> cachewright::pipeline::Compiled {
     let (length, start) = (text.len(), Instant::now());
     let compiled = compile_text(text);
-    assert!(start.elapsed() < LIMIT, "{length} bytes took {:?}", start.elapsed());
+    assert!(start.elapsed() < TIME_LIMIT, "{length} bytes took {:?}", start.elapsed());
     compiled
 }
 
 #[test]
-fn a_text_that_is_cut_off_is_still_read() {
+fn truncated_input_gives_few_diagnostics() {
     let mut random = Random::new(11);
     for spec in all() {
         for (path, text) in &spec.texts {

@@ -1,5 +1,5 @@
-//! Changes one token of each example to something wrong, thousands of times: at least one finding covers the place,
-//! there are at most two in total, and nothing panics. Also tests texts that are hardly specs at all.
+//! Changes one token of each example to something wrong, thousands of times: at least one finding covers the token,
+//! there are at most two in total, and nothing panics. Also tests malformed input.
 
 mod hostile;
 pub(crate) mod mutate;
@@ -17,7 +17,7 @@ use crate::support::sampling::{is_exhaustive, is_sampled};
 use mutate::{Mutation, mutations};
 use specs::Spec;
 
-/// How often each place of each text is mutated, with other letters each time; `CACHEWRIGHT_ROUNDS` overrides it.
+/// How often each token is mutated, with different random letters each time; `CACHEWRIGHT_ROUNDS` overrides it.
 const ROUNDS: u64 = 1;
 /// The sampling rate of mutations, except in long runs.
 const SAMPLE_ONE_IN: usize = 7;
@@ -27,12 +27,12 @@ const MAX_DIAGNOSTICS: usize = 2;
 #[test]
 fn a_mutated_token_is_reported_at_its_span() {
     let mut tried: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut wrong: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
+    let mut violations: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let rounds = number("CACHEWRIGHT_ROUNDS").unwrap_or(ROUNDS);
     for spec in specs::all() {
         if !spec.compile().diagnostics.is_empty() {
-            wrong.entry(("as it is", "it has findings")).or_default().push(spec.main.to_owned());
+            violations.entry(("as it is", "it has findings")).or_default().push(spec.main.to_owned());
             continue;
         }
         for path in spec.texts.keys() {
@@ -44,7 +44,7 @@ fn a_mutated_token_is_reported_at_its_span() {
                     let compiled = spec.with(path, mutation.text.clone()).compile();
                     if let Some(violation) = violation(&mutation, &compiled) {
                         let details = describe(&spec, &mutation, &compiled);
-                        wrong.entry((mutation.kind, violation)).or_default().push(details);
+                        violations.entry((mutation.kind, violation)).or_default().push(details);
                     }
                 }
             }
@@ -53,13 +53,13 @@ fn a_mutated_token_is_reported_at_its_span() {
     let total: usize = tried.values().sum();
     eprintln!("{total} mutations: {tried:?}");
     let shown = usize::try_from(number("CACHEWRIGHT_SHOWN").unwrap_or(3)).unwrap();
-    for ((kind, violation), failures) in &wrong {
+    for ((kind, violation), failures) in &violations {
         eprintln!("{kind}: {violation}: {} times", failures.len());
         for details in failures.iter().take(shown) {
             eprintln!("{details}");
         }
     }
-    let failed: usize = wrong.values().map(Vec::len).sum();
+    let failed: usize = violations.values().map(Vec::len).sum();
     assert_eq!(failed, 0, "of {total} mutations");
     assert!(total > if is_exhaustive() { 6000 } else { 6000 / SAMPLE_ONE_IN }, "only {total} mutations");
 }

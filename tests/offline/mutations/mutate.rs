@@ -7,27 +7,26 @@ use cachewright::servers::catalog::{self, Engine};
 use cachewright::spec as language;
 
 use super::specs::Spec;
-use super::tokens::{HeaderPart, TomlEntry, ValueType, entries, headers, marks};
+use super::tokens::{HeaderPart, TomlEntry, ValueType, entries, headers, token_offsets};
 use crate::support::random::Random;
 
-/// Replaces a valid text with a wrong one.
+/// A spec file with one invalid token.
 #[derive(Debug, Clone)]
 pub(crate) struct Mutation {
     pub(crate) kind: &'static str,
-    /// The text that is changed.
+    /// The file that was mutated.
     pub(crate) path: String,
     pub(crate) text: String,
     /// A description of the change, for messages.
     pub(crate) description: String,
-    /// The lines that a finding may cover, counted from 1, by text. One is enough.
+    /// The lines that a finding may cover, counted from 1, by file. One is enough.
     pub(crate) expected_lines: BTreeMap<String, BTreeSet<usize>>,
 }
 
-/// The role of a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
-    /// A word of the language or the name of a setting.
-    Word,
+enum KeyKind {
+    /// A built-in key or the name of a setting.
+    BuiltIn,
     /// A name that others refer to: of a host, a profile, a set of sentinels.
     Declared,
     /// The name of a deployment.
@@ -38,18 +37,18 @@ enum Role {
     Free,
 }
 
-fn role(path: &[&str]) -> Role {
+fn key_kind(path: &[&str]) -> KeyKind {
     match path {
-        ["hosts" | "profiles" | "sentinels", _] => Role::Declared,
-        ["redis" | "valkey" | "memcached", _] => Role::Deployment,
-        [_, _, "nodes", _] => Role::Node,
-        [_, _, "users", _] | ["artifacts", _] => Role::Free,
-        _ => Role::Word,
+        ["hosts" | "profiles" | "sentinels", _] => KeyKind::Declared,
+        ["redis" | "valkey" | "memcached", _] => KeyKind::Deployment,
+        [_, _, "nodes", _] => KeyKind::Node,
+        [_, _, "users", _] | ["artifacts", _] => KeyKind::Free,
+        _ => KeyKind::BuiltIn,
     }
 }
 
 /// Whether a value names a host, a profile, a set of sentinels, a deployment or a template.
-fn refers(path: &[&str]) -> bool {
+fn is_reference(path: &[&str]) -> bool {
     matches!(
         path,
         [_, _, "hosts" | "profiles" | "replicas", "[]"]
@@ -61,7 +60,7 @@ fn refers(path: &[&str]) -> bool {
     )
 }
 
-/// Every mutation of one text of a spec. Letters and stray characters differ in each round.
+/// Every mutation of one file of a spec. Letters and stray characters differ in each round.
 pub(crate) fn mutations(spec: &Spec, path: &str, random: &mut Random) -> Vec<Mutation> {
     let text = &spec.texts[path];
     let json = is_json(path);
@@ -90,7 +89,7 @@ fn names(spec: &Spec) -> BTreeSet<String> {
 }
 
 /// Whether any version knows the word, so that it is not a misspelling.
-fn known(word: &str) -> bool {
+fn is_known_key(word: &str) -> bool {
     let records = [
         language::Spec::RECORD,
         language::HostSpec::RECORD,
@@ -136,7 +135,7 @@ impl Mutator<'_> {
         self.list.push(Mutation { kind, path: self.path.to_owned(), text, description, expected_lines });
     }
 
-    /// Allows findings at the headers of a table, in any text, and at the keys of the root.
+    /// Allows findings at the headers of a table, in any file, and at the keys of the root.
     fn allow_table_headers(&mut self, table: &[&str]) {
         let Some(last) = self.list.last_mut() else { return };
         for (path, text) in &self.spec.texts {
@@ -184,7 +183,7 @@ impl Mutator<'_> {
             }
             let other: String = letters.into_iter().collect();
             let name = other.starts_with(|c: char| c.is_ascii_alphanumeric());
-            if name && other != word && !known(&other) && !self.names.contains(&other) {
+            if name && other != word && !is_known_key(&other) && !self.names.contains(&other) {
                 return Some(other);
             }
         }
@@ -199,19 +198,19 @@ impl Mutator<'_> {
                 self.whole_line(&path, key.start, entry.value.end);
             }
         }
-        if refers(&path) {
+        if is_reference(&path) {
             let name = &self.text[entry.value.start + 1..entry.value.end - 1];
             if let Some(other) = self.misspelt(name) {
                 self.push("reference", entry.value.clone(), &format!("\"{other}\""));
             }
         }
         // Values that an upper layer replaces are not checked.
-        if !self.replaced(&path) {
-            for (kind, bad) in bad_values(&path, entry.shape) {
+        if !self.is_overridden(&path) {
+            for (kind, bad) in bad_values(&path, entry.value_type) {
                 self.push(kind, entry.value.clone(), bad);
             }
         }
-        if path.last() == Some(&"rules") && entry.shape == ValueType::Text {
+        if path.last() == Some(&"rules") && entry.value_type == ValueType::Text {
             let at = entry.value.clone();
             let text = &self.text[at.clone()];
             let rule = ["+@read", "+get", "+@all"].iter().find_map(|rule| text.find(rule)).unwrap();
@@ -219,38 +218,38 @@ impl Mutator<'_> {
         }
     }
 
-    fn replaced(&self, path: &[&str]) -> bool {
+    fn is_overridden(&self, path: &[&str]) -> bool {
         let above = &self.spec.texts[self.spec.main];
         self.path != self.spec.main
-            && entries(above).iter().any(|entry| entry.path() == path && entry.shape != ValueType::Table)
+            && entries(above).iter().any(|entry| entry.path() == path && entry.value_type != ValueType::Table)
     }
 
     fn key(&mut self, path: &[&str], at: Range<usize>) {
         let word = self.text[at.clone()].to_owned();
         let Some(other) = self.misspelt(&word) else { return };
-        match role(path) {
-            Role::Word => self.push("misspelt key", at, &other),
-            Role::Declared if self.declared_once(path) => {
+        match key_kind(path) {
+            KeyKind::BuiltIn => self.push("misspelt key", at, &other),
+            KeyKind::Declared if self.declared_once(path) => {
                 self.push("misspelt declaration", at, &other);
                 self.allow_mentions(&word);
             }
-            Role::Node => self.push("misspelt node", at, &other),
+            KeyKind::Node => self.push("misspelt node", at, &other),
             _ => {}
         }
     }
 
-    /// Whether only one header or key of all texts declares the name.
+    /// Whether only one header or key in all files declares the name.
     fn declared_once(&self, path: &[&str]) -> bool {
         let header = |text: &String| {
-            let own = |part: &&HeaderPart| {
+            let declares = |part: &&HeaderPart| {
                 part.path() == path && part.last
                     || part.path().len() > path.len() && part.path().starts_with(path) && part.last
             };
-            if text.starts_with('{') { 0 } else { headers(text).iter().filter(own).count() }
+            if text.starts_with('{') { 0 } else { headers(text).iter().filter(declares).count() }
         };
         let key = |text: &String| {
-            let own = |entry: &&TomlEntry| entry.key.is_some() && entry.path() == path;
-            if text.starts_with('{') { 0 } else { entries(text).iter().filter(own).count() }
+            let declares = |entry: &&TomlEntry| entry.key.is_some() && entry.path() == path;
+            if text.starts_with('{') { 0 } else { entries(text).iter().filter(declares).count() }
         };
         self.spec.texts.values().map(|text| header(text) + key(text)).sum::<usize>() == 1
     }
@@ -258,8 +257,8 @@ impl Mutator<'_> {
     fn part(&mut self, part: &HeaderPart, all: &[HeaderPart]) {
         let word = self.text[part.at.clone()].to_owned();
         let path = part.path();
-        match role(&path) {
-            Role::Deployment => {
+        match key_kind(&path) {
+            KeyKind::Deployment => {
                 // In one of several headers: its keys then belong to an invalid deployment.
                 let several = all.iter().filter(|other| other.path == part.path).count() > 1;
                 let elsewhere = self.spec.texts.len() > 1;
@@ -286,7 +285,7 @@ impl Mutator<'_> {
         let line = format!("{}\n", &self.text[start..end]);
         self.push("key twice", start..start, &line);
         let (key, table) = path.split_last().unwrap();
-        let needed = match table {
+        let is_required = match table {
             [] => matches!(*key, "format" | "name"),
             ["redis" | "valkey", _] => {
                 matches!(*key, "version" | "topology" | "initial-primary" | "hosts" | "shards" | "sentinel")
@@ -297,18 +296,18 @@ impl Mutator<'_> {
             _ => false,
         };
         let elsewhere = self.spec.texts.iter().filter(|(path, _)| *path != self.path);
-        let again = elsewhere
+        let is_set_elsewhere = elsewhere
             .filter(|(path, _)| !is_json(path))
             .any(|(_, text)| entries(text).iter().any(|entry| entry.key.is_some() && entry.path() == path));
-        if needed && !again {
+        if is_required && !is_set_elsewhere {
             self.push("required key missing", start..end, "");
             self.allow_table_headers(table);
         }
     }
 
     fn punctuation(&mut self, json: bool) {
-        let marks = marks(self.text);
-        for &at in &marks.punctuation {
+        let token_offsets = token_offsets(self.text);
+        for &at in &token_offsets.punctuation {
             let c = &self.text[at..=at];
             let line_start = self.text[..at].rfind('\n').map_or(0, |at| at + 1);
             let line_end = self.text[at..].find('\n').map_or(self.text.len(), |end| at + end);
@@ -323,7 +322,7 @@ impl Mutator<'_> {
             }
             self.push("doubled mark", at..at, c);
         }
-        for at in marks.edges {
+        for at in token_offsets.boundaries {
             let stray = *self.random.pick(&[
                 "@", "$", ";", "!", "?", "%", "^", "&", "*", "(", ")", "~", "|", "/", "\\", "<", ">",
             ]);
@@ -333,7 +332,7 @@ impl Mutator<'_> {
 }
 
 /// Values that are wrong for the key at a path.
-fn bad_values(path: &[&str], shape: ValueType) -> Vec<(&'static str, &'static str)> {
+fn bad_values(path: &[&str], value_type: ValueType) -> Vec<(&'static str, &'static str)> {
     let mut bad = Vec::new();
     let mut types = |values: &[&'static str]| bad.extend(values.iter().map(|value| ("wrong type", *value)));
     if let [.., "config", name] = path {
@@ -350,7 +349,7 @@ fn bad_values(path: &[&str], shape: ValueType) -> Vec<(&'static str, &'static st
         return bad;
     }
     let key = path.iter().rev().find(|part| **part != "[]").copied().unwrap_or_default();
-    match shape {
+    match value_type {
         ValueType::Text => types(&["true", "1979-05-27", "[[1]]"]),
         ValueType::Integer => types(&["\"seven\"", "true", "1.5", "1979-05-27"]),
         ValueType::Bool => types(&["\"perhaps\"", "7", "[]"]),
@@ -358,7 +357,7 @@ fn bad_values(path: &[&str], shape: ValueType) -> Vec<(&'static str, &'static st
         ValueType::Table => types(&["true", "7", "[7]"]),
         ValueType::Other => {}
     }
-    let range: &[&'static str] = match (key, shape) {
+    let range: &[&'static str] = match (key, value_type) {
         ("port", _) => &["0", "70000", "-1", "99999999999999999999"],
         ("shards", _) => &["0", "2", "1001", "-3"],
         ("replicas", ValueType::Integer) => &["-1", "101"],

@@ -15,7 +15,7 @@ pub(crate) struct Spec {
     pub(crate) texts: BTreeMap<String, String>,
 }
 
-/// The main text of each spec, and its layers.
+/// The main file of each spec, and its layers.
 const SPECS: [(&str, &[&str]); 10] = [
     ("examples/minimal.toml", &[]),
     ("examples/local/local.toml", &[]),
@@ -78,7 +78,7 @@ impl Spec {
     }
 }
 
-/// A spec of one text.
+/// Compiles a spec without layers.
 pub(crate) fn compile_text(text: String) -> Compiled {
     let texts = BTreeMap::from([("a.toml".to_owned(), text)]);
     Spec { main: "a.toml", texts }.compile()

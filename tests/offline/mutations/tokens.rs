@@ -5,7 +5,6 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// The type of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ValueType {
     Text,
@@ -23,7 +22,7 @@ pub(crate) struct TomlEntry {
     /// `None` for an item of a list.
     pub(crate) key: Option<Range<usize>>,
     pub(crate) value: Range<usize>,
-    pub(crate) shape: ValueType,
+    pub(crate) value_type: ValueType,
     /// Whether it is inside braces or brackets.
     pub(crate) inline: bool,
 }
@@ -60,8 +59,8 @@ pub(crate) fn entries(text: &str) -> Vec<TomlEntry> {
 fn walk(table: &DeTable<'_>, path: &mut Vec<String>, inline: bool, text: &str, out: &mut Vec<TomlEntry>) {
     for (key, value) in table {
         path.push(key.get_ref().to_string());
-        let inside = text[value.span()].starts_with('{');
-        if matches!(value.get_ref(), DeValue::Table(_)) && !inside {
+        let is_inline_table = text[value.span()].starts_with('{');
+        if matches!(value.get_ref(), DeValue::Table(_)) && !is_inline_table {
             // Its keys are in headers.
             if let DeValue::Table(table) = value.get_ref() {
                 walk(table, path, false, text, out);
@@ -81,7 +80,7 @@ fn node(
     text: &str,
     out: &mut Vec<TomlEntry>,
 ) {
-    let shape = match value.get_ref() {
+    let value_type = match value.get_ref() {
         DeValue::String(_) => ValueType::Text,
         DeValue::Integer(_) => ValueType::Integer,
         DeValue::Boolean(_) => ValueType::Bool,
@@ -89,7 +88,7 @@ fn node(
         DeValue::Table(_) => ValueType::Table,
         _ => ValueType::Other,
     };
-    out.push(TomlEntry { path: path.clone(), key, value: value.span(), shape, inline });
+    out.push(TomlEntry { path: path.clone(), key, value: value.span(), value_type, inline });
     match value.get_ref() {
         DeValue::Array(items) => {
             path.push("[]".to_owned());
@@ -127,42 +126,42 @@ pub(crate) fn headers(text: &str) -> Vec<HeaderPart> {
     parts
 }
 
-/// The places of punctuation and word boundaries, outside comments and strings.
+/// The byte offsets of punctuation and word boundaries, outside comments and strings.
 #[derive(Debug, Default)]
-pub(crate) struct Marks {
+pub(crate) struct TokenOffsets {
     /// Quotes, brackets, braces, `=` and commas.
     pub(crate) punctuation: Vec<usize>,
-    /// Places where a token begins or ends.
-    pub(crate) edges: Vec<usize>,
+    /// Offsets where a token begins or ends.
+    pub(crate) boundaries: Vec<usize>,
 }
 
-pub(crate) fn marks(text: &str) -> Marks {
-    let mut marks = Marks::default();
-    let (mut string, mut comment, mut word) = (false, false, false);
+pub(crate) fn token_offsets(text: &str) -> TokenOffsets {
+    let mut token_offsets = TokenOffsets::default();
+    let (mut in_string, mut in_comment, mut was_in_word) = (false, false, false);
     // These specs only use double quotes, without escapes.
     for (at, c) in text.char_indices() {
-        if comment {
-            comment = c != '\n';
+        if in_comment {
+            in_comment = c != '\n';
             continue;
         }
         match c {
             '"' => {
-                marks.punctuation.push(at);
-                marks.edges.push(if string { at + 1 } else { at });
-                string = !string;
+                token_offsets.punctuation.push(at);
+                token_offsets.boundaries.push(if in_string { at + 1 } else { at });
+                in_string = !in_string;
             }
-            _ if string => {}
-            '#' => comment = true,
-            '[' | ']' | '{' | '}' | '=' | ',' | ':' => marks.punctuation.push(at),
+            _ if in_string => {}
+            '#' => in_comment = true,
+            '[' | ']' | '{' | '}' | '=' | ',' | ':' => token_offsets.punctuation.push(at),
             _ => {}
         }
-        let now = !string && (c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
-        if now != word && c != '"' && !string && !comment {
-            marks.edges.push(at);
+        let in_word = !in_string && (c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
+        if in_word != was_in_word && c != '"' && !in_string && !in_comment {
+            token_offsets.boundaries.push(at);
         }
-        word = now;
+        was_in_word = in_word;
     }
-    marks.edges.sort_unstable();
-    marks.edges.dedup();
-    marks
+    token_offsets.boundaries.sort_unstable();
+    token_offsets.boundaries.dedup();
+    token_offsets
 }

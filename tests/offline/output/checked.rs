@@ -13,9 +13,9 @@ fn stdout(workspace: &Workspace, run: &Run) -> String {
 #[test]
 fn a_dir_that_is_up_to_date() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
-    let run = workspace.check(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    workspace.render_ok(&spec_path);
+    let run = workspace.check(&spec_path);
     assert_eq!(run.code, Some(0), "{run:?}");
     insta::assert_snapshot!(stdout(&workspace, &run), @"OUT is up to date");
 }
@@ -23,9 +23,9 @@ fn a_dir_that_is_up_to_date() {
 #[test]
 fn every_kind_of_difference() {
     let workspace = Workspace::new();
-    let both = format!("{}{}", spec(4, 10), more("gone", 1, 7000));
-    workspace.rendered(&workspace.spec("one.toml", &both));
-    let second_spec = format!("{}{}", spec(4, 20), more("new", 1, 8000));
+    let both = format!("{}{}", spec(4, 10), extra_deployment("gone", 1, 7000));
+    workspace.render_ok(&workspace.spec("one.toml", &both));
+    let second_spec = format!("{}{}", spec(4, 20), extra_deployment("new", 1, 8000));
     let second_spec = workspace.spec("two.toml", &second_spec);
     std::fs::write(workspace.out().join("s/a-6381/redis.conf"), "by hand\n").unwrap();
     let before = workspace.tree();
@@ -35,8 +35,7 @@ fn every_kind_of_difference() {
     assert_eq!(workspace.tree(), before, "nothing is written");
 }
 
-/// Another deployment.
-fn more(name: &str, nodes: usize, port: u16) -> String {
+fn extra_deployment(name: &str, nodes: usize, port: u16) -> String {
     let text = deployment(name, nodes, 10);
     let at = text.find("[redis.").unwrap();
     format!("{}port = {port}\n", &text[at..])
@@ -45,8 +44,8 @@ fn more(name: &str, nodes: usize, port: u16) -> String {
 #[test]
 fn nothing_rendered_yet() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    let run = workspace.check(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    let run = workspace.check(&spec_path);
     assert_eq!(run.code, Some(1));
     assert!(run.out.contains("missing"), "{}", run.out);
     assert!(!workspace.out().exists());
@@ -55,24 +54,24 @@ fn nothing_rendered_yet() {
 #[test]
 fn only_the_manifest_is_out_of_date() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    workspace.render_ok(&spec_path);
     std::fs::remove_file(workspace.out().join("manifest.json")).unwrap();
-    let run = workspace.check(&first_spec);
+    let run = workspace.check(&spec_path);
     assert_eq!(run.code, Some(1));
     insta::assert_snapshot!(stdout(&workspace, &run), @"OUT/manifest.json is out of date: render again");
 }
 
 #[test]
-fn modes_that_version_control_keeps() {
+fn only_the_executable_bit_is_compared() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    workspace.render_ok(&spec_path);
     let path = workspace.out().join("s/a-6379/redis.conf");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
-    assert_eq!(workspace.check(&first_spec).code, Some(0));
+    assert_eq!(workspace.check(&spec_path).code, Some(0));
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let run = workspace.check(&first_spec);
+    let run = workspace.check(&spec_path);
     assert_eq!(run.code, Some(1));
     assert!(run.out.contains("mode 0755 instead of 0640"), "{}", run.out);
 }
@@ -80,16 +79,16 @@ fn modes_that_version_control_keeps() {
 #[test]
 fn colours_and_control_characters() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(1, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(1, 10));
+    workspace.render_ok(&spec_path);
     std::fs::write(workspace.out().join("s/a/redis.conf"), "port 1\x1b[2J\n").unwrap();
-    let plain = workspace.check(&first_spec);
+    let plain = workspace.check(&spec_path);
     assert!(!plain.out.contains('\x1b') && plain.out.contains("-port 1␛[2J"), "{}", plain.out);
     let colored = capture(
         cachewright()
             .args(["--color", "always", "render", "--check", "-o"])
             .arg(workspace.out())
-            .arg(&first_spec),
+            .arg(&spec_path),
     );
     assert_eq!(colored.code, Some(1));
     assert!(colored.out.contains("\x1b[31m-port 1␛[2J\x1b[0m"), "{}", colored.out);
@@ -98,13 +97,13 @@ fn colours_and_control_characters() {
 #[test]
 fn long_output_is_bounded() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(60, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(60, 10));
+    workspace.render_ok(&spec_path);
     for node in 0..60 {
         let path = workspace.out().join(format!("s/a-{}/redis.conf", 6379 + node));
         std::fs::write(path, format!("{node} by hand\n").repeat(500)).unwrap();
     }
-    let run = workspace.check(&first_spec);
+    let run = workspace.check(&spec_path);
     assert_eq!(run.code, Some(1));
     let lines = run.out.lines().count();
     assert!((1000..3000).contains(&lines), "{lines}");
@@ -141,23 +140,23 @@ fn no_secret_is_shown() {
             let users = std::fs::read_to_string(workspace.out().join("s/a/users.acl")).unwrap_or_default();
             users.split_once('#').map_or("no hash".to_owned(), |(_, hash)| hash[..64].to_owned())
         };
-        let silent = |run: Run| {
+        let assert_no_leak = |run: Run| {
             assert_eq!(run.code, Some(1), "{run:?}");
             let all = format!("{}{}", run.out, run.err);
             assert!(!all.contains(CANARY) && !all.contains(&hash), "{all}");
         };
         // Secrets on both sides, only on the old side, in a file without a manifest, and added by hand.
-        silent(with_secrets(&second_spec, true));
-        silent(workspace.check(&second_spec));
+        assert_no_leak(with_secrets(&second_spec, true));
+        assert_no_leak(workspace.check(&second_spec));
         std::fs::remove_file(workspace.out().join("manifest.json")).unwrap();
-        silent(workspace.check(&second_spec));
+        assert_no_leak(workspace.check(&second_spec));
         std::fs::write(&path, format!("requirepass {CANARY}\nuser x >{CANARY}\nport 1\n")).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
-        silent(workspace.check(&second_spec));
+        assert_no_leak(workspace.check(&second_spec));
         std::fs::remove_dir_all(workspace.out()).unwrap();
         // The reverse: only the new files have them.
         assert_eq!(workspace.render(&first_spec).code, Some(0));
-        silent(with_secrets(&second_spec, true));
+        assert_no_leak(with_secrets(&second_spec, true));
         std::fs::remove_dir_all(workspace.out()).unwrap();
     }
 }
@@ -165,12 +164,12 @@ fn no_secret_is_shown() {
 #[test]
 fn check_needs_a_dir() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(1, 10));
-    let run = capture(cachewright().args(["render", "--check"]).arg(&first_spec));
+    let spec_path = workspace.spec("one.toml", &spec(1, 10));
+    let run = capture(cachewright().args(["render", "--check"]).arg(&spec_path));
     assert_eq!(run.code, Some(2));
     assert!(run.err.contains("--out"), "{}", run.err);
     let file = workspace.spec("file", "");
-    let run = capture(cachewright().args(["render", "--check"]).arg(&first_spec).arg("-o").arg(&file));
+    let run = capture(cachewright().args(["render", "--check"]).arg(&spec_path).arg("-o").arg(&file));
     assert_eq!(run.code, Some(2));
 }
 
@@ -180,8 +179,8 @@ fn secrets_are_not_shown_however_they_are_written() {
     let workspace = Workspace::new();
     std::fs::create_dir(workspace.path("templates")).unwrap();
     std::fs::write(workspace.path("templates/x.j2"), "{{ node.name }}\n").unwrap();
-    let first_spec = workspace.spec("one.toml", &super::with_artifact("x"));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &super::with_artifact("x"));
+    workspace.render_ok(&spec_path);
     let lines =
         "\"masterauth\" hunter2\nREDIS_PASSWORD=hunter2\n# url redis://:hunter2@h\nhunter2\nmaxclients 7\n";
     for file in ["redis.conf", "redis-s-6379.service"] {
@@ -193,7 +192,7 @@ fn secrets_are_not_shown_however_they_are_written() {
         let path = workspace.out().join("s/a-6379").join(file);
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
     }
-    let run = workspace.check(&first_spec);
+    let run = workspace.check(&spec_path);
     assert_eq!(run.code, Some(1), "{run:?}");
     assert!(!run.out.contains("hunter"), "{}", run.out);
     for shown in ["-maxclients 7", "-masterauth •••", "-•••", "s/a-6379/x: differs; not shown"] {

@@ -23,9 +23,9 @@ enum KillPoint {
 }
 
 /// Starts a run and kills it. Returns whether it was still working.
-fn kill(workspace: &Workspace, spec: &Path, moment: &KillPoint) -> bool {
+fn kill(workspace: &Workspace, spec: &Path, kill_point: &KillPoint) -> bool {
     let mut child = start(workspace, spec);
-    match moment {
+    match kill_point {
         KillPoint::After(delay) => std::thread::sleep(*delay),
         KillPoint::Moving(delay) => {
             let pending = workspace.out().join(WORK_DIR).join("pending-0.json");
@@ -44,17 +44,17 @@ fn kill(workspace: &Workspace, spec: &Path, moment: &KillPoint) -> bool {
 
 /// Every file matches one of the renderings, and files that all of them have exist.
 #[track_caller]
-fn assert_old_or_new(now: &Tree, all: &[&Tree]) {
-    for (path, file) in now.iter().filter(|(path, _)| !path.starts_with(WORK_DIR)) {
+fn assert_old_or_new(current: &Tree, all: &[&Tree]) {
+    for (path, file) in current.iter().filter(|(path, _)| !path.starts_with(WORK_DIR)) {
         assert!(all.iter().any(|tree| tree.get(path) == Some(file)), "{path} is neither old nor new");
     }
     for path in all[0].keys().filter(|path| all.iter().all(|tree| tree.contains_key(*path))) {
-        assert!(now.contains_key(path), "{path} is gone");
+        assert!(current.contains_key(path), "{path} is gone");
     }
 }
 
 #[test]
-fn killed_at_random_every_file_is_old_or_new() {
+fn a_killed_run_leaves_every_file_old_or_new() {
     let workspace = Workspace::new();
     let mut rng = fastrand::Rng::with_seed(7);
     // The same nodes with other settings, more and fewer nodes, and a different deployment.
@@ -66,43 +66,43 @@ fn killed_at_random_every_file_is_old_or_new() {
         .collect();
     let clean: Vec<Tree> = specs.iter().map(|spec| workspace.fresh_render(spec)).collect();
     let started = Instant::now();
-    workspace.rendered(&specs[0]);
-    let whole = u64::try_from(started.elapsed().as_micros()).unwrap();
+    workspace.render_ok(&specs[0]);
+    let run_micros = u64::try_from(started.elapsed().as_micros()).unwrap();
 
-    let (mut killed, mut left_work, mut mixed) = (0, 0, 0);
-    let mut now = 0;
+    let (mut killed, mut left_work_dir, mut mixed) = (0, 0, 0);
+    let mut current = 0;
     let mut round = 0;
     // How many runs are killed in the middle depends on the machine, so repeat until there are enough.
-    while round < 40 || killed <= 20 || left_work <= 10 || mixed <= 3 {
+    while round < 40 || killed <= 20 || left_work_dir <= 10 || mixed <= 3 {
         round += 1;
-        assert!(round < 1000, "{killed} {left_work} {mixed}: too few to tell");
+        assert!(round < 1000, "{killed} {left_work_dir} {mixed}: too few to tell");
         // Sometimes kill several in a row before one can finish.
-        let mut touched = vec![now];
+        let mut touched = vec![current];
         for _ in 0..=rng.u64(..2) {
             let next = rng.usize(..4);
-            let moment = if round % 2 == 0 {
-                KillPoint::After(Duration::from_micros(rng.u64(..whole)))
+            let kill_point = if round % 2 == 0 {
+                KillPoint::After(Duration::from_micros(rng.u64(..run_micros)))
             } else {
                 KillPoint::Moving(Duration::from_micros(rng.u64(..2000)))
             };
-            killed += usize::from(kill(&workspace, &specs[next], &moment));
+            killed += usize::from(kill(&workspace, &specs[next], &kill_point));
             touched.push(next);
             let tree = workspace.tree();
             assert_old_or_new(&tree, &touched.iter().map(|spec| &clean[*spec]).collect::<Vec<_>>());
-            left_work += usize::from(workspace.out().join(WORK_DIR).exists());
+            left_work_dir += usize::from(workspace.out().join(WORK_DIR).exists());
             let visible: Tree = tree.into_iter().filter(|(path, _)| !path.starts_with(WORK_DIR)).collect();
-            let is_whole = clean.contains(&visible);
-            mixed += usize::from(!is_whole);
+            let is_consistent = clean.contains(&visible);
+            mixed += usize::from(!is_consistent);
             // The check shows whether it matches the spec.
             let code = workspace.check(&specs[next]).code;
             assert_eq!(code, Some(i32::from(visible != clean[next])));
         }
         // The next run always succeeds, with the same spec or another one.
-        now = rng.usize(..4);
-        workspace.rendered(&specs[now]);
-        assert_eq!(workspace.tree(), clean[now]);
+        current = rng.usize(..4);
+        workspace.render_ok(&specs[current]);
+        assert_eq!(workspace.tree(), clean[current]);
     }
-    eprintln!("{killed} runs killed, {left_work} left their work, {mixed} a mixture of old and new");
+    eprintln!("{killed} runs killed, {left_work_dir} left their work, {mixed} a mixture of old and new");
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn concurrent_runs_leave_one_complete_output() {
 fn checking_during_a_run_never_fails() {
     let workspace = Workspace::new();
     let specs = [workspace.spec("one.toml", &spec(40, 10)), workspace.spec("two.toml", &spec(40, 20))];
-    workspace.rendered(&specs[0]);
+    workspace.render_ok(&specs[0]);
     for round in 0..10 {
         let mut child = start(&workspace, &specs[(round + 1) % 2]);
         let run =
@@ -153,10 +153,10 @@ fn checking_during_a_run_never_fails() {
 #[test]
 fn dirs_that_a_killed_run_emptied_are_removed() {
     let workspace = Workspace::new();
-    workspace.rendered(&workspace.spec("old.toml", &super::deployment("other", 1, 10)));
+    workspace.render_ok(&workspace.spec("old.toml", &super::deployment("other", 1, 10)));
     for file in workspace.tree().keys().filter(|path| path.starts_with("other/") && !path.ends_with('/')) {
         std::fs::remove_file(workspace.out().join(file)).unwrap();
     }
-    workspace.rendered(&workspace.spec("new.toml", &spec(1, 10)));
+    workspace.render_ok(&workspace.spec("new.toml", &spec(1, 10)));
     assert!(!workspace.out().join("other").exists());
 }

@@ -1,7 +1,7 @@
 //! The output directory: which files are written, kept, removed and rejected, and that they are always complete.
 
 mod checked;
-mod data;
+mod data_files;
 mod killed;
 mod ownership;
 mod reproducible;
@@ -36,7 +36,7 @@ impl Workspace {
         self.path("out")
     }
 
-    /// A spec in a file.
+    /// Writes a spec, and returns its path.
     fn spec(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
         std::fs::write(&path, text).unwrap();
@@ -48,7 +48,7 @@ impl Workspace {
     }
 
     #[track_caller]
-    fn rendered(&self, spec: &Path) -> Run {
+    fn render_ok(&self, spec: &Path) -> Run {
         let run = self.render(spec);
         assert_eq!(run.code, Some(0), "{run:?}");
         run
@@ -95,7 +95,7 @@ fn tree(dir: &Path) -> Tree {
     files
 }
 
-/// A spec with independent servers on one host: this number in deployment `s`, all with this value of `hz`.
+/// A spec whose deployment `s` has `nodes` standalone servers on one host.
 fn spec(nodes: usize, hz: usize) -> String {
     deployment("s", nodes, hz)
 }

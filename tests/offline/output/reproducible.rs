@@ -7,7 +7,7 @@ use super::{Tree, Workspace, tree};
 use crate::support::cli::{BINARY, cachewright, capture};
 use crate::support::files::repo_path;
 
-/// A directory with the example of several layers.
+/// Copies `examples/shop`, which has several layers, into the workspace.
 fn example(workspace: &Workspace) -> std::path::PathBuf {
     let from = repo_path("examples/shop");
     let to = workspace.path("shop");
@@ -28,7 +28,7 @@ fn rendered(workspace: &Workspace, command: &mut Command, spec: &Path) -> Tree {
 }
 
 #[test]
-fn from_any_dir_in_any_environment() {
+fn output_does_not_depend_on_the_directory_or_environment() {
     let workspace = Workspace::new();
     let dir = example(&workspace);
     let spec = dir.join("production.toml");
@@ -39,7 +39,7 @@ fn from_any_dir_in_any_environment() {
     let indirect =
         rendered(&workspace, cachewright().current_dir("/"), &dir.join("../shop/./production.toml"));
     assert_eq!(indirect, expected);
-    let strange = [
+    let unusual_env = [
         ("LC_ALL", "tr_TR.UTF-8"),
         ("LANG", "C"),
         ("TZ", "Pacific/Kiritimati"),
@@ -49,7 +49,7 @@ fn from_any_dir_in_any_environment() {
         ("COLUMNS", "20"),
         ("RAYON_NUM_THREADS", "1"),
     ];
-    assert_eq!(rendered(&workspace, cachewright().envs(strange), &spec), expected);
+    assert_eq!(rendered(&workspace, cachewright().envs(unusual_env), &spec), expected);
     let empty = rendered(&workspace, cachewright().env_clear(), &spec);
     assert_eq!(empty, expected);
 }
@@ -76,13 +76,13 @@ fn the_number_of_processors_does_not_matter() {
     let workspace = Workspace::new();
     let spec = example(&workspace).join("production.toml");
     let expected = rendered(&workspace, &mut cachewright(), &spec);
-    let mut first_spec = Command::new("taskset");
-    first_spec.args(["-c", "0"]).arg(BINARY);
+    let mut single_cpu = Command::new("taskset");
+    single_cpu.args(["-c", "0"]).arg(BINARY);
 
     for _ in 0..5 {
         assert_eq!(rendered(&workspace, &mut cachewright(), &spec), expected);
     }
-    assert_eq!(rendered(&workspace, &mut first_spec, &spec), expected);
+    assert_eq!(rendered(&workspace, &mut single_cpu, &spec), expected);
 }
 
 #[test]

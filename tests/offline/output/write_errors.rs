@@ -24,7 +24,7 @@ fn assert_fails(run: &Run, words: &[&str]) {
 #[test]
 fn links_do_not_lead_outside() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
     let elsewhere = workspace.path("elsewhere");
     for (link, target) in [
         ("s", "elsewhere"),
@@ -37,7 +37,7 @@ fn links_do_not_lead_outside() {
         std::fs::create_dir_all(&elsewhere).unwrap();
         std::fs::write(elsewhere.join("file"), "mine\n").unwrap();
         symlink(workspace.path(target), workspace.out().join(link)).unwrap();
-        assert_fails(&workspace.render(&first_spec), &[link, "symbolic link"]);
+        assert_fails(&workspace.render(&spec_path), &[link, "symbolic link"]);
         assert_eq!(tree(&elsewhere).len(), 1, "{link}");
         assert_eq!(std::fs::read(elsewhere.join("file")).unwrap(), b"mine\n");
         std::fs::remove_dir_all(workspace.out()).unwrap();
@@ -46,28 +46,28 @@ fn links_do_not_lead_outside() {
 }
 
 #[test]
-fn a_link_to_the_output_dir_is_the_users_choice() {
+fn the_output_dir_may_be_a_symlink() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
     std::fs::create_dir(workspace.path("real")).unwrap();
     symlink(workspace.path("real"), workspace.out()).unwrap();
-    workspace.rendered(&first_spec);
-    assert_eq!(tree(&workspace.path("real")), workspace.fresh_render(&first_spec));
+    workspace.render_ok(&spec_path);
+    assert_eq!(tree(&workspace.path("real")), workspace.fresh_render(&spec_path));
     // A broken link does not count.
     std::fs::remove_dir_all(workspace.path("real")).unwrap();
-    assert_fails(&workspace.render(&first_spec), &["symbolic link"]);
+    assert_fails(&workspace.render(&spec_path), &["symbolic link"]);
 }
 
 #[test]
 fn removing_does_not_follow_links() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    workspace.render_ok(&spec_path);
     // The old files, behind a link.
     std::fs::rename(workspace.out().join("s"), workspace.path("kept")).unwrap();
     symlink(workspace.path("kept"), workspace.out().join("s")).unwrap();
     let kept = tree(&workspace.path("kept"));
-    let run = workspace.rendered(&workspace.spec("two.toml", &super::deployment("other", 1, 10)));
+    let run = workspace.render_ok(&workspace.spec("two.toml", &super::deployment("other", 1, 10)));
     assert!(run.err.contains("warning: "), "{}", run.err);
     assert_eq!(tree(&workspace.path("kept")), kept);
 }
@@ -75,8 +75,8 @@ fn removing_does_not_follow_links() {
 #[test]
 fn a_manifest_cannot_name_files_outside() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    workspace.render_ok(&spec_path);
     let victim = workspace.spec("victim", "");
     let sha256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
     for path in ["../victim", "s/../../victim", victim.to_str().unwrap(), "./../victim", "", "s/"] {
@@ -85,58 +85,63 @@ fn a_manifest_cannot_name_files_outside() {
             "files": [{ "path": path, "sha256": sha256, "mode": "0644", "install": "replace", "deployment": "s" }],
         });
         std::fs::write(workspace.out().join("manifest.json"), manifest.to_string()).unwrap();
-        assert_fails(&workspace.render(&first_spec), &["manifest.json", "outside the folder"]);
+        assert_fails(&workspace.render(&spec_path), &["manifest.json", "outside the folder"]);
         assert!(victim.exists());
     }
 }
 
 #[test]
-fn a_damaged_manifest_is_not_guessed_at() {
+fn a_corrupt_manifest_is_an_error() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
+    workspace.render_ok(&spec_path);
     let path = workspace.out().join("manifest.json");
-    let whole = std::fs::read_to_string(&path).unwrap();
-    for damaged in
-        ["", "{}", "[]", "\u{0}", &whole[..whole.len() / 2], &whole.replace("\"format\": 1", "\"format\": 2")]
-    {
+    let original = std::fs::read_to_string(&path).unwrap();
+    for damaged in [
+        "",
+        "{}",
+        "[]",
+        "\u{0}",
+        &original[..original.len() / 2],
+        &original.replace("\"format\": 1", "\"format\": 2"),
+    ] {
         std::fs::write(&path, damaged).unwrap();
         let before = workspace.tree();
-        assert_fails(&workspace.render(&first_spec), &["manifest.json", "version control"]);
-        assert_fails(&workspace.check(&first_spec), &["manifest.json"]);
+        assert_fails(&workspace.render(&spec_path), &["manifest.json", "version control"]);
+        assert_fails(&workspace.check(&spec_path), &["manifest.json"]);
         assert_eq!(workspace.tree(), before);
     }
-    std::fs::write(&path, whole).unwrap();
-    workspace.rendered(&first_spec);
+    std::fs::write(&path, original).unwrap();
+    workspace.render_ok(&spec_path);
 }
 
 #[test]
 fn wrong_types_of_files_are_rejected() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
     let file = workspace.spec("file", "mine\n");
     assert_fails(
-        &capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(&file)),
+        &capture(cachewright().arg("render").arg(&spec_path).arg("-o").arg(&file)),
         &["file", "is not a folder"],
     );
     assert_fails(
-        &capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(file.join("below"))),
+        &capture(cachewright().arg("render").arg(&spec_path).arg("-o").arg(file.join("below"))),
         &["below"],
     );
     // A file in the place of a directory.
     std::fs::create_dir(workspace.out()).unwrap();
     std::fs::write(workspace.out().join("s"), "mine\n").unwrap();
-    assert_fails(&workspace.render(&first_spec), &["out/s is a file, but a folder should be there"]);
+    assert_fails(&workspace.render(&spec_path), &["out/s is a file, but a folder should be there"]);
     std::fs::remove_file(workspace.out().join("s")).unwrap();
     // A directory in the place of a file, and a pipe without a writer.
     std::fs::create_dir_all(workspace.out().join(CONF)).unwrap();
-    assert_fails(&workspace.render(&first_spec), &[CONF, "is a folder, but a file should be there"]);
+    assert_fails(&workspace.render(&spec_path), &[CONF, "is a folder, but a file should be there"]);
     std::fs::remove_dir(workspace.out().join(CONF)).unwrap();
     assert!(Command::new("mkfifo").arg(workspace.out().join(CONF)).status().unwrap().success());
-    assert_fails(&workspace.render(&first_spec), &[CONF, "is a pipe, but a file should be there"]);
+    assert_fails(&workspace.render(&spec_path), &[CONF, "is a pipe, but a file should be there"]);
     std::fs::remove_file(workspace.out().join(CONF)).unwrap();
-    workspace.rendered(&first_spec);
-    assert_eq!(workspace.tree(), workspace.fresh_render(&first_spec));
+    workspace.render_ok(&spec_path);
+    assert_eq!(workspace.tree(), workspace.fresh_render(&spec_path));
 }
 
 #[test]
@@ -144,7 +149,7 @@ fn a_dir_that_cannot_be_written_stays_as_it_is() {
     let workspace = Workspace::new();
     let first_spec = workspace.spec("one.toml", &spec(2, 10));
     let second_spec = workspace.spec("two.toml", &spec(2, 20));
-    workspace.rendered(&first_spec);
+    workspace.render_ok(&first_spec);
     let before = workspace.tree();
     let render = || {
         capture(
@@ -177,27 +182,29 @@ fn a_dir_that_cannot_be_written_stays_as_it_is() {
         unprivileged(workspace.dir.path()).arg("render").arg(&second_spec).arg("-o").arg(below.join("out")),
     );
     assert_fails(&run, &["cannot create the folder", "Permission denied"]);
-    workspace.rendered(&second_spec);
+    workspace.render_ok(&second_spec);
     assert_eq!(workspace.tree(), workspace.fresh_render(&second_spec));
 }
 
 /// A small separate file system.
 struct Tmpfs {
-    at: PathBuf,
+    mount_point: PathBuf,
 }
 
 impl Tmpfs {
-    fn mount(at: &Path, size: &str) -> Self {
-        std::fs::create_dir(at).unwrap();
+    fn mount(mount_point: &Path, size: &str) -> Self {
+        std::fs::create_dir(mount_point).unwrap();
         let options = format!("size={size},mode=777");
-        succeed(Command::new("mount").args(["-t", "tmpfs", "-o", &options, "cachewright-test"]).arg(at));
-        Tmpfs { at: at.to_owned() }
+        succeed(
+            Command::new("mount").args(["-t", "tmpfs", "-o", &options, "cachewright-test"]).arg(mount_point),
+        );
+        Tmpfs { mount_point: mount_point.to_owned() }
     }
 }
 
 impl Drop for Tmpfs {
     fn drop(&mut self) {
-        let _ = Command::new("umount").args([OsStr::new("-l"), self.at.as_os_str()]).status();
+        let _ = Command::new("umount").args([OsStr::new("-l"), self.mount_point.as_os_str()]).status();
     }
 }
 
@@ -206,7 +213,7 @@ impl Drop for Tmpfs {
 fn a_full_disk_leaves_everything_as_it_was_as_root() {
     let workspace = Workspace::new();
     let tmpfs = Tmpfs::mount(&workspace.path("small"), "256k");
-    let out = tmpfs.at.join("out");
+    let out = tmpfs.mount_point.join("out");
     let render = |spec: &Path| capture(cachewright().arg("render").arg(spec).arg("-o").arg(&out));
     let first_spec = workspace.spec("one.toml", &spec(4, 10));
     let fits = render(&first_spec);
@@ -228,13 +235,14 @@ fn a_full_disk_leaves_everything_as_it_was_as_root() {
 
 #[test]
 #[ignore = "needs root: run scripts/test --hosts"]
-fn a_file_system_that_cannot_be_written_as_root() {
+fn a_read_only_file_system_is_an_error_as_root() {
     let workspace = Workspace::new();
     let tmpfs = Tmpfs::mount(&workspace.path("small"), "1m");
-    let out = tmpfs.at.join("out");
+    let out = tmpfs.mount_point.join("out");
     let first_spec = workspace.spec("one.toml", &spec(4, 10));
     assert_eq!(capture(cachewright().arg("render").arg(&first_spec).arg("-o").arg(&out)).code, Some(0));
-    let read_only = Command::new("mount").args(["-o", "remount,ro"]).arg(&tmpfs.at).status().unwrap();
+    let read_only =
+        Command::new("mount").args(["-o", "remount,ro"]).arg(&tmpfs.mount_point).status().unwrap();
     assert!(read_only.success());
     let before = tree(&out);
     let second_spec = workspace.spec("two.toml", &spec(4, 20));
@@ -251,7 +259,7 @@ fn a_file_system_that_cannot_be_written_as_root() {
 fn one_writer_at_a_time() {
     let workspace = Workspace::new();
     let first_spec = workspace.spec("one.toml", &spec(2, 10));
-    workspace.rendered(&first_spec);
+    workspace.render_ok(&first_spec);
     let before = workspace.tree();
     let lock = std::fs::File::open(workspace.out()).unwrap();
     lock.lock().unwrap();
@@ -261,7 +269,7 @@ fn one_writer_at_a_time() {
     assert_eq!(workspace.check(&first_spec).code, Some(0));
     drop(lock);
     assert_eq!(workspace.tree(), before);
-    workspace.rendered(&second_spec);
+    workspace.render_ok(&second_spec);
 }
 
 /// An attacker could prepare a checkout with links in place of all names that a run uses itself.
@@ -269,18 +277,18 @@ fn one_writer_at_a_time() {
 fn links_in_the_work_dir_are_not_followed() {
     for name in ["staged", ".gitignore", "pending-0.json"] {
         let workspace = Workspace::new();
-        let first_spec = workspace.spec("one.toml", &spec(2, 10));
+        let spec_path = workspace.spec("one.toml", &spec(2, 10));
         let foreign_file = workspace.spec("precious", "mine\n");
         let work = workspace.out().join(WORK_DIR);
         for (target, content) in [(foreign_file.clone(), Some("mine\n")), (workspace.path("made"), None)] {
             std::fs::create_dir_all(&work).unwrap();
             symlink(&target, work.join(name)).unwrap();
-            let run = workspace.render(&first_spec);
+            let run = workspace.render(&spec_path);
             if name == "pending-0.json" {
                 assert_fails(&run, &[name, "is a symbolic link, but a file should be there"]);
             } else {
                 assert_eq!(run.code, Some(0), "{name}: {run:?}");
-                assert_eq!(workspace.tree(), workspace.fresh_render(&first_spec), "{name}");
+                assert_eq!(workspace.tree(), workspace.fresh_render(&spec_path), "{name}");
             }
             assert_eq!(std::fs::read_to_string(&target).ok().as_deref(), content, "{name}");
             std::fs::remove_dir_all(workspace.out()).unwrap();
@@ -291,23 +299,20 @@ fn links_in_the_work_dir_are_not_followed() {
 #[test]
 fn a_pipe_as_a_pending_manifest_does_not_block() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
     std::fs::create_dir_all(workspace.out().join(WORK_DIR)).unwrap();
     let pipe = workspace.out().join(WORK_DIR).join("pending-0.json");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    assert_fails(
-        &workspace.render(&first_spec),
-        &["pending-0.json", "is a pipe, but a file should be there"],
-    );
+    assert_fails(&workspace.render(&spec_path), &["pending-0.json", "is a pipe, but a file should be there"]);
 }
 
 #[test]
 fn incomplete_manifests_of_killed_runs_are_removed() {
     let workspace = Workspace::new();
-    let first_spec = workspace.spec("one.toml", &spec(2, 10));
+    let spec_path = workspace.spec("one.toml", &spec(2, 10));
     std::fs::create_dir_all(workspace.out().join(WORK_DIR)).unwrap();
     std::fs::create_dir(workspace.out().join(WORK_DIR).join("staged")).unwrap();
     std::fs::write(workspace.out().join(WORK_DIR).join("staged/manifest.json"), "{").unwrap();
-    workspace.rendered(&first_spec);
-    assert_eq!(workspace.tree(), workspace.fresh_render(&first_spec));
+    workspace.render_ok(&spec_path);
+    assert_eq!(workspace.tree(), workspace.fresh_render(&spec_path));
 }

@@ -18,7 +18,7 @@ fn accepted(compiled: &Compiled) -> bool {
 #[derive(Debug, Default)]
 struct Stats {
     tried: usize,
-    refused: usize,
+    rejected: usize,
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn one_wrong_token_is_rejected_only_where_check_refuses_it() {
                 if schema.accepts(&layer) {
                     continue;
                 }
-                stats.refused += 1;
+                stats.rejected += 1;
                 if accepted(&spec.with(path, mutation.text).compile()) {
                     wrong.push(format!("{path}: {}: {:?}", mutation.description, schema.errors(&layer)));
                 }
@@ -44,10 +44,10 @@ fn one_wrong_token_is_rejected_only_where_check_refuses_it() {
     }
     eprintln!("{kinds:?}");
     assert!(wrong.is_empty(), "{wrong:#?}");
-    let share = |kind| 100 * kinds[kind].refused / kinds[kind].tried;
-    assert!(kinds["misspelt key"].tried > 300 && share("misspelt key") == 100, "{kinds:?}");
+    let rejected_percent = |kind| 100 * kinds[kind].rejected / kinds[kind].tried;
+    assert!(kinds["misspelt key"].tried > 300 && rejected_percent("misspelt key") == 100, "{kinds:?}");
     // For a schema, dates are strings, and only the catalog knows the existing versions.
-    assert!(share("wrong type") >= 80 && share("out of range") >= 80, "{kinds:?}");
+    assert!(rejected_percent("wrong type") >= 80 && rejected_percent("out of range") >= 80, "{kinds:?}");
 }
 
 const BASE: &str = "format = 1\nname = \"x\"\n\
@@ -63,7 +63,7 @@ fn changed(change: &(&str, &str)) -> String {
 }
 
 /// Mistakes: a part of the base spec and its replacement.
-const WRONG: &[(&str, &str)] = &[
+const INVALID: &[(&str, &str)] = &[
     ("format = 1", "format = 2"),
     ("format = 1", "format = \"1\""),
     ("name = \"x\"", "name = \"\""),
@@ -175,7 +175,7 @@ const VALID: &[(&str, &str)] = &[
 #[test]
 fn typos_are_rejected_if_check_refuses_them() {
     let schema = Schema::new();
-    for change in WRONG {
+    for change in INVALID {
         let text = changed(change);
         let layer = layer("a.toml", &text).unwrap_or_else(|| panic!("no TOML: {text}"));
         assert!(!accepted(&specs::compile_text(text.clone())), "check accepts {change:?}");
@@ -198,7 +198,7 @@ fn unusual_but_valid_specs_are_accepted() {
 }
 
 #[test]
-fn paths_of_artifacts() {
+fn artifact_paths_and_modes_are_validated() {
     let schema = Schema::new();
     let accepts = |path: &str, mode: &str| {
         let text = format!("artifacts.a = {{ path = \"{path}\", mode = \"{mode}\" }}\n");

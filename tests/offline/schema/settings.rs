@@ -74,15 +74,18 @@ fn secrets_must_be_references() {
 }
 
 #[test]
-fn editors_offer_current_names_with_their_words() {
+fn suggestions_have_current_names_and_enum_values() {
     let schema = Schema::new();
-    let offers = schema.at("/definitions/redis-suggestions/properties");
-    let policy = &offers["maxmemory-policy"];
+    let suggestions = schema.at("/definitions/redis-suggestions/properties");
+    let policy = &suggestions["maxmemory-policy"];
     assert!(policy["enum"].as_array().unwrap().contains(&json!("allkeys-lru")), "{policy}");
     assert!(policy["description"].as_str().unwrap().contains("evicted"), "{policy}");
-    assert!(offers.get("replica-priority").is_some() && offers.get("slave-priority").is_none());
-    assert!(offers.get("replicaof").is_none(), "servers write it themselves");
-    for (name, offer) in offers.as_object().unwrap() {
-        assert!(offer["description"].as_str().is_some_and(|text| text.ends_with('.')), "{name}: {offer}");
+    assert!(suggestions.get("replica-priority").is_some() && suggestions.get("slave-priority").is_none());
+    assert!(suggestions.get("replicaof").is_none(), "servers write it themselves");
+    for (name, suggestion) in suggestions.as_object().unwrap() {
+        assert!(
+            suggestion["description"].as_str().is_some_and(|text| text.ends_with('.')),
+            "{name}: {suggestion}"
+        );
     }
 }

@@ -5,32 +5,35 @@ use serde_json::{Map, Value, json};
 
 /// The schema of a layer.
 pub(crate) struct Schema {
-    whole: Value,
+    document: Value,
     validator: Validator,
 }
 
 impl Schema {
     pub(crate) fn new() -> Self {
-        let whole: Value = serde_json::from_str(&cachewright::report::reference::schema(&[])).unwrap();
-        jsonschema::draft7::meta::validate(&whole).unwrap();
-        Schema { validator: compiled(&whole), whole }
+        let document: Value = serde_json::from_str(&cachewright::report::reference::schema(&[])).unwrap();
+        jsonschema::draft7::meta::validate(&document).unwrap();
+        Schema { validator: compiled(&document), document }
     }
 
     /// A single definition.
     pub(crate) fn definition(&self, pointer: &str) -> Validator {
-        assert!(self.whole.pointer(&format!("/definitions/{pointer}")).is_some(), "no definition {pointer}");
+        assert!(
+            self.document.pointer(&format!("/definitions/{pointer}")).is_some(),
+            "no definition {pointer}"
+        );
         let mut schema =
-            json!({ "$schema": self.whole["$schema"], "$ref": format!("#/definitions/{pointer}") });
-        schema["definitions"] = self.whole["definitions"].clone();
+            json!({ "$schema": self.document["$schema"], "$ref": format!("#/definitions/{pointer}") });
+        schema["definitions"] = self.document["definitions"].clone();
         compiled(&schema)
     }
 
-    /// The value at a place of the schema.
+    /// The value at a JSON pointer.
     pub(crate) fn at(&self, pointer: &str) -> &Value {
-        self.whole.pointer(pointer).unwrap_or_else(|| panic!("nothing at {pointer}"))
+        self.document.pointer(pointer).unwrap_or_else(|| panic!("nothing at {pointer}"))
     }
 
-    /// The errors of a layer, each with its place.
+    /// The errors of a layer, each with its path.
     pub(crate) fn errors(&self, layer: &Value) -> Vec<String> {
         let shown = |error: jsonschema::ValidationError<'_>| format!("{}: {error}", error.instance_path());
         self.validator.iter_errors(layer).map(shown).collect()
@@ -52,17 +55,17 @@ pub(crate) fn layer(path: &str, text: &str) -> Option<Value> {
 }
 
 fn table(table: &toml::Table) -> Value {
-    Value::Object(table.iter().map(|(key, value)| (key.clone(), json_of(value))).collect::<Map<_, _>>())
+    Value::Object(table.iter().map(|(key, value)| (key.clone(), to_json(value))).collect::<Map<_, _>>())
 }
 
-fn json_of(value: &toml::Value) -> Value {
+fn to_json(value: &toml::Value) -> Value {
     match value {
         toml::Value::String(text) => text.as_str().into(),
         toml::Value::Integer(number) => (*number).into(),
         toml::Value::Float(number) => (*number).into(),
         toml::Value::Boolean(flag) => (*flag).into(),
         toml::Value::Datetime(date) => date.to_string().into(),
-        toml::Value::Array(items) => items.iter().map(json_of).collect(),
+        toml::Value::Array(items) => items.iter().map(to_json).collect(),
         toml::Value::Table(inner) => table(inner),
     }
 }

@@ -8,7 +8,7 @@ use cachewright::servers::value::{FileSettings, Validation, file_rules, fold_lin
 
 use crate::support::launch::Launch;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::Server;
 use crate::support::wait;
 
@@ -64,7 +64,7 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
         }
         launch.write("users.acl", "");
         let lines: Vec<String> = lines.iter().map(|line| expand_placeholders(line, &launch)).collect();
-        let ours = our_problem(&lines, target);
+        let ours = predicted_error(&lines, target);
         // If the file sets a port, the harness cannot check readiness there.
         let has_custom_address = lines
             .iter()
@@ -74,8 +74,8 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
             launch = launch.ready_on_log("eady to accept connections");
         }
         let theirs = match launch.try_start() {
-            Err(refusal) => Some(refusal.reason()),
-            Ok(running) => ours.as_deref().and_then(|ours| wait_for_crash(&running, ours)),
+            Err(failure) => Some(failure.reason()),
+            Ok(instance) => ours.as_deref().and_then(|ours| wait_for_crash(&instance, ours)),
         };
         if ours.is_some() != theirs.is_some() {
             mismatches.push(format!("{lines:?}: we say {ours:?}, the server {theirs:?}"));
@@ -86,9 +86,9 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
 
 /// Whether a server crashes as expected after its first response: this happens at its first background work, which
 /// may come later.
-fn wait_for_crash(running: &RunningServer, ours: &str) -> Option<String> {
+fn wait_for_crash(instance: &RunningServer, ours: &str) -> Option<String> {
     let crashes = ours.contains("CrashesTheServer");
-    let gone = || running.try_command(&["PING"]).is_err().then(|| "gone after its first answer".to_owned());
+    let gone = || instance.try_command(&["PING"]).is_err().then(|| "gone after its first answer".to_owned());
     if crashes { wait::try_until(wait::TIMEOUT, gone) } else { None }
 }
 
@@ -99,7 +99,7 @@ fn expand_placeholders(line: &str, launch: &Launch<'_>) -> String {
 }
 
 /// Our reason why the server does not start with the file.
-fn our_problem(lines: &[String], target: &Target) -> Option<String> {
+fn predicted_error(lines: &[String], target: &Target) -> Option<String> {
     let document = ConfDoc::parse(lines.join("\n"));
     let mut by_name: BTreeMap<&'static str, Vec<Vec<Vec<u8>>>> = BTreeMap::new();
     for (_, line) in document.directives() {

@@ -9,7 +9,7 @@ use cachewright::servers::value::{
     FailureStage, UnknownDirectiveOutcome, Validation, unknown_directive, validate_directive,
 };
 
-use super::values::{RAW, values_for_kind};
+use super::values::{GENERIC_VALUES, values_for_kind};
 use crate::support::probe;
 use crate::support::probe::ParseResult;
 use crate::support::sampling::is_sampled;
@@ -19,15 +19,15 @@ use crate::support::servers::Server;
 pub(crate) struct LineCase {
     pub(crate) text: String,
     /// The directive and our verdict, if the target knows the line.
-    pub(crate) judged: Option<(&'static Directive, Validation)>,
+    pub(crate) validated: Option<(&'static Directive, Validation)>,
     /// Why the parser would stop at the line.
-    pub(crate) refusal: Option<String>,
+    pub(crate) parse_error: Option<String>,
     /// The server's error message, if we know it.
     pub(crate) expected_error: Option<String>,
 }
 
-/// Rejected lines are sampled: each server tries others. Each of them needs a run of the server binary, while
-/// accepted ones share a few runs.
+/// Rejected lines are sampled: each server gets a different sample. Each of them needs a run of the server binary,
+/// while accepted ones share a few runs.
 const SAMPLE_ONE_IN: usize = 32;
 
 /// The lines to test on the server with this index.
@@ -45,7 +45,7 @@ pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<Line
             continue;
         }
         let names = || std::iter::once(facts.name).chain(facts.aliases.iter().copied());
-        for value in values_for_kind(facts).into_iter().chain(raw(facts)) {
+        for value in values_for_kind(facts).into_iter().chain(generic_values(facts)) {
             texts.push(format!("{} {value}", facts.name));
         }
         // Other names use the same parser.
@@ -65,13 +65,13 @@ pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<Line
     texts.dedup();
     let lines = texts.into_iter().map(|text| line(text, target)).enumerate();
     lines
-        .filter(|(number, line)| line.refusal.is_none() || is_sampled(*number, SAMPLE_ONE_IN, offset))
+        .filter(|(number, line)| line.parse_error.is_none() || is_sampled(*number, SAMPLE_ONE_IN, offset))
         .map(|(_, line)| line)
         .collect()
 }
 
 /// Generic values. For directives with side effects when parsed, only wrong numbers of arguments.
-fn raw(facts: &DirectiveFacts) -> impl Iterator<Item = String> + use<> {
+fn generic_values(facts: &DirectiveFacts) -> impl Iterator<Item = String> + use<> {
     let has_side_effects = matches!(
         facts.kind,
         ValueKind::Special(
@@ -82,7 +82,7 @@ fn raw(facts: &DirectiveFacts) -> impl Iterator<Item = String> + use<> {
                 | SpecialSyntax::Loadmodule
         )
     );
-    let values = if has_side_effects { &[] } else { RAW };
+    let values = if has_side_effects { &[] } else { GENERIC_VALUES };
     values.iter().map(|value| (*value).to_owned())
 }
 
@@ -122,14 +122,14 @@ fn line(text: String, target: &Target) -> LineCase {
     let document = ConfDoc::parse(text.as_bytes());
     if let Some(error) = document.errors().next() {
         return LineCase {
-            refusal: Some(format!("{:?}", error.kind)),
+            parse_error: Some(format!("{:?}", error.kind)),
             text,
-            judged: None,
+            validated: None,
             expected_error: None,
         };
     }
     let Some((_, parsed)) = document.directives().next() else {
-        return LineCase { text, judged: None, refusal: None, expected_error: None };
+        return LineCase { text, validated: None, parse_error: None, expected_error: None };
     };
     let args: Vec<&[u8]> = parsed.args.iter().map(|arg| arg.value.as_slice()).collect();
     let name = parsed.key().into_owned();
@@ -139,13 +139,13 @@ fn line(text: String, target: &Target) -> LineCase {
         let fatal = unknown_directive(&name, args.len(), target) == UnknownDirectiveOutcome::Fatal;
         return LineCase {
             text,
-            judged: None,
-            refusal: fatal.then(|| "unknown".to_owned()),
+            validated: None,
+            parse_error: fatal.then(|| "unknown".to_owned()),
             expected_error: None,
         };
     };
-    let judgement = validate_directive(directive, &args, target);
-    let reason = judgement
+    let validation = validate_directive(directive, &args, target);
+    let reason = validation
         .rejection()
         .map(|(_, reason)| reason)
         .filter(|reason| reason.stage() == FailureStage::Parse);
@@ -154,6 +154,6 @@ fn line(text: String, target: &Target) -> LineCase {
         args.is_empty() || directive.group != DirectiveGroup::Modules || directive.name == "loadmodule"
     });
     let expected_error = reason.and_then(|reason| reason.server_message(target));
-    let refusal = reason.map(|reason| format!("{reason:?}"));
-    LineCase { text, judged: Some((directive, judgement)), refusal, expected_error }
+    let parse_error = reason.map(|reason| format!("{reason:?}"));
+    LineCase { text, validated: Some((directive, validation)), parse_error, expected_error }
 }

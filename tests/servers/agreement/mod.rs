@@ -1,6 +1,6 @@
-//! `judge` and the servers' own parsers give the same verdict for every directive of every available server: for
-//! values generated from its type and bounds, generic texts, and known traps. Servers are then started with the
-//! accepted values, and CONFIG GET must print the same as [`Value::printed`].
+//! `validate_directive` and the servers' own parsers give the same verdict for every directive of every available
+//! server: for values generated from its type and bounds, generic texts, and known edge cases. Servers are then started
+//! with the accepted values, and CONFIG GET must print the same as [`Value::printed`].
 //!
 //! [`Value::printed`]: cachewright::servers::value::Value::printed
 
@@ -54,8 +54,8 @@ fn disagreement(line: &LineCase, verdict: &ParseResult) -> Option<String> {
             return Some(format!("{:?}: the server crashed: {details}", line.text));
         }
     };
-    if line.refusal.is_some() != theirs.is_some() {
-        return Some(format!("{:?}: we say {:?}, the server {theirs:?}", line.text, line.refusal));
+    if line.parse_error.is_some() != theirs.is_some() {
+        return Some(format!("{:?}: we say {:?}, the server {theirs:?}", line.text, line.parse_error));
     }
     let quoted = line.expected_error.as_ref().zip(theirs.as_ref()).filter(|(ours, theirs)| ours != theirs);
     quoted.map(|(ours, theirs)| format!("{:?}: we quote {ours:?}, the server says {theirs:?}", line.text))

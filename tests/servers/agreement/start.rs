@@ -20,7 +20,7 @@ pub(crate) struct Report {
 }
 
 /// Directives that cannot be set freely in these tests, and why.
-const NOT_STARTED: &[(&str, &str)] = &[
+const EXCLUDED: &[(&str, &str)] = &[
     ("aclfile", "must exist"),
     ("always-show-logo", "prints text before the message that the harness waits for"),
     ("appenddirname", "a name that the file system must accept"),
@@ -48,7 +48,7 @@ const NOT_STARTED: &[(&str, &str)] = &[
     ("watchdog-period", "interrupts the server with a signal"),
 ];
 
-/// Starts are sampled: each server does others.
+/// Starts are sampled: each server gets a different sample.
 const SAMPLE_ONE_IN: usize = 4;
 
 /// Starts the server with accepted values and compares what it prints.
@@ -103,15 +103,15 @@ fn compare_batch(server: &Server, target: &Target, batch: &[Item<'_>], report: &
 /// What a server prints for each directive when started with all of the lines.
 fn printed(server: &Server, target: &Target, batch: &[Item<'_>]) -> Result<Vec<Vec<u8>>, String> {
     let launch = server.launch().lines(batch.iter().map(|(_, (line, _))| line.text.clone()));
-    let running = launch.try_start().map_err(|refusal| refusal.reason())?;
-    let mut connection = running.connect().map_err(|error| error.to_string())?;
-    let mut ask = |(name, _): &Item<'_>| {
+    let instance = launch.try_start().map_err(|failure| failure.reason())?;
+    let mut connection = instance.connect().map_err(|error| error.to_string())?;
+    let mut config_get = |(name, _): &Item<'_>| {
         let name = facts(target, name).name;
         let reply: Result<(String, Vec<u8>), _> =
             redis::cmd("CONFIG").arg("GET").arg(name).query(&mut connection);
         reply.map(|(_, printed)| printed).map_err(|error| format!("CONFIG GET {name}: {error}"))
     };
-    batch.iter().map(&mut ask).collect()
+    batch.iter().map(&mut config_get).collect()
 }
 
 fn facts(target: &Target, name: &str) -> &'static DirectiveFacts {
@@ -120,12 +120,12 @@ fn facts(target: &Target, name: &str) -> &'static DirectiveFacts {
 
 /// What a server should print for a line, if it can be started with it.
 fn expectation(line: &LineCase, target: &Target) -> Option<(&'static Directive, Vec<u8>)> {
-    let (directive, judgement) = line.judged.as_ref()?;
+    let (directive, validation) = line.validated.as_ref()?;
     let facts = directive.at(target.versions.first)?;
     let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
     let excluded =
-        NOT_STARTED.iter().any(|(name, _)| *name == directive.name) || directive.name.starts_with("tls-");
-    let value = accepted(judgement)?;
+        EXCLUDED.iter().any(|(name, _)| *name == directive.name) || directive.name.starts_with("tls-");
+    let value = accepted(validation)?;
     let ignored = matches!(facts.kind, ValueKind::Ignored | ValueKind::Special(SpecialSyntax::Sentinel));
     (shown && !excluded && !ignored && is_harmless(directive.name, value))
         .then(|| (*directive, value.printed(directive, target.versions.first)))
@@ -150,7 +150,7 @@ fn is_harmless(name: &str, value: &Value) -> bool {
 }
 
 /// The value of a line if a server starts with it.
-fn accepted(judgement: &Validation) -> Option<&Value> {
-    let crashes = judgement.rejection().is_some_and(|(_, reason)| *reason == ValueError::CrashesTheServer);
-    if crashes { None } else { judgement.value() }
+fn accepted(validation: &Validation) -> Option<&Value> {
+    let crashes = validation.rejection().is_some_and(|(_, reason)| *reason == ValueError::CrashesTheServer);
+    if crashes { None } else { validation.value() }
 }

@@ -3,7 +3,7 @@
 use cachewright::servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
 
 /// Arguments to test for every directive, whatever its kind.
-pub(crate) const RAW: &[&str] = &[
+pub(crate) const GENERIC_VALUES: &[&str] = &[
     "",
     "\"\"",
     "\" \"",

@@ -1,4 +1,4 @@
-//! Pictures, Prometheus, Grafana and MCP.
+//! Graphs, Prometheus, Grafana and MCP.
 
 use std::fs;
 use std::process::Command;

@@ -7,9 +7,9 @@ use crate::support::servers::{Servers, in_parallel};
 #[ignore = "needs servers: run scripts/test"]
 fn lints_set_the_level_and_the_exit_code() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let running = server.launch().start();
-        run(&running, "SETRANGE report 2000000 x");
-        run(&running, "CONFIG SET min-replicas-to-write 1");
+        let instance = server.launch().start();
+        run(&instance, "SETRANGE report 2000000 x");
+        run(&instance, "CONFIG SET min-replicas-to-write 1");
         let default = "writes-refused=critical big-keys=medium";
         // `lints.NAME` belongs to the deployment, whose table comes last in the spec.
         for (lints, exit, expected) in [
@@ -23,7 +23,7 @@ fn lints_set_the_level_and_the_exit_code() {
             ),
             ("lints.health = { level = 'allow', reason = 'expired', until = 2020-01-01 }", 1, default),
         ] {
-            let (_dir, spec) = spec_for(&running, lints);
+            let (_dir, spec) = spec_for(&instance, lints);
             let (code, result) = analyze(&[&spec]);
             let actual: Vec<String> = findings(&result)
                 .map(|finding| ["rule", "priority"].map(|field| finding[field].as_str().unwrap()).join("="))

@@ -1,4 +1,4 @@
-//! The numbers, the samples behind them, and the permissions that they need.
+//! Metrics, the samples behind them, and the permissions that they need.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
@@ -8,7 +8,7 @@ use cachewright::live::{self, ConnectOptions, KeySample, NodeState, Reading, Tim
 
 use super::{analyze, command_with, repeat, run, spec_for, under_load, url};
 use crate::support::fleet::{cluster_nodes, join, replicated};
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Servers, in_parallel};
 use crate::support::tools::succeed;
 use crate::support::wait;
@@ -76,10 +76,10 @@ fn the_key_sample_is_stable_while_the_keyspace_grows() {
         for node in [&server.launch().start(), &cluster[0]] {
             repeat(node, 30_000, "SET # x");
             let (server, Reading { state: NodeState::Server(state), .. }) = reading(node) else { panic!() };
-            let limits = Timeouts { reply: 4 * wait::TIMEOUT, ..Timeouts::default() };
-            let first = block_on(live::sample(&server, &state, None, limits)).unwrap();
+            let timeouts = Timeouts { reply: 4 * wait::TIMEOUT, ..Timeouts::default() };
+            let first = block_on(live::sample(&server, &state, None, timeouts)).unwrap();
             repeat(node, 6000, "SET new# x");
-            let second = block_on(live::sample(&server, &state, Some(&first), limits)).unwrap();
+            let second = block_on(live::sample(&server, &state, Some(&first), timeouts)).unwrap();
             let ids = |sample: &KeySample| sample.keys.iter().map(|key| key.id).collect::<BTreeSet<_>>();
             assert!(ids(&first).difference(&ids(&second)).count() < 20);
             assert!((11_500..12_700).contains(&second.keys.len()), "{}", second.keys.len());

@@ -10,7 +10,7 @@ use std::process::Command;
 use std::thread;
 
 use crate::support::cli::cachewright;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::Engine;
 use crate::support::wait;
 use serde_json::Value;
@@ -21,9 +21,9 @@ fn command_with(args: &[&str]) -> Command {
     command
 }
 
-fn url(running: &RunningServer) -> String {
-    let scheme = if running.server().engine == Engine::Memcached { "memcached" } else { "redis" };
-    format!("--url={scheme}://{}", running.socket())
+fn url(instance: &RunningServer) -> String {
+    let scheme = if instance.server().engine == Engine::Memcached { "memcached" } else { "redis" };
+    format!("--url={scheme}://{}", instance.socket())
 }
 
 /// The exit code and the first deployment.
@@ -51,32 +51,32 @@ fn assert_fires_with(args: &[&str], rule: &str, text: &str) -> i32 {
 }
 
 #[track_caller]
-fn assert_fires(running: &RunningServer, rule: &str, text: &str) -> i32 {
-    assert_fires_with(&[&url(running)], rule, text)
+fn assert_fires(instance: &RunningServer, rule: &str, text: &str) -> i32 {
+    assert_fires_with(&[&url(instance)], rule, text)
 }
 
 /// Waits until no rule fires.
 #[track_caller]
-fn assert_healthy(running: &RunningServer) {
-    let silent = || {
-        Some(analyze(&[&url(running)])).filter(|(code, result)| *code == 0 && findings(result).count() == 0)
+fn assert_healthy(instance: &RunningServer) {
+    let healthy = || {
+        Some(analyze(&[&url(instance)])).filter(|(code, result)| *code == 0 && findings(result).count() == 0)
     };
-    assert!(wait::try_until(wait::TIMEOUT, silent).is_some(), "{:#}", analyze(&[&url(running)]).1);
+    assert!(wait::try_until(wait::TIMEOUT, healthy).is_some(), "{:#}", analyze(&[&url(instance)]).1);
 }
 
 /// Runs a command for each number, which replaces `#`.
-fn repeat(running: &RunningServer, times: u32, command: &str) {
+fn repeat(instance: &RunningServer, times: u32, command: &str) {
     let mut commands = redis::pipe();
     for number in 0..times {
         commands
             .add_command(redis::Cmd::new())
             .arg(command.replace('#', &number.to_string()).split(' ').collect::<Vec<_>>());
     }
-    commands.exec(&mut running.connect().unwrap()).unwrap();
+    commands.exec(&mut instance.connect().unwrap()).unwrap();
 }
 
-fn run(running: &RunningServer, command: &str) {
-    running.command(&command.split(' ').collect::<Vec<_>>());
+fn run(instance: &RunningServer, command: &str) {
+    instance.command(&command.split(' ').collect::<Vec<_>>());
 }
 
 /// Repeats the load until the test is done.
@@ -90,9 +90,9 @@ fn under_load(mut load: impl FnMut(), test: impl FnOnce() + Send) {
 }
 
 /// A directory with `shop.toml`, a spec for this server with more lines at its end.
-fn spec_for(running: &RunningServer, extra: &str) -> (tempfile::TempDir, String) {
-    let (dir, server) = (tempfile::tempdir().unwrap(), running.server());
-    let (engine, version, port) = (server.engine.name(), server.version, running.port());
+fn spec_for(instance: &RunningServer, extra: &str) -> (tempfile::TempDir, String) {
+    let (dir, server) = (tempfile::tempdir().unwrap(), instance.server());
+    let (engine, version, port) = (server.engine.name(), server.version, instance.port());
     let text = format!(
         "format = 1\nname = \"shop\"\nhosts.a.address = \"127.0.0.1\"\n[{engine}.pages]\nversion = \"{version}\"\n\
          topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{extra}"

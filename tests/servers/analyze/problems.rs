@@ -40,7 +40,7 @@ fn refused_writes_name_their_error() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_full_disk_stops_the_append_only_file() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        // Above its limit for files, a process that ignores the signal gets errors, as with a full disk.
+        // A process that ignores SIGXFSZ gets write errors above its file size limit, as with a full disk.
         let launch = server.launch();
         let (port, dir) = (launch.port_number(), launch.dir().display());
         let start = format!(
@@ -56,7 +56,7 @@ fn a_full_disk_stops_the_append_only_file() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn servers_that_cannot_serve_are_found() {
+fn full_busy_and_loading_servers_are_reported() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let node = server.launch().lines(["lua-time-limit 10", "maxclients 20", "rdbcompression no"]).start();
         let connect = || TcpStream::connect(node.socket()).unwrap();
@@ -83,19 +83,19 @@ fn servers_that_cannot_serve_are_found() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn replicas_and_sentinels_fail() {
+fn replica_and_sentinel_failures_are_reported() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut set = replicated(server, 1, &[]);
-        let mut watching = sentinels(server, &set, "shop", 2, 2);
-        [&set.primary, &set.replicas[0], &watching[0]].into_iter().for_each(assert_healthy);
-        watching.pop();
+        let mut monitors = sentinels(server, &set, "shop", 2, 2);
+        [&set.primary, &set.replicas[0], &monitors[0]].into_iter().for_each(assert_healthy);
+        monitors.pop();
         set.replicas[0].signal("STOP");
-        assert_eq!(assert_fires(&watching[0], "no-quorum", "`shop`"), 1);
+        assert_eq!(assert_fires(&monitors[0], "no-quorum", "`shop`"), 1);
         assert_fires(&set.primary, "replica-lagging", "behind");
         set.replicas[0].signal("CONT");
         set.primary.crash();
         assert_fires(&set.replicas[0], "replication-broken", "no link");
-        assert_fires(&watching[0], "primary-down", "`shop`");
+        assert_fires(&monitors[0], "primary-down", "`shop`");
     });
 }
 

@@ -10,12 +10,12 @@ use cachewright::spec::Date;
 
 use super::metrics::reading;
 use super::{assert_fires, assert_fires_with, assert_healthy, repeat, run, spec_for, under_load, url};
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Servers, in_parallel};
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn only_a_declared_cache_is_told_to_evict() {
+fn eviction_is_only_recommended_for_a_declared_cache() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let node = server.launch().start();
         repeat(&node, 2000, "SETRANGE # 2000 x");
@@ -63,7 +63,7 @@ fn samples_find_big_hot_and_outgrown_keys() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn load_shows_churn_and_tracked_keys() {
+fn connection_churn_and_hot_keys_are_reported_under_load() {
     let server = Servers::get(Engine::Redis, "8.6");
     let node = server.launch().start();
     under_load(
@@ -86,7 +86,7 @@ fn deleted_keys_fragment_memory() {
     assert_fires(&node, "fragmented-memory", "activedefrag");
 }
 
-/// No test can wait for a week, so this changes the uptime in a real answer.
+/// No test can wait for a week, so this changes the uptime in a real reply.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn memory_is_unused_after_a_week() {
@@ -123,7 +123,7 @@ fn send(node: &RunningServer, times: u32, command: &str) {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn memcached_wastes_and_evicts() {
+fn wasted_slabs_and_unread_evictions_are_reported() {
     let set = |bytes| format!("set {bytes}-# 0 0 {bytes} noreply\r\n{}\r\n", "x".repeat(bytes));
     for server in Servers::by_engine(Engine::Memcached) {
         let node = server.launch().arg("-m16").arg("-f2").arg("-oslab_automove=0").start();

@@ -15,7 +15,7 @@ use crate::support::canary::{Canary, find_leak};
 use crate::support::files::{render, repo_path, write};
 use crate::support::is_root;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 
 const ADMIN: Canary = Canary(8001);
@@ -101,14 +101,14 @@ fn secrets_file() -> String {
 
 /// Checks what other users can see of a process.
 #[track_caller]
-fn assert_no_leak(running: &RunningServer) {
-    let process = PathBuf::from(format!("/proc/{}", running.pid()));
+fn assert_no_leak(instance: &RunningServer) {
+    let process = PathBuf::from(format!("/proc/{}", instance.pid()));
     for file in ["cmdline", "environ"] {
         let text = std::fs::read(process.join(file)).unwrap();
         assert!(!text.is_empty(), "{file}");
-        assert_eq!(find_leak(&text, &ALL), None, "{}: {file}", running.server());
+        assert_eq!(find_leak(&text, &ALL), None, "{}: {file}", instance.server());
     }
-    assert_eq!(find_leak(running.log().as_bytes(), &ALL), None, "{}", running.server());
+    assert_eq!(find_leak(instance.log().as_bytes(), &ALL), None, "{}", instance.server());
 }
 
 fn newest() -> impl Iterator<Item = &'static Server> {
@@ -120,7 +120,7 @@ fn newest() -> impl Iterator<Item = &'static Server> {
 /// Secrets from the environment, from a common file, and from separate files.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn servers_sentinels_and_bootstrap() {
+fn start_and_bootstrap_scripts_leak_no_secret() {
     for server in newest() {
         let host = Host::new(server);
         let root = host.root.path();
@@ -149,7 +149,7 @@ fn servers_sentinels_and_bootstrap() {
         let printed = [output.stdout, output.stderr].concat();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
         assert_eq!(find_leak(&printed, &[ADMIN, REPLICA]), None);
-        // The client reads its password there, so other programs of that script also have it.
+        // The client reads its password from `REDISCLI_AUTH`, so other programs of that script also have it.
         let ran = shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
         assert!(ran > started);
         println!("{server}: {ran} programs of scripts were looked at");
@@ -160,12 +160,12 @@ fn servers_sentinels_and_bootstrap() {
         let users = std::fs::read_to_string(host.data(0).join("users.acl")).unwrap();
         assert!(users.contains(&APP.hash()) && !APP.is_in(users.as_bytes()));
         assert!(SENTINEL.is_in(&std::fs::read(root.join("sentinel/sentinel.conf")).unwrap()));
-        everything_is_private(root);
+        assert_secret_files_are_private(root);
     }
 }
 
-/// Files with secrets are only accessible for their owner, and so is their directory.
-fn everything_is_private(root: &Path) {
+/// Files with secrets are only accessible to their owner.
+fn assert_secret_files_are_private(root: &Path) {
     let files = crate::support::files::tree(root);
     for (path, bytes) in files.iter().filter(|(path, _)| !path.starts_with("shims")) {
         if find_leak(bytes, &ALL).is_some() {
@@ -178,7 +178,7 @@ fn everything_is_private(root: &Path) {
 /// The entry point of the container example; as root, it switches to another user.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn the_entry_point_of_a_container() {
+fn the_container_entry_point_leaks_no_secret() {
     const NOBODY: &str = "nobody";
     let is_root = is_root();
     for server in newest() {
@@ -201,12 +201,12 @@ fn the_entry_point_of_a_container() {
             ("APP", APP.value()),
         ];
         let entry_point = repo_path("examples/container/entrypoint.sh");
-        let running = host.start(0, &entry_point, &shims, &environment);
+        let instance = host.start(0, &entry_point, &shims, &environment);
         // All programs have the environment of the container until the server starts.
         let ran =
             shims.assert_no_leak(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });
         println!("{server}: {ran} programs of the entry point were looked at");
-        assert_no_leak(&running);
-        everything_is_private(root);
+        assert_no_leak(&instance);
+        assert_secret_files_are_private(root);
     }
 }

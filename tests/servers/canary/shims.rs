@@ -53,13 +53,13 @@ impl Shims {
         let log = shims.log();
         // Programs may run as any user.
         write(&log, b"", 0o666);
-        let note = bin.join("note");
+        let logger = bin.join("note");
         let (log, target) = (log.display(), real.display());
         let text = format!(
             "#!/bin/sh\nname=${{0##*/}}\n{{ echo \"ran $name\"; /usr/bin/tr '\\0' '\\n' </proc/$$/cmdline\n\
              /usr/bin/tr '\\0' '\\n' </proc/$$/environ; }} >>'{log}'\nexec \"$(/usr/bin/readlink '{target}'/\"$name\")\" \"$@\"\n"
         );
-        write(&note, text.as_bytes(), 0o755);
+        write(&logger, text.as_bytes(), 0o755);
 
         symlink("/bin/sh", bin.join("sh")).unwrap();
         let known = |name: &&&str| Path::new("/usr/bin").join(name).exists();
@@ -82,13 +82,13 @@ impl Shims {
         self.root.join("log")
     }
 
-    /// Checks the log; `given` are variables that may contain a secret. Returns the number of programs that ran.
+    /// Checks the log; `allowed` are variables that may contain a secret. Returns the number of programs that ran.
     #[track_caller]
-    pub(crate) fn assert_no_leak(&self, given: &[&str], programs: &[&str]) -> usize {
+    pub(crate) fn assert_no_leak(&self, allowed: &[&str], programs: &[&str]) -> usize {
         let log = std::fs::read_to_string(self.log()).unwrap();
         for line in log.lines() {
             let variable = line.split_once('=').map(|(name, _)| name);
-            if !variable.is_some_and(|name| given.contains(&name)) {
+            if !variable.is_some_and(|name| allowed.contains(&name)) {
                 assert_eq!(find_leak(line.as_bytes(), &[]), None, "{line}");
             }
         }

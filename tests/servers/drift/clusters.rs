@@ -8,7 +8,7 @@ use redis::Value;
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_cluster;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
@@ -60,21 +60,21 @@ fn finish_migration(from: &RunningServer, to: &RunningServer, primaries: &[&Runn
 /// moment.
 fn is_healthy(fleet: &[RunningServer]) -> bool {
     fleet.iter().all(|node| {
-        let whole = node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == "cluster_state:ok");
-        whole && node.info("master_link_status").is_none_or(|state| state == "up")
+        let is_ok = node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == "cluster_state:ok");
+        is_ok && node.info("master_link_status").is_none_or(|state| state == "up")
     })
 }
 
 /// The suggested script fixes every difference.
-fn follow_advice(site: &Site, server: &Server) {
+fn run_suggested_script(site: &Site, server: &Server) {
     for difference in drift(site, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
         let is_advised =
             matches!(&difference.action, Some(Action::Manual(text)) if text.contains("all/move-slots.sh"));
         assert!(is_advised, "{difference:?}");
     }
-    let (code, reported) = site.run_script(server, "all/move-slots.sh", None);
-    assert_eq!(code, Some(0), "{server}: {reported}");
-    assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}: {reported}");
+    let (code, output) = site.run_script(server, "all/move-slots.sh", None);
+    assert_eq!(code, Some(0), "{server}: {output}");
+    assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}: {output}");
 }
 
 #[test]
@@ -87,8 +87,8 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let mut fleet = start_all(&site, server, deployment);
         let before_bootstrap = differences(&site, &DriftOptions::default());
         assert_eq!(before_bootstrap.len(), 6, "{server}: {before_bootstrap:?}");
-        let (code, reported) = site.bootstrap(server, "all", None);
-        assert_eq!(code, Some(0), "{server}: {reported}");
+        let (code, output) = site.bootstrap(server, "all", None);
+        assert_eq!(code, Some(0), "{server}: {output}");
         wait_for_cluster(&fleet);
         wait::until("the cluster is healthy", || is_healthy(&fleet));
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
@@ -125,14 +125,14 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let open = differences(&site, &DriftOptions::default());
         assert_eq!(open.len(), 2, "{server}: {open:?}");
         assert!(open.iter().all(|line| line.contains("changed slots 100: not moving -> moving")), "{open:?}");
-        follow_advice(&site, server);
+        run_suggested_script(&site, server);
         begin_migration(from, to, slot);
         finish_migration(from, to, &primaries, slot);
         wait::until("all know of the move", || fleet.iter().all(|node| owner(node, slot) == Some(id(to))));
         let moved = differences(&site, &DriftOptions::default());
         assert_eq!(moved.len(), 1, "{server}: {moved:?}");
         assert!(moved[0].contains("changed slots 100: shard"), "{moved:?}");
-        follow_advice(&site, server);
+        run_suggested_script(&site, server);
 
         // A shard whose only replica moved to another one.
         let primary_of = |node: &RunningServer| {
@@ -143,14 +143,14 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         let replica = fleet.iter().find(|node| primary_of(node).is_some()).unwrap();
         let own = primary_of(replica).unwrap();
         let other = fleet.iter().find(|node| primary_of(node).is_none() && id(node) != own).unwrap();
-        let follow = |primary: &str| {
+        let replicate = |primary: &str| {
             replica.command(&["CLUSTER", "REPLICATE", primary]);
             wait::until("the cluster is healthy", || is_healthy(&fleet));
         };
-        follow(&id(other));
+        replicate(&id(other));
         let alone = differences(&site, &DriftOptions::default());
         assert!(alone.len() == 1 && alone[0].contains(": changed cluster: shard "), "{server}: {alone:?}");
-        follow(&own);
+        replicate(&own);
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, the replica is back");
 
         // A node that is not in the spec.

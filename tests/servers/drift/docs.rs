@@ -15,8 +15,8 @@ fn block(name: &str) -> Vec<String> {
     lines.lines().map(str::to_owned).collect()
 }
 
-/// One question of each kind. With a new kind, this does not compile.
-fn questions() -> Vec<Request> {
+/// One of each request that drift sends. The exhaustive match forces an update when a variant is added.
+fn requests() -> Vec<Request> {
     let name = || "NAME".to_owned();
     let all = vec![
         Request::Info,
@@ -31,8 +31,8 @@ fn questions() -> Vec<Request> {
         Request::Quorum(name()),
         Request::SentinelSettings,
     ];
-    for one in &all {
-        match one {
+    for request in &all {
+        match request {
             Request::Info
             | Request::Settings
             | Request::Setting(_)
@@ -45,7 +45,7 @@ fn questions() -> Vec<Request> {
             | Request::Quorum(_)
             | Request::SentinelSettings => {}
             Request::Statistics | Request::HelloSubscribers => {
-                panic!("only `analyze` and `import` ask {one:?}")
+                panic!("only `analyze` and `import` ask {request:?}")
             }
         }
     }
@@ -54,7 +54,7 @@ fn questions() -> Vec<Request> {
 
 #[test]
 fn the_page_lists_every_command_that_is_sent() {
-    let sent: Vec<String> = questions().iter().map(|question| question.args().join(" ")).collect();
+    let sent: Vec<String> = requests().iter().map(|request| request.args().join(" ")).collect();
     assert_eq!(block("commands"), sent);
 }
 
@@ -64,14 +64,14 @@ fn the_permissions_on_the_page_are_sufficient_and_necessary() {
     let rules = block("rights").join(" ");
     let rules: Vec<&str> = rules.split_whitespace().collect();
     for server in Servers::redis_and_valkey() {
-        let running = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();
+        let instance = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();
         let mut set = vec!["ACL", "SETUSER", "watcher", "reset", "on", "nopass"];
         set.extend(&rules);
-        running.command(&set);
-        let mut connection = running.connect().unwrap();
+        instance.command(&set);
+        let mut connection = instance.connect().unwrap();
         redis::cmd("AUTH").arg("watcher").arg("x").query::<()>(&mut connection).unwrap();
-        for question in questions() {
-            let words = question.args();
+        for request in requests() {
+            let words = request.args();
             // Servers do not know these.
             if words[0] == "SENTINEL" {
                 continue;
@@ -122,16 +122,16 @@ fn the_page_lists_every_class_and_kind() {
         Subject::Setting(name()),
         Subject::User(name()),
     ];
-    let standings = [
+    let sources = [
         DriftSource::NotRolledOut,
         DriftSource::Pending,
         DriftSource::Rewritten,
         DriftSource::PendingOrRewritten,
         DriftSource::RunningOnly,
     ];
-    let standings = standings.iter().map(|standing| standing.name());
+    let sources = sources.iter().map(|source| source.name());
     let kinds = errors.iter().map(|kind| kind.name()).chain(subjects.iter().map(Subject::kind));
-    for word in classes.chain(kinds).chain(standings) {
+    for word in classes.chain(kinds).chain(sources) {
         assert!(page.contains(&format!("`{word}`")), "{word}");
     }
 }

@@ -13,37 +13,37 @@ use crate::support::servers::{Engine, Servers};
 use crate::support::wait;
 
 /// Short, for servers that never respond.
-const SHORT: Timeouts =
+const SHORT_TIMEOUTS: Timeouts =
     Timeouts { connect: Duration::from_millis(500), reply: Duration::from_millis(500), retries: 1 };
 
 /// Long, for servers that respond, even on slow machines.
-const LONG: Timeouts =
+const LONG_TIMEOUTS: Timeouts =
     Timeouts { connect: Duration::from_secs(20), reply: Duration::from_secs(20), retries: 1 };
 
 fn server_at(port: u16) -> ConnectOptions {
     ConnectOptions::new(&format!("127.0.0.1:{port}").parse().unwrap())
 }
 
-fn observe(server: &ConnectOptions, limits: Timeouts) -> Result<ServerState, Error> {
+fn observe(server: &ConnectOptions, timeouts: Timeouts) -> Result<ServerState, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(live::observe_server(server, &[], false, limits))
+    runtime.block_on(live::observe_server(server, &[], false, timeouts))
 }
 
 fn error(port: u16) -> Error {
-    error_with_limits(port, LONG)
+    error_with_timeouts(port, LONG_TIMEOUTS)
 }
 
-fn error_with_limits(port: u16, limits: Timeouts) -> Error {
-    observe(&server_at(port), limits).map(|replies| replies.identity).unwrap_err()
+fn error_with_timeouts(port: u16, timeouts: Timeouts) -> Error {
+    observe(&server_at(port), timeouts).map(|state| state.identity).unwrap_err()
 }
 
 /// A fake server that handles each connection with a function.
-fn fake(act: impl Fn(TcpStream) + Send + 'static) -> u16 {
+fn fake_server(handler: impl Fn(TcpStream) + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
         while let Ok((stream, _)) = listener.accept() {
-            act(stream);
+            handler(stream);
         }
     });
     port
@@ -60,27 +60,30 @@ fn errors_are_distinguished() {
     assert!(matches!(error(unused.number()), Error::NoConnection(_)));
 
     let held = std::sync::Mutex::new(Vec::new());
-    let silent = fake(move |stream| held.lock().unwrap().push(stream));
-    assert_eq!(error_with_limits(silent, SHORT), Error::Timeout);
+    let silent = fake_server(move |stream| held.lock().unwrap().push(stream));
+    assert_eq!(error_with_timeouts(silent, SHORT_TIMEOUTS), Error::Timeout);
 
     // One byte from time to time, forever: the timeout applies to the whole response.
-    let slow_sender = fake(|mut stream| {
+    let slow_sender = fake_server(|mut stream| {
         while stream.write_all(b"$").is_ok() {
             std::thread::sleep(Duration::from_millis(50));
         }
     });
-    assert!(matches!(error_with_limits(slow_sender, SHORT), Error::Timeout | Error::UnknownServer(_)));
+    assert!(matches!(
+        error_with_timeouts(slow_sender, SHORT_TIMEOUTS),
+        Error::Timeout | Error::UnknownServer(_)
+    ));
 
-    let closing = fake(|stream| drop(stream.shutdown(Shutdown::Both)));
+    let closing = fake_server(|stream| drop(stream.shutdown(Shutdown::Both)));
     assert!(matches!(error(closing), Error::ConnectionLost(_)), "{:?}", error(closing));
 
-    let halfway = fake(|mut stream| {
+    let halfway = fake_server(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"$1000\r\nredis_version:7.0.15\r\n");
     });
     assert!(matches!(error(halfway), Error::ConnectionLost(_)), "{:?}", error(halfway));
 
-    let web = fake(|mut stream| {
+    let web = fake_server(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\nConnection: keep-alive\r\n\r\n<html>");
         std::thread::sleep(Duration::from_secs(1));
@@ -88,19 +91,19 @@ fn errors_are_distinguished() {
     assert_eq!(error(web), Error::UnknownServer("it says `HTTP/1.1 400 Bad Request`".to_owned()));
 
     // A server at `maxclients` sends this error on connect, and closes the connection.
-    let full = fake(|mut stream| drop(stream.write_all(b"-ERR max number of clients reached\r\n")));
+    let full = fake_server(|mut stream| drop(stream.write_all(b"-ERR max number of clients reached\r\n")));
     assert!(matches!(error(full), Error::ConnectionRejected(_)), "{:?}", error(full));
 
-    let endless = fake(|mut stream| {
+    let endless = fake_server(|mut stream| {
         let _ = stream.write_all(b"$1000000000\r\n");
         while stream.write_all(&[0; 1 << 14]).is_ok() {}
     });
     assert_eq!(error(endless), Error::UnknownServer("it answers with more than 32 MB".to_owned()));
 
-    let deep = fake(|mut stream| drop(stream.write_all("*1\r\n".repeat(10_000).as_bytes())));
+    let deep = fake_server(|mut stream| drop(stream.write_all("*1\r\n".repeat(10_000).as_bytes())));
     assert_eq!(error(deep), Error::UnknownServer("it says `*1`".to_owned()));
 
-    for (reply, wanted) in [
+    for (reply, expected) in [
         ("-LOADING Redis is loading the dataset in memory\r\n", "occupied"),
         ("-BUSY Redis is busy running a script.\r\n", "occupied"),
         ("-ERR max number of clients reached\r\n", "occupied"),
@@ -110,12 +113,12 @@ fn errors_are_distinguished() {
         ("$5\r\nhello\r\n", "unknown-server"),
         (":5\r\n", "unknown-server"),
     ] {
-        let reported = fake(move |mut stream| {
+        let port = fake_server(move |mut stream| {
             read_request(&mut stream);
             let _ = stream.write_all(reply.repeat(10).as_bytes());
             std::thread::sleep(Duration::from_millis(100));
         });
-        assert_eq!(error(reported).kind().name(), wanted, "{reply}");
+        assert_eq!(error(port).kind().name(), expected, "{reply}");
     }
 }
 
@@ -128,16 +131,16 @@ fn errors_of_real_servers() {
         assert_eq!(error(locked.port()), Error::NeedsLogin, "{server}");
         let password = |text: &str| Some(Credentials { user: None, password: Sensitive(text.into()) });
         let wrong = ConnectOptions { login: password("wrong"), ..server_at(locked.port()) };
-        let reported = observe(&wrong, LONG).map(|replies| replies.identity);
+        let reported = observe(&wrong, LONG_TIMEOUTS).map(|state| state.identity);
         assert!(matches!(reported, Err(Error::WrongLogin(_))), "{server}: {reported:?}");
         let right = ConnectOptions { login: password("right"), ..server_at(locked.port()) };
-        assert!(observe(&right, LONG).is_ok(), "{server}");
+        assert!(observe(&right, LONG_TIMEOUTS).is_ok(), "{server}");
 
         // A password for a server without one: it responds, and its users show that it is open.
         let open = server.launch().line("lua-time-limit 100").start();
         let unneeded_login = ConnectOptions { login: password("needless"), ..server_at(open.port()) };
-        let replies = observe(&unneeded_login, LONG);
-        assert!(replies.is_ok(), "{server}: {replies:?}");
+        let state = observe(&unneeded_login, LONG_TIMEOUTS);
+        assert!(state.is_ok(), "{server}: {state:?}");
 
         // A script that never ends.
         let mut stuck = open.connect().unwrap();
@@ -155,18 +158,18 @@ fn errors_of_real_servers() {
 
         // It is stopped with SIGSTOP.
         open.signal("STOP");
-        assert_eq!(error_with_limits(open.port(), SHORT), Error::Timeout, "{server}");
+        assert_eq!(error_with_timeouts(open.port(), SHORT_TIMEOUTS), Error::Timeout, "{server}");
         open.signal("CONT");
 
         // CONFIG has another name, which is used.
         let renamed = server.launch().line("rename-command CONFIG hidden").start();
-        let replies = observe(&server_at(renamed.port()), LONG).unwrap();
-        assert!(replies.settings.is_err(), "{server}");
+        let state = observe(&server_at(renamed.port()), LONG_TIMEOUTS).unwrap();
+        assert!(state.settings.is_err(), "{server}");
         let with_name = ConnectOptions {
             renamed_commands: [("config".to_owned(), "hidden".to_owned())].into(),
             ..server_at(renamed.port())
         };
-        assert!(observe(&with_name, LONG).unwrap().settings.is_ok(), "{server}");
+        assert!(observe(&with_name, LONG_TIMEOUTS).unwrap().settings.is_ok(), "{server}");
     }
     for server in Servers::by_engine(Engine::Memcached) {
         let memcached = server.launch().start();
@@ -178,7 +181,7 @@ fn errors_of_real_servers() {
 #[test]
 fn timeouts_run_in_parallel() {
     let held = std::sync::Mutex::new(Vec::new());
-    let silent = fake(move |stream| held.lock().unwrap().push(stream));
+    let silent = fake_server(move |stream| held.lock().unwrap().push(stream));
     let nodes = 40;
     let hosts = vec!["\"a\""; nodes].join(", ");
     let site = render(&format!(
@@ -188,9 +191,10 @@ fn timeouts_run_in_parallel() {
     let to: live::Address = format!("127.0.0.1:{silent}").parse().unwrap();
     let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
     let started = Instant::now();
-    let reported = differences(&site, &DriftOptions { via, limits: SHORT, ..DriftOptions::default() });
+    let reported =
+        differences(&site, &DriftOptions { via, limits: SHORT_TIMEOUTS, ..DriftOptions::default() });
     assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::Timeout.to_string())).count(), nodes);
-    assert!(started.elapsed() < SHORT.reply * 20, "{:?}", started.elapsed());
+    assert!(started.elapsed() < SHORT_TIMEOUTS.reply * 20, "{:?}", started.elapsed());
 }
 
 /// Two nodes that are the same server: it is unclear which one, so no differences are reported.
@@ -207,7 +211,7 @@ fn one_server_does_not_count_as_two() {
             version_and_build(server)
         ));
         let deployment = &site.model.deployments[0];
-        let _running = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let _instance = site.launch(server, deployment, &deployment.nodes[0]).start();
         let to = format!("127.0.0.1:{first}").parse().unwrap();
         let options = DriftOptions {
             via: [(format!("127.0.0.1:{}", first + 1), to)].into(),

@@ -25,14 +25,14 @@ pub(crate) fn after_check(site: &Site, args: &[&str]) -> Vec<String> {
     let report = report(site, args);
     let texts = fixes(&report, "by-hand").unwrap_or_else(|| panic!("{report}"));
     let parts = texts.iter().filter_map(|text| text.split_once("\nthen run:\n"));
-    let lines = parts.flat_map(|(look, then)| look.lines().skip(1).chain(then.lines()));
+    let lines = parts.flat_map(|(check, then)| check.lines().skip(1).chain(then.lines()));
     lines.map(str::to_owned).collect()
 }
 
 fn report(site: &Site, args: &[&str]) -> String {
-    let mut program = with_passwords(cachewright());
-    program.arg("drift").arg(site.root().join(SPEC)).args(["--format", "json"]).args(args);
-    String::from_utf8(program.output().unwrap().stdout).unwrap()
+    let mut cli = with_passwords(cachewright());
+    cli.arg("drift").arg(site.root().join(SPEC)).args(["--format", "json"]).args(args);
+    String::from_utf8(cli.output().unwrap().stdout).unwrap()
 }
 
 /// The commands in a report as JSON.
@@ -58,11 +58,11 @@ pub(crate) fn run(server: &Server, lines: &str) {
     let path = format!("{programs}:{}:/usr/bin:/bin", dir.path().display());
     let mut shell = with_passwords(Command::new("sh"));
     let output = shell.arg("-c").arg(lines).env("PATH", path).output().unwrap();
-    let reported = combined(&output);
-    assert!(output.status.success(), "{server}: {lines}: {reported}");
+    let printed = combined(&output);
+    assert!(output.status.success(), "{server}: {lines}: {printed}");
     assert!(
-        !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| reported.contains(word)),
-        "{lines}: {reported}"
+        !["ERR", "NOAUTH", "NOPERM", "WRONGPASS"].iter().any(|word| printed.contains(word)),
+        "{lines}: {printed}"
     );
 }
 

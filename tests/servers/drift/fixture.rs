@@ -26,10 +26,10 @@ pub(crate) fn version_and_build(server: &Server) -> String {
 /// Renders a spec for servers of this machine.
 pub(crate) fn render(spec: &str) -> Site {
     let path = Path::new("/drift/spec.toml");
-    let texts = SpecFiles::default().with(path, spec.to_owned());
-    match Site::render(&texts, path, Some(Passwords::default())) {
+    let spec_files = SpecFiles::default().with(path, spec.to_owned());
+    match Site::render(&spec_files, path, Some(Passwords::default())) {
         Ok(site) => {
-            // For the binary itself.
+            // For tests that run the CLI.
             std::fs::write(site.root().join("spec.toml"), spec).unwrap();
             std::fs::write(site.root().join(fixes::SPEC), &site.layer).unwrap();
             site
@@ -54,7 +54,7 @@ pub(crate) fn drift(site: &Site, options: &DriftOptions) -> BTreeMap<String, Res
     drift_with(site, options, None)
 }
 
-/// The same, with copies of the hosts' files.
+/// Like [`drift`], with copies of the hosts' files.
 pub(crate) fn drift_with(
     site: &Site,
     options: &DriftOptions,

@@ -83,20 +83,20 @@ fn the_state_of_files_is_reported() {
         let site = render(&spec(server, port.number()));
         let mut host = Host::new(&site);
         let node = &site.model.deployments[0].nodes[0];
-        let running = server.launch().file(&host.working.1).at(site.socket(node)).start();
+        let instance = server.launch().file(&host.working.1).at(site.socket(node)).start();
         assert_eq!(host.drift(&site), [], "{server}, fresh");
 
-        let expected = |class, standing| vec![("maxmemory".to_owned(), class, Some(standing))];
+        let expected = |class, source| vec![("maxmemory".to_owned(), class, Some(source))];
         // Only on the running server.
-        running.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
+        instance.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
         assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::RunningOnly), "{server}");
         // And in the working file.
-        running.command(&["CONFIG", "REWRITE"]);
+        instance.command(&["CONFIG", "REWRITE"]);
         assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::Rewritten), "{server}");
         // Reverted on the running server, but its file still has it.
-        running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
+        instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
         assert_eq!(host.drift(&site), expected(ChangeClass::AtRestart, DriftSource::Rewritten), "{server}");
-        running.command(&["CONFIG", "REWRITE"]);
+        instance.command(&["CONFIG", "REWRITE"]);
         assert_eq!(host.drift(&site), [], "{server}, back");
 
         // The spec was not rolled out.
@@ -110,16 +110,16 @@ fn the_state_of_files_is_reported() {
             expected(ChangeClass::AtRestart, DriftSource::NotRolledOut),
             "{server}"
         );
-        running.command(&["CONFIG", "SET", "maxmemory", "512mb"]);
+        instance.command(&["CONFIG", "SET", "maxmemory", "512mb"]);
         assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::NotRolledOut), "{server}");
         // Rolled out, but not restarted.
         host.rendered.1 = new;
         assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::Pending), "{server}");
-        running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
+        instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
         assert_eq!(host.drift(&site), expected(ChangeClass::Expected, DriftSource::Pending), "{server}");
 
         // Only one of the two files was copied.
-        running.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
+        instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
         for path in [&host.rendered.0, &host.working.0] {
             let copies = |host_name: &str, asked: &str| host.copy(host_name, asked).filter(|_| asked == path);
             let outcome = drift_with(&site, &DriftOptions::default(), Some(&copies)).remove("one/a");

@@ -7,13 +7,13 @@ use cachewright::servers::catalog::memcached::{StatFormat, options};
 use super::fixes;
 use super::fixture::{DriftOptions, differences, render};
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::site::Site;
 use crate::support::wait;
 
-/// Options of a deployment; each set is a separate one.
-const SETS: [&str; 6] = [
+/// The `config` tables to test, each on its own server.
+const CONFIGS: [&str; 6] = [
     "",
     "memory-limit = 128\nmax-item-size = \"2m\"\nthreads = 2\nverbose = 1\nconn-limit = 200\n",
     "slab_automove = 2\ntemporary_ttl = 30\nhot_lru_pct = 25\nlru_crawler_sleep = 200\nslab-growth-factor = 1.5\n",
@@ -34,8 +34,8 @@ pub(crate) fn start(server: &'static Server, config: &str) -> (Site, RunningServ
     let arguments: Vec<String> =
         String::from_utf8(arguments.to_vec()).unwrap().lines().map(str::to_owned).collect();
     let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-    let running = server.launch().only_args(arguments).at(socket).start();
-    (site, running, port)
+    let instance = server.launch().only_args(arguments).at(socket).start();
+    (site, instance, port)
 }
 
 pub(crate) fn without_napi_ids() -> DriftOptions {
@@ -46,11 +46,11 @@ pub(crate) fn without_napi_ids() -> DriftOptions {
 #[ignore = "needs servers: run scripts/test"]
 fn a_fresh_memcached_shows_no_drift() {
     for server in Servers::by_engine(Engine::Memcached) {
-        for config in SETS {
-            let (site, _running, _port) = start(server, config);
+        for config in CONFIGS {
+            let (site, _instance, _port) = start(server, config);
             assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {config}");
         }
-        println!("{server}: {} sets of options, no drift", SETS.len());
+        println!("{server}: {} sets of options, no drift", CONFIGS.len());
     }
 }
 
@@ -96,10 +96,10 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
 #[ignore = "needs servers: run scripts/test"]
 fn every_changed_setting_is_reported_alone() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, running, _port) = start(server, "");
+        let (site, instance, _port) = start(server, "");
         let (mut tried, mut refused) = (0, Vec::new());
         for (change, option, revert) in changes(server) {
-            let reply = running.memcached(&change).concat();
+            let reply = instance.memcached(&change).concat();
             if reply.contains("ERROR") {
                 refused.push(format!("{change} ({reply})"));
                 continue;
@@ -118,7 +118,7 @@ fn every_changed_setting_is_reported_alone() {
                 // It would evict items if it used more memory.
                 _ => {
                     assert_eq!(option, "memory-limit", "{server}: nothing is suggested");
-                    running.memcached(&revert);
+                    instance.memcached(&revert);
                 }
             }
             assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {revert}");
@@ -136,16 +136,16 @@ fn every_changed_setting_is_reported_alone() {
 #[ignore = "needs servers: run scripts/test"]
 fn declared_settings_can_be_changed() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, running, _port) = start(server, SETS[2]);
+        let (site, instance, _port) = start(server, CONFIGS[2]);
         for (change, wanted, revert) in [
             ("slabs automove 1", " changed slab_automove: 2 -> 1", "slabs automove 2"),
             ("lru temp_ttl -1", " changed temporary_ttl: 30 -> off", "lru temp_ttl 30"),
             ("lru tune 24 40 0.2 2.0", " changed hot_lru_pct: 25 -> 24", "lru tune 25 40 0.2 2.0"),
         ] {
-            running.memcached(change);
+            instance.memcached(change);
             let reported = differences(&site, &without_napi_ids());
             assert!(reported.len() == 1 && reported[0].contains(wanted), "{server}: {change}: {reported:?}");
-            running.memcached(revert);
+            instance.memcached(revert);
             assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {revert}");
         }
     }
@@ -156,13 +156,13 @@ fn declared_settings_can_be_changed() {
 #[ignore = "needs servers: run scripts/test"]
 fn an_old_memcached_is_not_asked_for_dangerous_settings() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, running, port) = start(server, "");
-        drop(running);
+        let (site, instance, port) = start(server, "");
+        drop(instance);
         let mut lines: Vec<String> =
             ["-l", "127.0.0.1", "-U", "0", "-N", "2", "-p"].map(str::to_owned).into();
         lines.push(port.number().to_string());
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let running = server.launch().only_args(lines).at(socket).start();
+        let instance = server.launch().only_args(lines).at(socket).start();
         let reported = differences(&site, &DriftOptions::default());
         let old = server.catalog_version() < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
         if old {
@@ -170,7 +170,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
                 reported.len() == 1 && reported[0].contains("--without-napi-ids"),
                 "{server}: {reported:?}"
             );
-            running.memcached("cache_memlimit 100");
+            instance.memcached("cache_memlimit 100");
             let reported = differences(&site, &DriftOptions::default());
             assert!(
                 reported.len() == 2 && reported[1].contains("memory-limit: 64 -> 100"),
@@ -182,7 +182,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
                 "{server}: {reported:?}"
             );
         }
-        assert_eq!(running.memcached("version"), [format!("VERSION {}", server.version)]);
+        assert_eq!(instance.memcached("version"), [format!("VERSION {}", server.version)]);
     }
 }
 
@@ -190,15 +190,15 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_memcached_with_logins_is_reported() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, running, port) = start(server, "");
-        drop(running);
+        let (site, instance, port) = start(server, "");
+        drop(instance);
         let launch = server.launch();
         launch.write("auth", "user:password\n");
         let auth = launch.dir().join("auth").display().to_string();
         let mut arguments = ["-vv", "-l", "127.0.0.1", "-U", "0", "-Y"].map(str::to_owned).to_vec();
         arguments.extend([auth, "-p".to_owned(), port.number().to_string()]);
         let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let _running = launch.only_args(arguments).at(socket).ready_on_log("server listening").start();
+        let _instance = launch.only_args(arguments).at(socket).ready_on_log("server listening").start();
         let reported = differences(&site, &without_napi_ids());
         assert!(reported.len() == 1 && reported[0].contains("it requires a login"), "{server}: {reported:?}");
     }

@@ -3,8 +3,8 @@
 
 use cachewright::servers::catalog::{DirectiveFacts, NumericRange, SpecialSyntax, ValueKind};
 
-/// Texts for directives that need something special.
-const TEXTS: &[(&str, &[&str])] = &[
+/// Values for string directives that need a specific format.
+const STRING_VALUES: &[(&str, &[&str])] = &[
     ("bind-source-addr", &["127.0.0.1"]),
     ("cluster-announce-client-ipv4", &["192.0.2.1"]),
     ("cluster-announce-client-ipv6", &["2001:db8::1"]),
@@ -36,7 +36,7 @@ fn values_for_kind(facts: &DirectiveFacts, current: &str) -> Vec<String> {
         ValueKind::Memory(numeric) => numbers(numeric, current, &[1 << 20, -(1 << 20), 7, -1]),
         ValueKind::MemoryOrPercent { .. } => texts(&["7%", "8mb", "0"]),
         ValueKind::Octal(_) | ValueKind::Special(SpecialSyntax::UncheckedOctal) => texts(&["700", "600"]),
-        ValueKind::Text { .. } => match TEXTS.iter().find(|(name, _)| *name == facts.name) {
+        ValueKind::Text { .. } => match STRING_VALUES.iter().find(|(name, _)| *name == facts.name) {
             Some((_, list)) => texts(list),
             None => texts(&["other", "192.0.2.1", "/tmp"]),
         },

@@ -8,7 +8,7 @@ use super::fixture::{DriftOptions, differences, render, version_and_build};
 use super::sent_commands::{commands, recording_proxy};
 use crate::support::fleet::{wait_for_replica, wait_for_sentinel};
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
@@ -23,24 +23,24 @@ fn permissions(users: &[cachewright::model::User]) -> Vec<String> {
     rules.filter(|rule| rule.starts_with('+')).collect()
 }
 
-/// Removes and restores every right; without it, something cannot be read.
-fn assert_each_is_required(site: &Site, running: &RunningServer, node: &str, permissions: &[String]) {
-    let server = running.server();
+/// Revokes each permission in turn, and checks that drift then fails to read something.
+fn assert_each_is_required(site: &Site, instance: &RunningServer, node: &str, permissions: &[String]) {
+    let server = instance.server();
     let all: Vec<&str> = permissions.iter().map(String::as_str).collect();
     let set = |rules: &[&str]| {
         let mut command = vec!["ACL", "SETUSER", "cachewright", "-@all"];
         command.extend(rules);
-        running.command(&command);
+        instance.command(&command);
     };
     for permission in &all {
         let others: Vec<&str> = all.iter().filter(|other| *other != permission).copied().collect();
         set(&others);
         let reported = differences(site, &DriftOptions::default());
-        let unread = |line: &String| {
+        let is_unreadable = |line: &String| {
             line.starts_with(node)
                 && (line.contains(": unreadable ") || line.contains("the user lacks a permission"))
         };
-        assert!(reported.iter().any(unread), "{server}: without {permission}: {reported:?}");
+        assert!(reported.iter().any(is_unreadable), "{server}: without {permission}: {reported:?}");
     }
     set(&all);
     assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}");
@@ -56,8 +56,8 @@ fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, RunningSer
     ));
     let deployment = &site.model.deployments[0];
     let launch = site.launch(server, deployment, &deployment.nodes[0]);
-    let running = launch.login(None, "secret-of-env:P").start();
-    (site, running, port)
+    let instance = launch.login(None, "secret-of-env:P").start();
+    (site, instance, port)
 }
 
 #[test]
@@ -67,14 +67,14 @@ fn the_observer_can_compare_a_server() {
         let engine = server.engine.name();
         let rest =
             format!("topology = \"standalone\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n");
-        let (site, running, _port) = start(server, engine, &rest);
+        let (site, instance, _port) = start(server, engine, &rest);
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
         // Run suggested commands as a user with enough permissions.
-        running.command(&["CONFIG", "SET", "hz", "20"]);
+        instance.command(&["CONFIG", "SET", "hz", "20"]);
         fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
         let permissions = permissions(&site.model.deployments[0].users);
-        assert_each_is_required(&site, &running, "one/a", &permissions);
+        assert_each_is_required(&site, &instance, "one/a", &permissions);
         println!("{server}: {} rights, each needed", permissions.len());
     }
 }
@@ -83,9 +83,9 @@ fn the_observer_can_compare_a_server() {
 #[ignore = "needs servers: run scripts/test"]
 fn an_open_server_stays_open_with_an_observer() {
     for server in Servers::redis_and_valkey() {
-        let (site, running, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
+        let (site, instance, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
-        let open = redis::Client::open(format!("redis://{}/", running.socket())).unwrap();
+        let open = redis::Client::open(format!("redis://{}/", instance.socket())).unwrap();
         redis::cmd("SET").arg("k").arg("v").query::<()>(&mut open.get_connection().unwrap()).unwrap();
     }
 }
@@ -94,13 +94,13 @@ fn an_open_server_stays_open_with_an_observer() {
 #[ignore = "needs servers: run scripts/test"]
 fn the_observer_can_compare_a_cluster() {
     for server in Servers::redis_and_valkey() {
-        let row = Port::reserve_range(3, true);
+        let ports = Port::reserve_range(3, true);
         let engine = server.engine.name();
         let site = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.one]\nhosts = [\"a\", \"a\", \"a\"]\nport = {}\ntopology = \"cluster\"\nshards = 3\n{}{OBSERVER}\
              survives = \"nothing\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
-            row[0].number(),
+            ports[0].number(),
             version_and_build(server)
         ));
         let deployment = &site.model.deployments[0];
@@ -109,8 +109,8 @@ fn the_observer_can_compare_a_cluster() {
             launch.login(None, "secret-of-env:P").start()
         };
         let nodes: Vec<RunningServer> = deployment.nodes.iter().map(start).collect();
-        let (code, reported) = site.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
-        assert_eq!(code, Some(0), "{server}: {reported}");
+        let (code, output) = site.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
+        assert_eq!(code, Some(0), "{server}: {output}");
         wait::until("nothing differs", || differences(&site, &DriftOptions::default()).is_empty());
         let name = format!("one/{}", deployment.nodes[0].id);
         let permissions = permissions(&deployment.users);
@@ -126,7 +126,7 @@ fn the_observer_can_compare_sentinels() {
         behaviour(server.catalog_engine(), server.catalog_version()).is_some_and(|behaviour| behaviour.users)
     };
     for server in Servers::redis_and_valkey().filter(with_users) {
-        let (one, row) = (Port::reserve_range(2, false), Port::reserve());
+        let (ports, sentinel_port) = (Port::reserve_range(2, false), Port::reserve());
         let engine = server.engine.name();
         let version_keys = version_and_build(server);
         let site = render(&format!(
@@ -137,14 +137,14 @@ fn the_observer_can_compare_sentinels() {
              port = {}\nsurvives = \"nothing\"\n{OBSERVER}\
              [{engine}.one.sentinel]\nset = \"main\"\nquorum = 1\n\
              [{engine}.one.config]\nrepl-diskless-sync-delay = 0\n",
-            row.number(),
-            one[0].number()
+            sentinel_port.number(),
+            ports[0].number()
         ));
         let deployment = &site.model.deployments[0];
-        let running = start_all(&site, server, deployment);
-        let (code, reported) = site.bootstrap(server, "one", None);
-        assert_eq!(code, Some(0), "{server}: {reported}");
-        running[1..].iter().for_each(wait_for_replica);
+        let instances = start_all(&site, server, deployment);
+        let (code, output) = site.bootstrap(server, "one", None);
+        assert_eq!(code, Some(0), "{server}: {output}");
+        instances[1..].iter().for_each(wait_for_replica);
         let set = &site.model.sentinels[0];
         let launch = site.launch_sentinel(server, set, &set.nodes[0]);
         let sentinel = launch.login(None, "secret-of-env:WATCH").start();
@@ -162,8 +162,10 @@ fn the_observer_can_compare_sentinels() {
         );
         println!("{server}: {} rights at a sentinel, each needed", permissions.len());
         // Without a password, nothing works.
-        let plain = redis::Client::open(format!("redis://127.0.0.1:{}/", row.number())).unwrap();
-        let refused = plain.get_connection().and_then(|mut one| redis::cmd("INFO").query::<String>(&mut one));
+        let plain = redis::Client::open(format!("redis://127.0.0.1:{}/", sentinel_port.number())).unwrap();
+        let refused = plain
+            .get_connection()
+            .and_then(|mut connection| redis::cmd("INFO").query::<String>(&mut connection));
         assert!(refused.is_err(), "{server}");
     }
 }
@@ -184,7 +186,7 @@ fn a_rejected_observer_is_not_replaced_by_the_admin() {
         ));
         let login = "secret-of-env:P";
         let launch = server.launch().port(port).line(format!("requirepass {login}")).login(None, login);
-        let _running = launch.start();
+        let _instance = launch.start();
         let (proxy_port, recorded) = recording_proxy(number);
         let via = [(format!("127.0.0.1:{number}"), format!("127.0.0.1:{proxy_port}").parse().unwrap())];
         let reported = differences(&site, &DriftOptions { via: via.into(), ..DriftOptions::default() });

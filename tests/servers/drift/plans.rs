@@ -15,13 +15,13 @@ use cachewright::servers::value::parse_config_get;
 use super::fixture::{DriftOptions, differences, render, standalone};
 use super::mutate::candidates;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 
 /// Settings that send signals, the port that these tests use, and the data directory, whose files must move first.
 const EXCLUDED: [&str; 3] = ["dir", "port", "watchdog-period"];
 
-/// Settings that need a certificate, or a build without a package.
+/// Settings that need a certificate, or a build feature that no package has.
 const UNAVAILABLE: [&str; 6] =
     ["activedefrag", "rdma-bind", "rdma-port", "tls-cluster", "tls-port", "tls-replication"];
 
@@ -61,7 +61,7 @@ impl Spec {
 }
 
 /// Runs the commands of a change, if it is a live one.
-fn run(running: &RunningServer, change: &Change) -> Option<Result<(), String>> {
+fn run(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> {
     let commands = match &change.action {
         Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) if !commands.is_empty() => {
             commands
@@ -70,7 +70,7 @@ fn run(running: &RunningServer, change: &Change) -> Option<Result<(), String>> {
     };
     Some(commands.iter().try_for_each(|command| {
         let words: Vec<&str> = command.words.iter().map(String::as_str).collect();
-        running.try_command(&words).map(drop).map_err(|error| format!("{words:?}: {error}"))
+        instance.try_command(&words).map(drop).map_err(|error| format!("{words:?}: {error}"))
     }))
 }
 
@@ -82,36 +82,36 @@ fn diffs_are_correct() {
         let mut site =
             render(&standalone(server, port.number(), "config = { maxmemory = \"1gb\", maxclients = 500 }"));
         let node = &site.model.deployments[0].nodes[0];
-        let running = site.launch(server, &site.model.deployments[0], node).start();
+        let instance = site.launch(server, &site.model.deployments[0], node).start();
         let old = Spec::new((*site.model).clone());
         let engine = old.model.deployments[0].target.engine;
-        let (mut live, mut restarts, mut wrong) = (Vec::new(), 0, Vec::new());
+        let (mut live, mut restarts, mut failures) = (Vec::new(), 0, Vec::new());
         for directive in directives(engine) {
-            match try_one(server, &running, &old, directive) {
+            match try_setting(server, &instance, &old, directive) {
                 None => {}
                 Some(Ok(Some(setting))) => live.push(setting),
                 Some(Ok(None)) => restarts += 1,
-                Some(Err(reason)) => wrong.push(reason),
+                Some(Err(reason)) => failures.push(reason),
             }
         }
         println!("{server}: {} settings change live, {restarts} take a restart", live.len());
-        assert!(wrong.is_empty() && live.len() > 50 && restarts > 10, "{server}: {wrong:#?}");
+        assert!(failures.is_empty() && live.len() > 50 && restarts > 10, "{server}: {failures:#?}");
 
         // All at once, in the order of the diff. A server that waits for replicas refuses writes, which counts as
         // drift.
         live.retain(|setting| setting.name != "min-replicas-to-write");
         let new = old.with(&live);
         for change in old.changes(&new) {
-            if let Some(Err(reason)) = run(&running, &change) {
+            if let Some(Err(reason)) = run(&instance, &change) {
                 panic!("{server}, all at once: {reason}");
             }
         }
         site.model = Checked::new((*new.model).clone(), &Diagnostics::default()).unwrap();
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, all at once");
-        let changed = running.config_get_all();
-        drop(running);
+        let changed = instance.config_get_all();
+        drop(instance);
         let file = format!("{}.conf", engine.name());
-        let artifact = new.files.iter().find(|one| one.path.ends_with(&file)).unwrap();
+        let artifact = new.files.iter().find(|artifact| artifact.path.ends_with(&file)).unwrap();
         std::fs::write(site.root().join("out").join(&artifact.path), &artifact.bytes[..]).unwrap();
         let deployment = &site.model.deployments[0];
         let restarted = site.launch(server, deployment, &deployment.nodes[0]).start().config_get_all();
@@ -122,9 +122,9 @@ fn diffs_are_correct() {
 
 /// Changes one setting. Returns it if that works live, and `None` if it needs a restart. Settings that cannot be set
 /// here are skipped.
-fn try_one(
+fn try_setting(
     server: &Server,
-    running: &RunningServer,
+    instance: &RunningServer,
     old: &Spec,
     directive: &'static Directive,
 ) -> Option<Result<Option<Setting>, String>> {
@@ -138,7 +138,8 @@ fn try_one(
     {
         return None;
     }
-    let rows: Vec<String> = redis::from_redis_value(running.command(&["CONFIG", "GET", facts.name])).unwrap();
+    let rows: Vec<String> =
+        redis::from_redis_value(instance.command(&["CONFIG", "GET", facts.name])).unwrap();
     let before = rows.into_iter().nth(1)?;
     let mut refused = None;
     for candidate in candidates(facts, &before) {
@@ -162,8 +163,8 @@ fn try_one(
             [change, _] if facts.name == "cluster-enabled" => change,
             _ => return Some(Err(format!("{} = {candidate:?}: {changes:?}", facts.name))),
         };
-        let set = |value: &str| running.try_command(&["CONFIG", "SET", facts.name, value]);
-        match run(running, change) {
+        let set = |value: &str| instance.try_command(&["CONFIG", "SET", facts.name, value]);
+        match run(instance, change) {
             Some(Ok(())) => {
                 set(&before).unwrap_or_else(|error| panic!("{server}: {} back: {error}", facts.name));
                 return Some(Ok(Some(setting)));

@@ -5,7 +5,7 @@ use cachewright::change::{Action, ChangeClass};
 use super::fixture::{DriftOptions, differences, drift, render, version_and_build};
 use crate::support::fleet::wait_for_replica;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{Site, start_all};
 use crate::support::wait;
@@ -54,8 +54,8 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         let port = Port::reserve_range(3, false);
         let site = render(&spec(server, port[0].number()));
         let mut fleet = start_all(&site, server, &site.model.deployments[0]);
-        let (code, reported) = site.bootstrap(server, "set", None);
-        assert_eq!(code, Some(0), "{server}: {reported}");
+        let (code, output) = site.bootstrap(server, "set", None);
+        assert_eq!(code, Some(0), "{server}: {output}");
         fleet[1..].iter().for_each(wait_for_replica);
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
 

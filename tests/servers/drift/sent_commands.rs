@@ -1,4 +1,4 @@
-//! Drift only sends commands on the list: a proxy between drift and a server records every command.
+//! Drift only sends the commands listed in docs/drift.md: a proxy between drift and a server records every command.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -37,8 +37,8 @@ pub(crate) fn recording_proxy(server_port: u16) -> (u16, Arc<Mutex<Vec<u8>>>) {
 }
 
 /// The commands that a client sent, as words.
-pub(crate) fn commands(reported: &[u8]) -> Vec<Vec<String>> {
-    let text = String::from_utf8_lossy(reported);
+pub(crate) fn commands(bytes: &[u8]) -> Vec<Vec<String>> {
+    let text = String::from_utf8_lossy(bytes);
     let mut lines = text.split("\r\n");
     let mut commands = Vec::new();
     while let Some(count) = lines.next().and_then(|line| line.strip_prefix('*')) {
@@ -72,11 +72,11 @@ fn only_listed_commands_are_sent() {
             ));
             let deployment = &site.model.deployments[0];
             let launch = site.launch(server, deployment, &deployment.nodes[0]);
-            let _running = launch.login(None, "secret-of-env:P").start();
+            let _instance = launch.login(None, "secret-of-env:P").start();
             let (proxy_port, recorded) = recording_proxy(port.number());
-            let at = format!("127.0.0.1:{}", port.number());
+            let address = format!("127.0.0.1:{}", port.number());
             let options = DriftOptions {
-                via: [(at, format!("127.0.0.1:{proxy_port}").parse().unwrap())].into(),
+                via: [(address, format!("127.0.0.1:{proxy_port}").parse().unwrap())].into(),
                 ..DriftOptions::default()
             };
             let reported = drift(&site, &options);
@@ -105,13 +105,13 @@ fn sentinels_only_get_their_commands() {
         let requires_password = set.setting(node, "requirepass").is_some();
         let launch = site.launch_sentinel(server, set, node);
         let launch = if requires_password { launch.login(None, "secret-of-env:WATCH") } else { launch };
-        let _running = launch.start();
+        let _instance = launch.start();
         let port = site.socket(node).port();
         let (proxy_port, recorded) = recording_proxy(port);
         let via = [(format!("127.0.0.1:{port}"), format!("127.0.0.1:{proxy_port}").parse().unwrap())];
         let reported = drift(&site, &DriftOptions { via: via.into(), ..DriftOptions::default() });
         assert!(reported.values().any(Result::is_ok), "{server}: {reported:?}");
-        let name = || sentinels::NAME.to_owned();
+        let name = || sentinels::MASTER_NAME.to_owned();
         let listed = [
             Request::Info,
             Request::Users,
@@ -125,7 +125,7 @@ fn sentinels_only_get_their_commands() {
         assert!(!commands.is_empty(), "{server}");
         for words in &commands {
             let login = requires_password && words[0] == "AUTH";
-            let is_listed = listed.iter().any(|question| question.args().as_slice() == words.as_slice());
+            let is_listed = listed.iter().any(|request| request.args().as_slice() == words.as_slice());
             assert!(login || is_listed, "{server}: {words:?} is sent");
         }
     }
@@ -135,7 +135,7 @@ fn sentinels_only_get_their_commands() {
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_only_gets_its_commands() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, _running, port) = memcached::start(server, "");
+        let (site, _instance, port) = memcached::start(server, "");
         let (proxy_port, recorded) = recording_proxy(port.number());
         let via = [(
             format!("127.0.0.1:{}", port.number()),
@@ -148,10 +148,10 @@ fn memcached_only_gets_its_commands() {
     }
 }
 
-/// Whether a command is on the list.
+/// Whether docs/drift.md lists the command for servers.
 fn is_listed(words: &[String]) -> bool {
     let fixed =
         [Request::Info, Request::Settings, Request::Users, Request::ClusterNodes, Request::ClusterInfo];
     let one_setting = words.len() == 3 && words[..2] == ["CONFIG", "GET"] && !words[2].contains('*');
-    one_setting || fixed.iter().any(|question| question.args().as_slice() == words)
+    one_setting || fixed.iter().any(|request| request.args().as_slice() == words)
 }

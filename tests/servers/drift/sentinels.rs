@@ -6,18 +6,18 @@ use super::fixes;
 use super::fixture::{DriftOptions, differences, render, version_and_build};
 use crate::support::fleet::{sentinel_field, wait_for_replica, wait_for_sentinel};
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::wait;
 
 /// The name of the deployment in the sentinels.
-pub(crate) const NAME: &str = "mymaster";
+pub(crate) const MASTER_NAME: &str = "mymaster";
 
 pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
     let engine = server.engine.name();
     let version_keys = version_and_build(server);
-    // Their login for each other is known from 6.2 on.
+    // `sentinel-pass` was added in 6.2.
     let passwords = if server.catalog_version()
         >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first
     {
@@ -33,7 +33,7 @@ pub(crate) fn spec(server: &Server, ports: (u16, u16)) -> String {
          [{engine}.one]\n{version_keys}topology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"a\", \"a\"]\n\
          port = {}\nsurvives = \"nothing\"\n\
          replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}\n\
-         [{engine}.one.sentinel]\nset = \"main\"\nquorum = 2\nmaster-name = \"{NAME}\"\n\
+         [{engine}.one.sentinel]\nset = \"main\"\nquorum = 2\nmaster-name = \"{MASTER_NAME}\"\n\
          down-after-milliseconds = 5000\nparallel-syncs = 2\n\
          [{engine}.one.config]\nrepl-diskless-sync-delay = 0\n\
          [{engine}.one.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* &* +@all\"\n",
@@ -59,8 +59,8 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
     let deployment = &site.model.deployments[0];
     let servers = start_all(&site, server, deployment);
     let password = "secret-of-env:ADMIN";
-    let (code, reported) = site.bootstrap(server, "one", Some((ADMIN, password)));
-    assert_eq!(code, Some(0), "{server}: {reported}");
+    let (code, output) = site.bootstrap(server, "one", Some((ADMIN, password)));
+    assert_eq!(code, Some(0), "{server}: {output}");
     servers[1..].iter().for_each(wait_for_replica);
     let set = &site.model.sentinels[0];
     let sentinels = set.nodes.iter().map(|node| {
@@ -76,14 +76,14 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
         ..DriftOptions::default()
     };
     let fixture = Fixture { site, servers, sentinels, options, _ports: ports };
-    fixture.wait_until_known();
+    fixture.wait_for_discovery();
     fixture
 }
 
 impl Fixture {
-    fn wait_until_known(&self) {
+    fn wait_for_discovery(&self) {
         for sentinel in &self.sentinels {
-            wait_for_sentinel(sentinel, NAME, 2, 2);
+            wait_for_sentinel(sentinel, MASTER_NAME, 2, 2);
         }
     }
 
@@ -98,14 +98,14 @@ impl Fixture {
         fixes::run(self.sentinels[0].server(), &lines.join("\n"));
     }
 
-    /// The reported differences, after temporary ones have disappeared.
+    /// Waits until exactly the expected differences are reported.
     #[track_caller]
     fn wait_for_differences(&self, expected: &[&str]) {
-        let fits = |reported: &[String]| {
+        let is_expected = |reported: &[String]| {
             reported.len() == expected.len()
                 && reported.iter().zip(expected).all(|(reported, part)| reported.contains(part))
         };
-        let settled = wait::try_until(wait::TIMEOUT * 2, || fits(&self.differences()).then_some(()));
+        let settled = wait::try_until(wait::TIMEOUT * 2, || is_expected(&self.differences()).then_some(()));
         assert!(
             settled.is_some(),
             "{}: wanted {expected:?}, found {:#?}",
@@ -128,7 +128,7 @@ fn sentinels_are_compared() {
                 let tried = change_primary_options(&fixture, server) + change_global_settings(&fixture);
                 println!("{server}: {tried} changes on one sentinel, each reported alone");
                 change_monitored_primaries(&fixture);
-                fails_over(&fixture);
+                assert_failover_is_not_drift(&fixture);
             });
         }
     });
@@ -145,20 +145,24 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
         else {
             continue;
         };
-        let before = sentinel_field(sentinel, NAME, option).unwrap_or_default();
+        let before = sentinel_field(sentinel, MASTER_NAME, option).unwrap_or_default();
         // With a very short time, servers would immediately count as down, which would also be reported.
         let value = match option {
             option if option.ends_with("script") => "/bin/true",
             option if option.contains("milliseconds") || option.contains("timeout") => "170003",
             _ => "3",
         };
-        sentinel.command(&["SENTINEL", "SET", NAME, option, value]);
+        sentinel.command(&["SENTINEL", "SET", MASTER_NAME, option, value]);
         let reported = fixture.differences();
         assert_eq!(reported.len(), 1, "{server}: {option}: {reported:?}");
         assert!(reported[0].starts_with(&node), "{server}: {reported:?}");
-        assert!(reported[0].contains(&format!(" watch {NAME} {option}: ")), "{server}: {reported:?}");
+        assert!(reported[0].contains(&format!(" watch {MASTER_NAME} {option}: ")), "{server}: {reported:?}");
         fixture.fix();
-        assert_eq!(sentinel_field(sentinel, NAME, option).unwrap_or_default(), before, "{server}: {option}");
+        assert_eq!(
+            sentinel_field(sentinel, MASTER_NAME, option).unwrap_or_default(),
+            before,
+            "{server}: {option}"
+        );
         assert_eq!(fixture.differences(), [""; 0], "{server}: {option}, and back");
         tried += 1;
     }
@@ -213,20 +217,20 @@ fn change_monitored_primaries(fixture: &Fixture) {
     );
     sentinel.command(&["SENTINEL", "REMOVE", "more"]);
     fixture.wait_for_differences(&[]);
-    sentinel.command(&["SENTINEL", "REMOVE", NAME]);
+    sentinel.command(&["SENTINEL", "REMOVE", MASTER_NAME]);
     let reported = fixture.differences();
     assert!(reported.len() == 1, "{reported:?}");
-    assert!(reported[0].contains(&format!("changed watch {NAME}: watched -> (none)")), "{reported:?}");
+    assert!(reported[0].contains(&format!("changed watch {MASTER_NAME}: watched -> (none)")), "{reported:?}");
     fixture.fix();
     // 6.x keeps using the connection that it opened before it got the password.
     let _ = fixture.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
-    fixture.wait_until_known();
+    fixture.wait_for_discovery();
     fixture.wait_for_differences(&[]);
 
     // A sentinel that considers a replica the primary. Without a login, it gets no other information.
-    sentinel.command(&["SENTINEL", "REMOVE", NAME]);
+    sentinel.command(&["SENTINEL", "REMOVE", MASTER_NAME]);
     let replica = fixture.servers[1].port().to_string();
-    sentinel.command(&["SENTINEL", "MONITOR", NAME, "127.0.0.1", &replica, "2"]);
+    sentinel.command(&["SENTINEL", "MONITOR", MASTER_NAME, "127.0.0.1", &replica, "2"]);
     assert!(
         fixture.differences().concat().contains("is the primary, and this sentinel does not know it"),
         "{:?}",
@@ -234,17 +238,17 @@ fn change_monitored_primaries(fixture: &Fixture) {
     );
     fixture.fix();
     let _ = fixture.servers[0].try_command(&["CLIENT", "KILL", "USER", "default"]);
-    fixture.wait_until_known();
+    fixture.wait_for_discovery();
     fixture.wait_for_differences(&[]);
 }
 
 /// The primary is not the initial one: this is shown, but is not drift.
-fn fails_over(fixture: &Fixture) {
+fn assert_failover_is_not_drift(fixture: &Fixture) {
     let server = fixture.servers[0].server();
     wait::until("the sentinel begins a failover", || {
-        fixture.sentinels[0].try_command(&["SENTINEL", "FAILOVER", NAME]).is_ok()
+        fixture.sentinels[0].try_command(&["SENTINEL", "FAILOVER", MASTER_NAME]).is_ok()
     });
-    let address = format!(" moved watch {NAME} address: ");
+    let address = format!(" moved watch {MASTER_NAME} address: ");
     let role = " moved role: ";
     fixture.wait_for_differences(&[role, role, &address, &address, &address]);
     let reported = fixture.differences();

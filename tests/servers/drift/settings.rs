@@ -11,7 +11,7 @@ use super::mutate::candidates;
 use crate::support::site::Site;
 
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers};
 
 const NODE: &str = "one/a";
@@ -31,7 +31,7 @@ struct Stats {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn every_changed_setting_is_reported_alone() {
-    let mut wrong = 0;
+    let mut failures = 0;
     for server in Servers::redis_and_valkey() {
         let stats = try_all(server);
         println!(
@@ -45,11 +45,11 @@ fn every_changed_setting_is_reported_alone() {
         stats.missed.iter().for_each(|details| println!("    missed: {details}"));
         stats.extra.iter().for_each(|details| println!("    extra: {details}"));
         println!("    not to be changed: {}", stats.refused.join(", "));
-        wrong += stats.missed.len() + stats.extra.len();
+        failures += stats.missed.len() + stats.extra.len();
 
         assert!(stats.fixed * 2 > stats.tried, "{server}: few commands are suggested");
     }
-    assert_eq!(wrong, 0);
+    assert_eq!(failures, 0);
 }
 
 fn spec(server: &Server, port: u16) -> String {
@@ -68,7 +68,7 @@ fn spec(server: &Server, port: u16) -> String {
 /// A server and its site.
 struct Fixture {
     site: Site,
-    running: RunningServer,
+    instance: RunningServer,
     port: Port,
 }
 
@@ -77,8 +77,8 @@ fn start(server: &'static Server) -> Fixture {
     let site = render(&spec(server, port.number()));
     let deployment = &site.model.deployments[0];
     let launch = site.launch(server, deployment, &deployment.nodes[0]).login(None, "secret-of-env:P");
-    let running = launch.start();
-    Fixture { site, running, port }
+    let instance = launch.start();
+    Fixture { site, instance, port }
 }
 
 fn try_all(server: &'static Server) -> Stats {
@@ -86,7 +86,7 @@ fn try_all(server: &'static Server) -> Stats {
     assert_eq!(differences(&fixture.site, &DriftOptions::default()), [""; 0], "{server}, fresh");
     let mut stats = Stats::default();
     let mut all = Vec::new();
-    let mut connection = fixture.running.connect().unwrap();
+    let mut connection = fixture.instance.connect().unwrap();
     for directive in directives(fixture.site.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
         let shown = matches!(facts.shown, Visibility::Listed | Visibility::ByAlias | Visibility::ByExactName);
@@ -98,10 +98,10 @@ fn try_all(server: &'static Server) -> Stats {
             redis::cmd("CONFIG").arg("SET").arg(name).arg(value).query::<()>(&mut connection)
         };
         let mut changed = None;
-        let mut words = Vec::new();
+        let mut errors = Vec::new();
         for candidate in other_values(directive, facts, &before) {
             match set(facts.name, &candidate) {
-                Err(error) => words.push(error.to_string()),
+                Err(error) => errors.push(error.to_string()),
                 Ok(()) => {
                     changed = Some(candidate);
                     break;
@@ -109,7 +109,7 @@ fn try_all(server: &'static Server) -> Stats {
             }
         }
         let Some(changed) = changed else {
-            stats.refused.push(format!("{} ({})", facts.name, words.first().map_or("", String::as_str)));
+            stats.refused.push(format!("{} ({})", facts.name, errors.first().map_or("", String::as_str)));
             continue;
         };
         stats.tried += 1;
@@ -122,7 +122,7 @@ fn try_all(server: &'static Server) -> Stats {
             connection = client.get_connection().unwrap();
             redis::cmd("CONFIG").arg("SET").arg("port").arg(&before).query::<()>(&mut connection).unwrap();
             drop(connection);
-            connection = fixture.running.connect().unwrap();
+            connection = fixture.instance.connect().unwrap();
         } else {
             set(facts.name, &before).unwrap_or_else(|error| panic!("{details}, and back: {error}"));
         }
@@ -141,9 +141,9 @@ const DISRUPTIVE: [&str; 6] = ["bind", "dbfilename", "dir", "port", "requirepass
 /// Changes all settings at once and runs every suggested command: each fixes one. Returns their number.
 fn fix_all(fixture: &Fixture, all: &[(&str, String)]) -> usize {
     let (server, differences) =
-        (fixture.running.server(), || differences(&fixture.site, &DriftOptions::default()));
+        (fixture.instance.server(), || differences(&fixture.site, &DriftOptions::default()));
     for (name, value) in all.iter().filter(|(name, _)| !DISRUPTIVE.contains(name)) {
-        fixture.running.command(&["CONFIG", "SET", name, value]);
+        fixture.instance.command(&["CONFIG", "SET", name, value]);
     }
     let before = differences();
     let lines = fixes::suggested(&fixture.site, &[]);
@@ -163,22 +163,22 @@ fn get(connection: &mut redis::Connection, name: &str) -> Option<String> {
 fn other_values(
     directive: &Directive,
     facts: &cachewright::servers::catalog::DirectiveFacts,
-    now: &str,
+    current: &str,
 ) -> Vec<String> {
     if directive.name == "port" {
         return vec![Port::reserve().number().to_string()];
     }
-    candidates(facts, now)
+    candidates(facts, current)
 }
 
-/// Whether exactly this setting is reported.
+/// Records in `stats` if drift misses this setting or reports anything else.
 fn check(fixture: &Fixture, name: &str, value: &str, details: &str, stats: &mut Stats) {
     let mut options = DriftOptions::default();
     match name {
         "requirepass" => options.login = Some((None, value.to_owned())),
         "port" => {
-            let at = format!("127.0.0.1:{}", fixture.port.number());
-            options.via = BTreeMap::from([(at, format!("127.0.0.1:{value}").parse().unwrap())]);
+            let address = format!("127.0.0.1:{}", fixture.port.number());
+            options.via = BTreeMap::from([(address, format!("127.0.0.1:{value}").parse().unwrap())]);
         }
         _ => {}
     }

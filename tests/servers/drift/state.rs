@@ -16,51 +16,51 @@ fn a_server_that_refuses_writes_is_reported() {
         let port = Port::reserve();
         let site = render(&standalone(server, port.number(), ""));
         let deployment = &site.model.deployments[0];
-        let running = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let instance = site.launch(server, deployment, &deployment.nodes[0]).start();
         let state = || -> Vec<String> {
             differences(&site, &DriftOptions::default())
                 .into_iter()
                 .filter(|line| line.contains(" state: "))
                 .collect()
         };
-        let refuses = |error: &str| {
+        let assert_write_error = |error: &str| {
             let reported = state();
-            let write = running.try_command(&["SET", "key", "value"]).unwrap_err();
+            let write = instance.try_command(&["SET", "key", "value"]).unwrap_err();
             assert_eq!(write.code(), Some(error), "{server}: {write}");
             let wanted = format!("one/a: changed state: accepts writes -> refuses writes ({error})");
             assert!(reported.len() == 1 && reported[0].starts_with(&wanted), "{server}: {reported:?}");
         };
-        running.command(&["SET", "key", "value"]);
+        instance.command(&["SET", "key", "value"]);
         assert_eq!(state(), [""; 0], "{server}");
 
         // There is a directory in the place of the snapshot.
-        let dump = std::path::Path::new(&running.config_get_all()["dir"]).join("dump.rdb");
+        let dump = std::path::Path::new(&instance.config_get_all()["dir"]).join("dump.rdb");
         let _ = std::fs::remove_file(&dump);
         std::fs::create_dir(&dump).unwrap();
-        running.command(&["CONFIG", "SET", "save", "900 1"]);
-        running.command(&["BGSAVE"]);
+        instance.command(&["CONFIG", "SET", "save", "900 1"]);
+        instance.command(&["BGSAVE"]);
         wait::until("the snapshot has failed", || {
-            running.info("rdb_last_bgsave_status").as_deref() == Some("err")
+            instance.info("rdb_last_bgsave_status").as_deref() == Some("err")
         });
-        refuses("MISCONF");
+        assert_write_error("MISCONF");
         std::fs::remove_dir(&dump).unwrap();
-        running.command(&["SAVE"]);
+        instance.command(&["SAVE"]);
         assert_eq!(state(), [""; 0], "{server}");
 
-        running.command(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
-        refuses("NOREPLICAS");
-        running.command(&["CONFIG", "SET", "min-replicas-to-write", "0"]);
+        instance.command(&["CONFIG", "SET", "min-replicas-to-write", "1"]);
+        assert_write_error("NOREPLICAS");
+        instance.command(&["CONFIG", "SET", "min-replicas-to-write", "0"]);
 
-        running.command(&["CONFIG", "SET", "maxmemory", "1000"]);
-        refuses("OOM");
-        running.command(&["CONFIG", "SET", "maxmemory", "0"]);
+        instance.command(&["CONFIG", "SET", "maxmemory", "1000"]);
+        assert_write_error("OOM");
+        instance.command(&["CONFIG", "SET", "maxmemory", "0"]);
         assert_eq!(state(), [""; 0], "{server}");
     }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn a_server_that_loads_its_data_is_not_called_clean() {
+fn a_loading_server_is_not_reported_as_clean() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
         let site = render(&standalone(server, port.number(), ""));
@@ -68,15 +68,15 @@ fn a_server_that_loads_its_data_is_not_called_clean() {
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
         let launch =
             if server.version.0 == 6 { launch } else { launch.arg("--enable-debug-command").arg("yes") };
-        let running = launch.start();
+        let instance = launch.start();
         let script = "for i = 1, 20 do redis.call('SET', i, string.rep('x', 1000000)) end";
-        running.command(&["EVAL", script, "0"]);
+        instance.command(&["EVAL", script, "0"]);
         // While it loads, it responds to clients after every 2 MB of the file.
-        running.command(&["CONFIG", "SET", "rdbcompression", "no"]);
-        running.command(&["CONFIG", "SET", "key-load-delay", "100000"]);
-        let mut connection = running.connect().unwrap();
+        instance.command(&["CONFIG", "SET", "rdbcompression", "no"]);
+        instance.command(&["CONFIG", "SET", "key-load-delay", "100000"]);
+        let mut connection = instance.connect().unwrap();
         let loading = thread::spawn(move || redis::cmd("DEBUG").arg("RELOAD").query::<()>(&mut connection));
-        wait::until("it loads", || running.info("loading").as_deref() == Some("1"));
+        wait::until("it loads", || instance.info("loading").as_deref() == Some("1"));
         let reported = differences(&site, &DriftOptions::default());
         assert!(
             reported.iter().any(

@@ -32,7 +32,7 @@ fn certificates_are_checked() {
         ))
         .with_certificates(&certificates);
         let deployment = &site.model.deployments[0];
-        let running = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let instance = site.launch(server, deployment, &deployment.nodes[0]).start();
         // The files in the spec are on this machine; the certificate is valid for two days.
         let soon = differences(&site, &DriftOptions::default());
         assert_eq!(soon.len(), 1, "{server}: {soon:?}");
@@ -85,6 +85,6 @@ fn certificates_are_checked() {
             reported.len() == 1 && reported[0].contains("is not valid for cache.example.org"),
             "{reported:?}"
         );
-        drop(running);
+        drop(instance);
     }
 }

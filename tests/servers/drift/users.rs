@@ -7,19 +7,19 @@ use crate::support::servers::{Server, Servers};
 
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
-    let new = if server.catalog_version().major >= 7 {
+    let selector_user = if server.catalog_version().major >= 7 {
         "[{engine}.one.users.split]\npasswords = [{ env = \"S\" }]\nrules = \"%R~in:* (%W~out:* +set) +get +config|get\"\n"
     } else {
         ""
     };
-    let new = new.replace("{engine}", engine);
+    let selector_user = selector_user.replace("{engine}", engine);
     format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
          [{engine}.one.users.harness]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n\
          [{engine}.one.users.app]\npasswords = [{{ env = \"OLD\" }}, {{ env = \"NEW\" }}]\n\
          rules = \"~app:* ~session:* +@read +@write -@dangerous +client|setname -keys\"\n\
-         [{engine}.one.users.gone]\nenabled = false\nrules = \"~* +get\"\n{new}",
+         [{engine}.one.users.gone]\nenabled = false\nrules = \"~* +get\"\n{selector_user}",
         version_and_build(server)
     )
 }
@@ -34,7 +34,7 @@ fn every_changed_user_is_reported_alone() {
         let site = render(&spec(server, port.number()));
         let deployment = &site.model.deployments[0];
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
-        let running = launch.login(Some("harness"), "secret-of-env:ADMIN").start();
+        let instance = launch.login(Some("harness"), "secret-of-env:ADMIN").start();
         let options = DriftOptions {
             login: Some((Some("harness".to_owned()), "secret-of-env:ADMIN".to_owned())),
             ..DriftOptions::default()
@@ -77,10 +77,10 @@ fn every_changed_user_is_reported_alone() {
         let suggested = || fixes::suggested(&site, &["--user", "harness"]);
         let checked = || fixes::after_check(&site, &["--user", "harness"]);
         for (user, rules, note, is_harmless) in changes {
-            let line = acl_line(&running, user);
+            let line = acl_line(&instance, user);
             let mut command = vec!["ACL", "SETUSER", user];
             command.extend(rules);
-            running.command(&command);
+            instance.command(&command);
             let reported = differences(&site, &options);
             assert_eq!(reported.len(), 1, "{server}: {user} {rules:?}: {reported:?}");
             assert!(
@@ -97,12 +97,12 @@ fn every_changed_user_is_reported_alone() {
             fixes::run(server, &lines.join("\n"));
             assert_eq!(differences(&site, &options), [""; 0], "{server}: {lines:?}");
             match line {
-                None => drop(running.command(&["ACL", "DELUSER", user])),
+                None => drop(instance.command(&["ACL", "DELUSER", user])),
                 Some(line) => {
                     let mut command = vec!["ACL", "SETUSER", user, "reset"];
                     let words = split(&line);
                     command.extend(words.iter().map(String::as_str));
-                    running.command(&command);
+                    instance.command(&command);
                 }
             }
             assert_eq!(differences(&site, &options), [""; 0], "{server}: {user} {rules:?}, and back");
@@ -112,7 +112,7 @@ fn every_changed_user_is_reported_alone() {
         for (extra, left) in
             [(">another", "(none) -> 1 other password"), ("+flushall", "[it may also run flushall]")]
         {
-            running.command(&["ACL", "SETUSER", "app", "<secret-of-env:OLD", extra]);
+            instance.command(&["ACL", "SETUSER", "app", "<secret-of-env:OLD", extra]);
             assert_eq!(differences(&site, &options).len(), 2, "{server}");
             fixes::run(server, &suggested().join("\n"));
             let reported = differences(&site, &options);
@@ -121,7 +121,7 @@ fn every_changed_user_is_reported_alone() {
             assert_eq!(differences(&site, &options), [""; 0], "{server}");
         }
 
-        running.command(&["ACL", "DELUSER", "gone"]);
+        instance.command(&["ACL", "DELUSER", "gone"]);
         let reported = differences(&site, &options);
         assert_eq!(reported.len(), 1, "{server}: {reported:?}");
         assert!(
@@ -136,14 +136,14 @@ fn every_changed_user_is_reported_alone() {
 }
 
 /// The rules that ACL LIST prints for a user.
-fn acl_line(running: &crate::support::running::RunningServer, user: &str) -> Option<String> {
-    let mut connection = running.connect().unwrap();
+fn acl_line(instance: &crate::support::running_server::RunningServer, user: &str) -> Option<String> {
+    let mut connection = instance.connect().unwrap();
     let lines: Vec<String> = redis::cmd("ACL").arg("LIST").query(&mut connection).unwrap();
     let start = format!("user {user} ");
     lines.into_iter().find_map(|line| line.strip_prefix(&start).map(str::to_owned))
 }
 
-/// Words, with selectors whole.
+/// Splits at spaces, except inside a selector's parentheses.
 fn split(line: &str) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     for word in line.split(' ') {
@@ -166,11 +166,11 @@ fn missing_and_changed_passwords_are_reported() {
         let site = render(&standalone(server, port.number(), "config.requirepass.env = \"P\""));
         let deployment = &site.model.deployments[0];
         let launch = site.launch(server, deployment, &deployment.nodes[0]);
-        let running = launch.login(None, "secret-of-env:P").start();
+        let instance = launch.login(None, "secret-of-env:P").start();
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
-        running.command(&["CONFIG", "SET", "hz", "20"]);
-        running.command(&["CONFIG", "SET", "requirepass", ""]);
+        instance.command(&["CONFIG", "SET", "hz", "20"]);
+        instance.command(&["CONFIG", "SET", "requirepass", ""]);
         let reported = differences(&site, &DriftOptions::default());
         let open = "requirepass: (secret) -> (none) [anyone who reaches the port can use the server]";
         assert!(reported.len() == 2 && reported[0].ends_with(open), "{server}: {reported:?}");
@@ -178,7 +178,7 @@ fn missing_and_changed_passwords_are_reported() {
         fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
         assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, closed again");
 
-        running.command(&["ACL", "SETUSER", "default", "resetpass", ">other"]);
+        instance.command(&["ACL", "SETUSER", "default", "resetpass", ">other"]);
         let options = DriftOptions { login: Some((None, "other".to_owned())), ..DriftOptions::default() };
         let reported = differences(&site, &options);
         assert!(

@@ -43,11 +43,11 @@ fn site(engine: Engine, version: &str, topology: &str, port: u16, extra: &str, p
     let shop = include_str!("shop.toml")
         .replace("[redis.main", &table)
         .replace("PASSWORD_FILE", password_file.to_str().unwrap());
-    let texts = SpecFiles::default()
+    let spec_files = SpecFiles::default()
         .with(Path::new("/k/shop.toml"), shop)
         .with(Path::new("/k/top.toml"), top + &rest);
     let passwords = Passwords { all: Some(PASSWORD.to_owned()) };
-    Site::render(&texts, Path::new("/k/top.toml"), Some(passwords))
+    Site::render(&spec_files, Path::new("/k/top.toml"), Some(passwords))
         .unwrap_or_else(|reason| panic!("{reason}"))
 }
 
@@ -65,15 +65,15 @@ fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
     }
     let site = site(engine, &server.version.to_string(), topology, ports[0].number(), &tls, file.path());
     let site = if with_tls { site.with_certificates(&files) } else { site };
-    let mut running = start_all(&site, server, &site.model.deployments[0]);
+    let mut instances = start_all(&site, server, &site.model.deployments[0]);
     if topology != "standalone" {
         let (code, printed) = site.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
         assert_eq!(code, Some(0), "{printed}");
-        running.iter().skip(1).step_by(2).for_each(wait_for_replica);
+        instances.iter().skip(1).step_by(2).for_each(wait_for_replica);
     }
     for set in &site.model.sentinels {
-        running.push(site.launch_sentinel(server, set, &set.nodes[0]).login(None, PASSWORD).start());
-        wait_for_sentinel(&running[2], "main", 1, 0);
+        instances.push(site.launch_sentinel(server, set, &set.nodes[0]).login(None, PASSWORD).start());
+        wait_for_sentinel(&instances[2], "main", 1, 0);
     }
     let dir = site.root().join("out/clients/python");
     fs::write(dir.join("scenarios.py"), include_str!("scenarios.py")).unwrap();

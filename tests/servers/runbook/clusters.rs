@@ -17,7 +17,7 @@ use crate::support::cli::{cachewright, combined};
 use crate::support::files::write;
 use crate::support::interrupt;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
@@ -29,19 +29,19 @@ struct Cluster {
     replicas: usize,
     root: TempDir,
     ports: Vec<Port>,
-    running: BTreeMap<String, RunningServer>,
+    instances: BTreeMap<String, RunningServer>,
 }
 
 impl Cluster {
     /// Writes the spec, updates its pins and renders it.
     #[track_caller]
-    fn change(&self, hosts: &[&str], shards: usize) {
+    fn update_spec(&self, hosts: &[&str], shards: usize) {
         let (engine, version) = (self.server.engine.name(), self.server.version);
         let root = self.root.path().display();
         let pins = if self.path("pins.toml").exists() { "extends = [\"pins.toml\"]\n" } else { "" };
         let mut spec = format!("format = 1\nname = \"test\"\n{pins}[hosts]\n");
-        for (host, last) in ["a", "b", "c", "d"].iter().zip(1..).filter(|(host, _)| hosts.contains(host)) {
-            writeln!(spec, "{host} = {{ address = \"127.0.0.{last}\" }}").unwrap();
+        for (host, octet) in ["a", "b", "c", "d"].iter().zip(1..).filter(|(host, _)| hosts.contains(host)) {
+            writeln!(spec, "{host} = {{ address = \"127.0.0.{octet}\" }}").unwrap();
         }
         write!(
             spec,
@@ -67,9 +67,9 @@ impl Cluster {
 
     #[track_caller]
     fn cachewright(&self, arguments: &[&str]) {
-        let mut program = cachewright();
-        program.args(arguments).current_dir(self.root.path()).env("ADMIN", PASSWORD).env("REPLICA", "r");
-        let output = program.output().unwrap();
+        let mut cli = cachewright();
+        cli.args(arguments).current_dir(self.root.path()).env("ADMIN", PASSWORD).env("REPLICA", "r");
+        let output = cli.output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", combined(&output));
     }
 
@@ -78,22 +78,22 @@ impl Cluster {
         for entry in std::fs::read_dir(self.path("out/catalog")).unwrap() {
             let dir = entry.unwrap().path();
             let name = dir.file_name().unwrap().to_str().unwrap().to_owned();
-            if !dir.is_dir() || self.running.contains_key(&name) {
+            if !dir.is_dir() || self.instances.contains_key(&name) {
                 continue;
             }
             let (host, port) = name.split_once('-').unwrap();
-            let last = host.as_bytes()[0] - b'a' + 1;
-            let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, last), port.parse().unwrap());
+            let octet = host.as_bytes()[0] - b'a' + 1;
+            let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, octet), port.parse().unwrap());
             let launch = self.server.launch().via_script(dir.join("start.sh")).at(socket);
             let launch = launch.env("ADMIN", PASSWORD).env("REPLICA", "r");
-            self.running.insert(name, launch.login(Some("admin"), PASSWORD).start());
+            self.instances.insert(name, launch.login(Some("admin"), PASSWORD).start());
         }
     }
 
     /// Restarts a node, and waits as described in docs/rollout.md.
     #[track_caller]
     fn restart(&mut self, name: &str) {
-        let _ = self.running.remove(name).unwrap().stop();
+        let _ = self.instances.remove(name).unwrap().stop();
         self.start_new();
         self.run_at(name, "linked 10.0.2.11");
     }
@@ -101,7 +101,7 @@ impl Cluster {
     /// Runs commands of docs/rollout.md for a node.
     #[track_caller]
     fn run_at(&self, name: &str, commands: &str) {
-        let socket = self.running[name].socket();
+        let socket = self.instances[name].socket();
         let words = [("10.0.2.11", socket.ip().to_string()), ("6379", socket.port().to_string())];
         run_with(self.server, PASSWORD, &words, commands);
     }
@@ -151,26 +151,26 @@ fn grow_and_shrink(cluster: &mut Cluster, writer: ClusterWriter) {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let writer = scope.spawn(|| writer.write(&stop));
-        let stopped = StopOnDrop(&stop);
-        cluster.change(&["a", "b", "c", "d"], 4);
+        let stop_guard = StopOnDrop(&stop);
+        cluster.update_spec(&["a", "b", "c", "d"], 4);
         cluster.start_new();
         cluster.converge(0);
         // Neither killed runs nor the last one left temporary permissions behind.
         cluster.cachewright(&["drift", "spec.toml", "--user", "admin"]);
 
-        cluster.change(&["a", "b", "d"], 3);
+        cluster.update_spec(&["a", "b", "d"], 3);
         cluster.start_new();
         let printed = cluster.converge(1);
         // First stop the servers that it lists, then run its commands.
-        let is_named = |running: &RunningServer| printed.contains(&format!("  {} (", running.socket()));
-        cluster.running.retain(|_, running| !is_named(running));
-        assert_eq!(cluster.running.len(), 6, "{printed}");
+        let is_named = |instance: &RunningServer| printed.contains(&format!("  {} (", instance.socket()));
+        cluster.instances.retain(|_, instance| !is_named(instance));
+        assert_eq!(cluster.instances.len(), 6, "{printed}");
         for line in printed.lines().filter(|line| line.contains("CLUSTER FORGET")) {
             drop(cluster.run(line));
         }
         let output = cluster.run("out/catalog/bootstrap.sh --user admin");
         assert!(output.status.success(), "{}: {}", cluster.server, combined(&output));
-        drop(stopped);
+        drop(stop_guard);
         let written = writer.join().unwrap().verify();
         println!("{}: grown and shrunk, {written} keys kept", cluster.server);
     });
@@ -178,16 +178,19 @@ fn grow_and_shrink(cluster: &mut Cluster, writer: ClusterWriter) {
 
 /// Restarts all servers as described in docs/rollout.md: first the replicas, then each primary after a failover.
 fn restart_all(cluster: &mut Cluster) {
-    let role = |running: &RunningServer| field(running, "role").unwrap();
+    let role = |instance: &RunningServer| field(instance, "role").unwrap();
     let (primaries, replicas): (Vec<_>, Vec<_>) =
-        cluster.running.keys().cloned().partition(|name| role(&cluster.running[name]) == "master");
+        cluster.instances.keys().cloned().partition(|name| role(&cluster.instances[name]) == "master");
     assert_eq!((primaries.len(), replicas.len()), (3, 3), "{}", cluster.server);
-    // The primary of each of them.
     let primary_of = |replica: &String| {
         let address = ["master_host", "master_port"]
-            .map(|name| field(&cluster.running[replica], name).unwrap())
+            .map(|name| field(&cluster.instances[replica], name).unwrap())
             .join(":");
-        primaries.iter().find(|name| cluster.running[*name].socket().to_string() == address).unwrap().clone()
+        primaries
+            .iter()
+            .find(|name| cluster.instances[*name].socket().to_string() == address)
+            .unwrap()
+            .clone()
     };
     let shards: Vec<_> = replicas.iter().map(|replica| (primary_of(replica), replica.clone())).collect();
     for replica in &replicas {
@@ -196,20 +199,20 @@ fn restart_all(cluster: &mut Cluster) {
     for (old, new) in &shards {
         cluster.run_at(new, &block("### Failing over in a cluster"));
         cluster.restart(old);
-        assert_eq!(role(&cluster.running[new]), "master", "{}", cluster.server);
+        assert_eq!(role(&cluster.instances[new]), "master", "{}", cluster.server);
     }
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_is_restarted_under_writes() {
-    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 1, |cluster, writer| {
+    with_clusters(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 1, |cluster, writer| {
         let stop = AtomicBool::new(false);
         std::thread::scope(|scope| {
             let writer = scope.spawn(|| writer.write(&stop));
-            let stopped = StopOnDrop(&stop);
+            let stop_guard = StopOnDrop(&stop);
             restart_all(cluster);
-            drop(stopped);
+            drop(stop_guard);
             let written = writer.join().unwrap().verify();
             println!("{}: restarted, {written} keys kept", cluster.server);
         });
@@ -220,37 +223,45 @@ fn a_cluster_is_restarted_under_writes() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_grows_and_shrinks_under_writes() {
     // Key by key, and as whole slots with the commands of each engine.
-    check(&[(Engine::Redis, "6.0"), (Engine::Redis, "8"), (Engine::Valkey, "9.1")], 1, grow_and_shrink);
+    with_clusters(
+        &[(Engine::Redis, "6.0"), (Engine::Redis, "8"), (Engine::Valkey, "9.1")],
+        1,
+        grow_and_shrink,
+    );
 }
 
 /// The shard's only server is no longer in the spec.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_shard_without_replicas_leaves() {
-    check(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |cluster, _| {
+    with_clusters(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")], 0, |cluster, _| {
         let run = |cluster: &Cluster, script: &str| {
             let output = cluster.run(&format!("out/catalog/{script} --user admin"));
             (output.status.code(), combined(&output))
         };
-        cluster.change(&["a", "b", "c", "d"], 4);
+        cluster.update_spec(&["a", "b", "c", "d"], 4);
         cluster.start_new();
         run(cluster, "bootstrap.sh");
         let (code, printed) = run(cluster, "move-slots.sh");
         assert_eq!(code, Some(0), "{}: {printed}", cluster.server);
-        cluster.change(&["a", "b", "c"], 3);
+        cluster.update_spec(&["a", "b", "c"], 3);
         let (code, printed) = run(cluster, "move-slots.sh");
         assert!(code == Some(1) && printed.contains("CLUSTER FORGET"), "{}: {printed}", cluster.server);
     });
 }
 
 /// Runs a test with each of these servers, on a cluster with three shards on three hosts.
-fn check(wanted: &[(Engine, &str)], replicas: usize, test: impl Fn(&mut Cluster, ClusterWriter) + Sync) {
+fn with_clusters(
+    wanted: &[(Engine, &str)],
+    replicas: usize,
+    test: impl Fn(&mut Cluster, ClusterWriter) + Sync,
+) {
     in_parallel(Servers::get_each(wanted), |server| {
         let root = TempDir::with_prefix("cachewright-cluster-").unwrap();
         let ports = Port::reserve_range(4, true);
         let seed_node = format!("127.0.0.1:{}", ports[0].number());
-        let mut cluster = Cluster { server, replicas, root, ports, running: BTreeMap::new() };
-        cluster.change(&["a", "b", "c"], 3);
+        let mut cluster = Cluster { server, replicas, root, ports, instances: BTreeMap::new() };
+        cluster.update_spec(&["a", "b", "c"], 3);
         cluster.start_new();
         let output = cluster.run("out/catalog/bootstrap.sh --user admin");
         assert!(output.status.success(), "{server}: {}", combined(&output));

@@ -1,18 +1,18 @@
 //! The roles of servers, and whether replicas can log in.
 
 use super::testbed::{SERVERS, Testbed};
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::wait;
 
 /// INFO replication; `None` without a response, for example while Sentinel disconnects clients.
-fn replication(running: &RunningServer) -> Option<String> {
-    redis::from_redis_value(running.try_command(&["INFO", "replication"]).ok()?).ok()
+fn replication(instance: &RunningServer) -> Option<String> {
+    redis::from_redis_value(instance.try_command(&["INFO", "replication"]).ok()?).ok()
 }
 
 /// A field of INFO replication.
-pub(crate) fn field(running: &RunningServer, name: &str) -> Option<String> {
+pub(crate) fn field(instance: &RunningServer, name: &str) -> Option<String> {
     let value = |line: &str| Some(line.strip_prefix(name)?.strip_prefix(':')?.trim().to_owned());
-    replication(running)?.lines().find_map(value)
+    replication(instance)?.lines().find_map(value)
 }
 
 /// The number of replicas that a primary sends writes to.
@@ -22,7 +22,7 @@ pub(crate) fn online_replicas(primary: &RunningServer) -> usize {
 
 /// Waits until a primary has this number of connected replicas.
 #[track_caller]
-pub(crate) fn wait_for(primary: &RunningServer, replicas: usize) {
+pub(crate) fn wait_for_replicas(primary: &RunningServer, replicas: usize) {
     wait::until("all replicas are connected", || online_replicas(primary) == replicas);
 }
 
@@ -32,9 +32,10 @@ pub(crate) fn wait_for(primary: &RunningServer, replicas: usize) {
 pub(crate) fn reconnect(testbed: &Testbed, primary: &'static str) {
     let replicas = testbed.servers().count() - 1;
     let primary = testbed.node(SERVERS, primary);
-    wait_for(primary, replicas);
+    wait_for_replicas(primary, replicas);
     // The primary forgets them immediately. Every version accepts `slave`.
-    let cut: usize = redis::from_redis_value(primary.command(&["CLIENT", "KILL", "TYPE", "slave"])).unwrap();
-    assert_eq!(cut, replicas, "{}", testbed.server);
-    wait_for(primary, replicas);
+    let killed: usize =
+        redis::from_redis_value(primary.command(&["CLIENT", "KILL", "TYPE", "slave"])).unwrap();
+    assert_eq!(killed, replicas, "{}", testbed.server);
+    wait_for_replicas(primary, replicas);
 }

@@ -1,5 +1,5 @@
-//! "Restarting a set" in docs/rollout.md, with exactly these commands, while a client writes. Then the primary is
-//! lost, and its empty directory must not make the replicas lose their keys.
+//! Runs the commands under "Restarting a set" in docs/rollout.md while a client writes. Then the primary is lost, and
+//! its empty directory must not make the replicas lose their keys.
 
 use std::io::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -13,7 +13,7 @@ use super::replication::field;
 use super::sentinels::{SECRETS, sentinel_spec};
 use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
 use crate::support::fleet::wait_for_sentinel;
-use crate::support::running::{RunningServer, command};
+use crate::support::running_server::{RunningServer, command};
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::wait;
 
@@ -27,7 +27,7 @@ enum Topology {
 
 impl Topology {
     fn spec(self, saves: bool) -> String {
-        // Longer than the pause of clients.
+        // `down-after-milliseconds` must exceed the time for which the failover keeps clients paused.
         let sentinel = sentinel_spec("", "").replace("= 3000", "= 5000");
         let spec = match self {
             Topology::Sentinel => sentinel,
@@ -60,22 +60,22 @@ pub(crate) fn block(heading: &str) -> String {
 
 #[track_caller]
 fn run(testbed: &Testbed, commands: &str) {
-    let mut words = vec![
+    let mut replacements = vec![
         ("port=6379", format!("port={}", testbed.port())),
         ("26379", testbed.sentinel_port().to_string()),
         ("sessions", SERVERS.to_owned()),
     ];
     for (host, address) in HOSTS.into_iter().zip(["10.0.1.11", "10.0.2.11", "10.0.3.11"]) {
-        words.push((address, Testbed::address(host).to_string()));
+        replacements.push((address, Testbed::address(host).to_string()));
     }
-    run_with(testbed.server, "hunter2", &words, commands);
+    run_with(testbed.server, "hunter2", &replacements, commands);
 }
 
 /// Runs commands of the page, after those at its beginning, with replaced example values.
 #[track_caller]
-pub(crate) fn run_with(server: &Server, password: &str, words: &[(&str, String)], commands: &str) {
+pub(crate) fn run_with(server: &Server, password: &str, replacements: &[(&str, String)], commands: &str) {
     let text = format!("{}\n{commands}", block("## Restarting a set"));
-    let text = words.iter().fold(text, |text, (word, ours)| text.replace(word, ours));
+    let text = replacements.iter().fold(text, |text, (word, ours)| text.replace(word, ours));
     let text = text.replace("redis-cli", &server.client.as_ref().unwrap().display().to_string());
     let mut shell = Command::new("timeout");
     shell.args(["60", "sh", "-c", &text]);
@@ -110,12 +110,12 @@ fn write(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
 }
 
 fn primary(testbed: &Testbed) -> Option<&'static str> {
-    let is_primary = |running: &RunningServer| field(running, "role").as_deref() == Some("master");
-    let mut primaries = testbed.servers().filter(|(_, running)| is_primary(running)).map(|(host, _)| host);
+    let is_primary = |instance: &RunningServer| field(instance, "role").as_deref() == Some("master");
+    let mut primaries = testbed.servers().filter(|(_, instance)| is_primary(instance)).map(|(host, _)| host);
     primaries.next().filter(|_| primaries.next().is_none())
 }
 
-/// The primary of all others, when all are connected.
+/// Waits until there is one primary with all replicas online, and returns its host.
 #[track_caller]
 fn wait_until_stable(testbed: &Testbed) -> &'static str {
     let mut found = None;
@@ -169,7 +169,7 @@ fn restart_all(testbed: &mut Testbed, topology: Topology, saves: bool) {
     run(testbed, &format!("linked {}", Testbed::address("a")));
 }
 
-/// The primary comes back without data: it waits until another server is primary, and follows it.
+/// The primary comes back without data: it waits until another server is primary, and becomes its replica.
 #[track_caller]
 fn lose_primary(testbed: &mut Testbed, topology: Topology) {
     let old = wait_until_stable(testbed);
@@ -202,7 +202,7 @@ fn lose_primary(testbed: &mut Testbed, topology: Topology) {
     }
 }
 
-fn check(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
+fn assert_no_write_is_lost(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
     let servers = Servers::get_each(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")]);
     in_parallel(servers, |server| {
         let saves = saves(server);
@@ -232,13 +232,13 @@ fn check(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_sentinel_set_is_restarted() {
-    check(Topology::Sentinel, |server| server.engine == Engine::Valkey);
+    assert_no_write_is_lost(Topology::Sentinel, |server| server.engine == Engine::Valkey);
 }
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_replicated_set_is_restarted() {
-    check(Topology::Replicated, |server| server.engine == Engine::Redis);
+    assert_no_write_is_lost(Topology::Replicated, |server| server.engine == Engine::Redis);
 }
 
 /// Without `save` in its file, it writes no snapshot when it stops, so an existing one is old.

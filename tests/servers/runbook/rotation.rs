@@ -3,12 +3,12 @@
 
 use super::replication;
 use super::testbed::{HOSTS, Login, SERVERS, Testbed};
-use crate::support::running::{RunningServer, command};
+use crate::support::running_server::{RunningServer, command};
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::wait;
 
 /// A primary and two replicas.
-const SET: &str = "[ENGINE.cache]\nversion = \"VERSION\"\nbuild = { tls = false, defrag = false }\n\
+const DEPLOYMENT: &str = "[ENGINE.cache]\nversion = \"VERSION\"\nbuild = { tls = false, defrag = false }\n\
     topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = PORT\nsurvives = \"nothing\"\n";
 
 const CONFIG: &str = "[ENGINE.cache.config]\nrepl-diskless-sync-delay = 0\nsave = []\n";
@@ -29,9 +29,8 @@ fn with_admin(server: &'static Server) -> Testbed {
     testbed
 }
 
-/// Whether somebody can log in.
-fn can_log_in(running: &RunningServer, user: &str, password: &str) -> bool {
-    running.try_command(&["AUTH", user, password]).is_ok()
+fn can_log_in(instance: &RunningServer, user: &str, password: &str) -> bool {
+    instance.try_command(&["AUTH", user, password]).is_ok()
 }
 
 /// Installs secrets on the hosts, including that of the test.
@@ -46,8 +45,8 @@ fn restart_each(testbed: &mut Testbed, verify: impl Fn(bool, &RunningServer)) {
     for (index, host) in REPLICAS_FIRST.into_iter().enumerate() {
         testbed.start(SERVERS, host);
         replication::reconnect(testbed, "a");
-        for (other_host, running) in testbed.servers() {
-            verify(REPLICAS_FIRST[..=index].contains(&other_host), running);
+        for (other_host, instance) in testbed.servers() {
+            verify(REPLICAS_FIRST[..=index].contains(&other_host), instance);
         }
     }
 }
@@ -58,7 +57,7 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let spec = |passwords: &str| {
             format!(
-                "{SET}replication = {{ user = \"replica\", password = {{ env = \"REPLICA_PASSWORD\" }} }}\n{CONFIG}\
+                "{DEPLOYMENT}replication = {{ user = \"replica\", password = {{ env = \"REPLICA_PASSWORD\" }} }}\n{CONFIG}\
                  {ADMIN}[ENGINE.cache.users.app]\npasswords = [{passwords}]\nrules = \"~app:* +@read\"\n"
             )
         };
@@ -66,10 +65,10 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         let two = spec("{ env = \"APP_PASSWORD\" }, { env = \"APP_PASSWORD_NEXT\" }");
         let mut testbed = with_admin(server);
         let replica = ("REPLICA_PASSWORD", "its own");
-        let accepts = |what: [bool; 2]| {
-            move |running: &RunningServer| {
-                let found = [OLD, NEW].map(|password| can_log_in(running, "app", password));
-                assert_eq!(found, what, "{server} on {}: the old one, the new one", running.port());
+        let accepts = |expected: [bool; 2]| {
+            move |instance: &RunningServer| {
+                let found = [OLD, NEW].map(|password| can_log_in(instance, "app", password));
+                assert_eq!(found, expected, "{server} on {}: the old one, the new one", instance.port());
             }
         };
         let (only_old, both, only_new) =
@@ -78,39 +77,39 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         testbed.roll_out(&single);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD)]);
         testbed.start_all(SERVERS, &HOSTS);
-        testbed.servers().for_each(|(_, running)| only_old(running));
+        testbed.servers().for_each(|(_, instance)| only_old(instance));
 
         // Steps 1 and 2. The old one always works on every server.
         testbed.roll_out(&two);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD), ("APP_PASSWORD_NEXT", NEW)]);
-        testbed.servers().for_each(|(_, running)| only_old(running));
+        testbed.servers().for_each(|(_, instance)| only_old(instance));
         restart_each(
             &mut testbed,
-            |restarted, running| if restarted { both(running) } else { only_old(running) },
+            |restarted, instance| if restarted { both(instance) } else { only_old(instance) },
         );
-        restart_each(&mut testbed, |_, running| both(running));
+        restart_each(&mut testbed, |_, instance| both(instance));
 
         // Step 3 is for clients. Step 4: the new one always works on every server.
         testbed.roll_out(&single);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", NEW)]);
         restart_each(
             &mut testbed,
-            |restarted, running| if restarted { only_new(running) } else { both(running) },
+            |restarted, instance| if restarted { only_new(instance) } else { both(instance) },
         );
-        restart_each(&mut testbed, |_, running| only_new(running));
+        restart_each(&mut testbed, |_, instance| only_new(instance));
         println!("{server}: a user's password rotated, each server restarted four times");
     });
 }
 
 /// A set whose replicas log in with this password, and with more users.
-fn replicas(password: &str, users: &str) -> String {
+fn replication_spec(password: &str, users: &str) -> String {
     format!(
-        "{SET}replication = {{ user = \"replica\", password = {{ env = \"{password}\" }} }}\n{CONFIG}{ADMIN}{users}"
+        "{DEPLOYMENT}replication = {{ user = \"replica\", password = {{ env = \"{password}\" }} }}\n{CONFIG}{ADMIN}{users}"
     )
 }
 
 /// The replicas' user with two passwords.
-const TWO: &str = "[ENGINE.cache.users.replica]\n\
+const USER_WITH_TWO_PASSWORDS: &str = "[ENGINE.cache.users.replica]\n\
     passwords = [{ env = \"REPLICA_PASSWORD\" }, { env = \"REPLICA_PASSWORD_NEXT\" }]\n";
 
 #[test]
@@ -119,19 +118,21 @@ fn replicas_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut testbed = start_with_old_password(server);
 
-        let sent = |running: &RunningServer, password: &str| {
-            assert_eq!(masterauth(running), password, "{server}");
+        let assert_masterauth = |instance: &RunningServer, password: &str| {
+            assert_eq!(masterauth(instance), password, "{server}");
         };
-        testbed.roll_out(&replicas("REPLICA_PASSWORD", TWO));
-        install_secrets(&testbed, &BOTH);
-        restart_each(&mut testbed, |_, running| sent(running, OLD));
-        testbed.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
-        restart_each(&mut testbed, |restarted, running| sent(running, if restarted { NEW } else { OLD }));
-        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+        testbed.roll_out(&replication_spec("REPLICA_PASSWORD", USER_WITH_TWO_PASSWORDS));
+        install_secrets(&testbed, &BOTH_PASSWORDS);
+        restart_each(&mut testbed, |_, instance| assert_masterauth(instance, OLD));
+        testbed.roll_out(&replication_spec("REPLICA_PASSWORD_NEXT", USER_WITH_TWO_PASSWORDS));
+        restart_each(&mut testbed, |restarted, instance| {
+            assert_masterauth(instance, if restarted { NEW } else { OLD })
+        });
+        testbed.roll_out(&replication_spec("REPLICA_PASSWORD", ""));
         install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
-        restart_each(&mut testbed, |restarted, running| {
-            sent(running, NEW);
-            assert_eq!(can_log_in(running, "replica", OLD), !restarted, "{server}");
+        restart_each(&mut testbed, |restarted, instance| {
+            assert_masterauth(instance, NEW);
+            assert_eq!(can_log_in(instance, "replica", OLD), !restarted, "{server}");
         });
         println!("{server}: replicas logged in after each of nine restarts");
     });
@@ -144,11 +145,11 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut testbed = with_admin(server);
         // A primary that saves nothing does not start while a replica refuses to report its data.
-        let saving = replicas("REPLICA_PASSWORD", "").replace("save = []", "save = [\"3600 1\"]");
+        let saving = replication_spec("REPLICA_PASSWORD", "").replace("save = []", "save = [\"3600 1\"]");
         testbed.roll_out(&saving);
         install_secrets(&testbed, &[("REPLICA_PASSWORD", OLD)]);
         testbed.start_all(SERVERS, &HOSTS);
-        replication::wait_for(testbed.node(SERVERS, "a"), 2);
+        replication::wait_for_replicas(testbed.node(SERVERS, "a"), 2);
         install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
         testbed.start(SERVERS, "b");
         let link =
@@ -166,36 +167,36 @@ fn a_replica_is_locked_out_by_a_password_that_its_primary_does_not_know() {
 fn passwords_are_rotated_without_a_restart() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let mut testbed = start_with_old_password(server);
-        let each = |testbed: &Testbed, command: &[&str]| {
-            for (_, running) in testbed.servers() {
-                running.command(command);
+        let run_on_all = |testbed: &Testbed, command: &[&str]| {
+            for (_, instance) in testbed.servers() {
+                instance.command(command);
                 replication::reconnect(testbed, "a");
             }
         };
-        let (add, take) = (format!(">{NEW}"), format!("<{OLD}"));
-        testbed.roll_out(&replicas("REPLICA_PASSWORD", TWO));
-        install_secrets(&testbed, &BOTH);
-        each(&testbed, &["ACL", "SETUSER", "replica", &add]);
-        testbed.roll_out(&replicas("REPLICA_PASSWORD_NEXT", TWO));
-        each(&testbed, &["CONFIG", "SET", "masterauth", NEW]);
-        testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
+        let (add, remove) = (format!(">{NEW}"), format!("<{OLD}"));
+        testbed.roll_out(&replication_spec("REPLICA_PASSWORD", USER_WITH_TWO_PASSWORDS));
+        install_secrets(&testbed, &BOTH_PASSWORDS);
+        run_on_all(&testbed, &["ACL", "SETUSER", "replica", &add]);
+        testbed.roll_out(&replication_spec("REPLICA_PASSWORD_NEXT", USER_WITH_TWO_PASSWORDS));
+        run_on_all(&testbed, &["CONFIG", "SET", "masterauth", NEW]);
+        testbed.roll_out(&replication_spec("REPLICA_PASSWORD", ""));
         install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
         let mut logged_in = testbed.node(SERVERS, "a").connect().unwrap();
         command(&mut logged_in, &["AUTH", "replica", OLD]).unwrap();
-        each(&testbed, &["ACL", "SETUSER", "replica", &take]);
+        run_on_all(&testbed, &["ACL", "SETUSER", "replica", &remove]);
         // Existing connections stay logged in, but the old password no longer works for new ones.
         assert!(command(&mut logged_in, &["PING"]).is_ok(), "{server}");
         // After a restart, the files give the same result.
-        let rotated = |running: &RunningServer| {
+        let assert_rotated = |instance: &RunningServer| {
             assert_eq!(
-                [OLD, NEW].map(|single| can_log_in(running, "replica", single)),
+                [OLD, NEW].map(|password| can_log_in(instance, "replica", password)),
                 [false, true],
                 "{server}"
             );
-            assert_eq!(masterauth(running), NEW, "{server}");
+            assert_eq!(masterauth(instance), NEW, "{server}");
         };
-        testbed.servers().for_each(|(_, running)| rotated(running));
-        restart_each(&mut testbed, |_, running| rotated(running));
+        testbed.servers().for_each(|(_, instance)| assert_rotated(instance));
+        restart_each(&mut testbed, |_, instance| assert_rotated(instance));
         println!("{server}: the replicas' password rotated without a restart");
     });
 }
@@ -205,7 +206,7 @@ fn passwords_are_rotated_without_a_restart() {
 fn one_password_for_all_is_rotated_through_the_default_user() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let spec = |password: &str, users: &str| {
-            format!("{SET}replication = {{ password = {{ env = \"{password}\" }} }}\n{CONFIG}{users}")
+            format!("{DEPLOYMENT}replication = {{ password = {{ env = \"{password}\" }} }}\n{CONFIG}{users}")
         };
         let two = "[ENGINE.cache.users.default]\npasswords = [{ env = \"SHARED\" }, { env = \"SHARED_NEXT\" }]\n\
                    rules = \"~* CHANNELS+@all\"\n";
@@ -219,38 +220,42 @@ fn one_password_for_all_is_rotated_through_the_default_user() {
         testbed.write_secrets(&[("SHARED", OLD)]);
         testbed.start_all(SERVERS, &HOSTS);
         replication::reconnect(&testbed, "a");
-        let passwords = |running: &RunningServer, expected: [bool; 2]| {
-            assert_eq!([OLD, NEW].map(|single| can_log_in(running, "default", single)), expected, "{server}");
+        let passwords = |instance: &RunningServer, expected: [bool; 2]| {
+            assert_eq!(
+                [OLD, NEW].map(|password| can_log_in(instance, "default", password)),
+                expected,
+                "{server}"
+            );
         };
 
         testbed.roll_out(&spec("SHARED", &two));
         testbed.write_secrets(&[("SHARED", OLD), ("SHARED_NEXT", NEW)]);
-        restart_each(&mut testbed, |restarted, running| passwords(running, [true, restarted]));
-        // Clients move, and so do replicas.
+        restart_each(&mut testbed, |restarted, instance| passwords(instance, [true, restarted]));
+        // Clients and replicas switch to the new password.
         testbed.login = as_default(NEW);
         testbed.roll_out(&spec("SHARED_NEXT", &two));
-        restart_each(&mut testbed, |_, running| passwords(running, [true, true]));
-        // The user is removed, and the password belongs to the server again.
+        restart_each(&mut testbed, |_, instance| passwords(instance, [true, true]));
+        // The user is removed, and `requirepass` sets the password again.
         testbed.roll_out(&spec("SHARED", ""));
         testbed.write_secrets(&[("SHARED", NEW)]);
-        restart_each(&mut testbed, |restarted, running| passwords(running, [!restarted, true]));
+        restart_each(&mut testbed, |restarted, instance| passwords(instance, [!restarted, true]));
         println!("{server}: one password for all rotated in nine restarts");
     });
 }
 
 /// The password that a server uses on its primary.
-fn masterauth(running: &RunningServer) -> String {
+fn masterauth(instance: &RunningServer) -> String {
     let printed: Vec<String> =
-        redis::from_redis_value(running.command(&["CONFIG", "GET", "masterauth"])).unwrap();
+        redis::from_redis_value(instance.command(&["CONFIG", "GET", "masterauth"])).unwrap();
     printed[1].clone()
 }
 
-const BOTH: [(&str, &str); 2] = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
+const BOTH_PASSWORDS: [(&str, &str); 2] = [("REPLICA_PASSWORD", OLD), ("REPLICA_PASSWORD_NEXT", NEW)];
 
 fn start_with_old_password(server: &'static Server) -> Testbed {
     let mut testbed = with_admin(server);
-    testbed.roll_out(&replicas("REPLICA_PASSWORD", ""));
-    install_secrets(&testbed, &BOTH[..1]);
+    testbed.roll_out(&replication_spec("REPLICA_PASSWORD", ""));
+    install_secrets(&testbed, &BOTH_PASSWORDS[..1]);
     testbed.start_all(SERVERS, &HOSTS);
     replication::reconnect(&testbed, "a");
     testbed

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use super::replication::{self, field};
 use super::testbed::{HOSTS, Login, SENTINELS, SERVERS, Testbed};
 use crate::support::fleet::{sentinel_field, wait_for_sentinel};
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tls::Certificates;
 use crate::support::wait;
 
 /// A primary, two replicas and three sentinels; `KEYS` are additional lines in both tables.
-const SET: &str = "[sentinels.main]\nengine = \"ENGINE\"\nversion = \"VERSION\"\nhosts = [\"a\", \"b\", \"c\"]\n\
+const SPEC: &str = "[sentinels.main]\nengine = \"ENGINE\"\nversion = \"VERSION\"\nhosts = [\"a\", \"b\", \"c\"]\n\
     port = SENTINEL_PORT\nauth = { user = \"sentinel\", password = { env = \"SENTINEL_PASSWORD\" } }\nKEYS\n\
     [ENGINE.cache]\nversion = \"VERSION\"\nbuild = { defrag = false }\ntopology = \"sentinel\"\n\
     initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = PORT\nsurvives = \"host\"\n\
@@ -23,7 +23,7 @@ const SET: &str = "[sentinels.main]\nengine = \"ENGINE\"\nversion = \"VERSION\"\
 pub(crate) const SECRETS: [(&str, &str); 3] =
     [("ADMIN_PASSWORD", "hunter2"), ("REPLICA_PASSWORD", "r-pw"), ("SENTINEL_PASSWORD", "s-pw")];
 
-/// Servers whose sentinels work differently.
+/// Versions that differ in Sentinel's behaviour.
 fn servers() -> Vec<&'static Server> {
     Servers::get_each(&[(Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")])
 }
@@ -48,7 +48,7 @@ impl SentinelFleet {
         testbed.write_secrets(&SECRETS);
         let mut set = SentinelFleet { testbed };
         set.testbed.start_all(SERVERS, hosts);
-        replication::wait_for(set.testbed.node(SERVERS, "a"), hosts.len() - 1);
+        replication::wait_for_replicas(set.testbed.node(SERVERS, "a"), hosts.len() - 1);
         set.testbed.start_all(SENTINELS, &HOSTS);
         assert_eq!(set.wait_until_stable(), "a");
         set
@@ -86,8 +86,8 @@ impl SentinelFleet {
             && self.sentinels().all(knows)
     }
 
-    /// Waits until all servers follow one primary and all sentinels know everything, and returns the primary. On a
-    /// busy machine, sentinels may consider a slow server dead, so the primary can change once more.
+    /// Waits until there is one primary and the sentinels have discovered all nodes, and returns the primary. On a busy
+    /// machine, sentinels may consider a slow server dead, so the primary can change once more.
     #[track_caller]
     fn wait_until_stable(&self) -> &'static str {
         let mut found = None;
@@ -110,7 +110,7 @@ impl SentinelFleet {
         let old = self.wait_until_stable();
         self.testbed.crash(SERVERS, old);
         wait::until("another one is primary", || {
-            self.testbed.servers().any(|(_, running)| field(running, "role").as_deref() == Some("master"))
+            self.testbed.servers().any(|(_, instance)| field(instance, "role").as_deref() == Some("master"))
         });
         self.testbed.start(SERVERS, old);
         let new = self.wait_until_stable();
@@ -128,7 +128,7 @@ impl SentinelFleet {
 
 /// A set with these lines for sentinels and servers in place of `KEYS`.
 pub(crate) fn sentinel_spec(sentinels: &str, servers: &str) -> String {
-    let (head, rest) = SET.split_once("KEYS").unwrap();
+    let (head, rest) = SPEC.split_once("KEYS").unwrap();
     format!("{head}{sentinels}{}", rest.replace("KEYS", servers))
 }
 
@@ -178,7 +178,7 @@ fn a_set_moves_to_tls_and_back() {
     });
 }
 
-/// A new node follows the current primary and not the initial one.
+/// A new node replicates from the current primary and not the initial one.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_node_is_added_after_a_failover() {
@@ -261,9 +261,9 @@ fn new_sentinels_find_the_set_through_the_primary() {
         let primary = set.fail_over();
         let others: Vec<String> =
             HOSTS.iter().filter(|host| **host != primary).map(|host| format!("{host:?}")).collect();
-        let now = format!("initial-primary = {primary:?}\nreplicas = [{}]", others.join(", "));
+        let new_roles = format!("initial-primary = {primary:?}\nreplicas = [{}]", others.join(", "));
         set.testbed.roll_out(
-            &sentinel_spec("", "").replace("initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]", &now),
+            &sentinel_spec("", "").replace("initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]", &new_roles),
         );
         set.testbed.stop_all(SENTINELS);
         for host in HOSTS {
@@ -278,7 +278,7 @@ fn new_sentinels_find_the_set_through_the_primary() {
 
 /// Disconnects all sentinels from every server, and waits until each has both of its connections again.
 #[track_caller]
-fn sentinels_log_in_again(set: &SentinelFleet) {
+fn reconnect_sentinels(set: &SentinelFleet) {
     let expected = 2 * set.sentinels().count();
     let connections =
         |server: &RunningServer| server.text(&["CLIENT", "LIST"]).matches(" user=sentinel ").count();
@@ -301,26 +301,26 @@ fn sentinels_can_always_log_in_while_their_password_is_rotated() {
         let two = "[ENGINE.cache.users.sentinel]\n\
                    passwords = [{ env = \"SENTINEL_PASSWORD\" }, { env = \"SENTINEL_PASSWORD_NEXT\" }]\n";
         let mut set = SentinelFleet::start(server, &spec("SENTINEL_PASSWORD", ""));
-        sentinels_log_in_again(&set);
+        reconnect_sentinels(&set);
         let [admin, replica, (name, _)] = SECRETS;
-        let all = |set: &mut SentinelFleet, dir: &'static str| {
+        let restart_all = |set: &mut SentinelFleet, dir: &'static str| {
             for host in ["b", "c", "a"] {
                 set.testbed.start(dir, host);
-                sentinels_log_in_again(set);
+                reconnect_sentinels(set);
             }
         };
         set.testbed.roll_out(&spec(name, two));
         set.testbed.write_secrets(&[admin, replica, SECRETS[2], ("SENTINEL_PASSWORD_NEXT", "new")]);
-        all(&mut set, SERVERS);
+        restart_all(&mut set, SERVERS);
         set.testbed.roll_out(&spec("SENTINEL_PASSWORD_NEXT", two));
-        all(&mut set, SENTINELS);
+        restart_all(&mut set, SENTINELS);
         set.testbed.roll_out(&spec(name, ""));
         set.testbed.write_secrets(&[admin, replica, (name, "new")]);
-        all(&mut set, SERVERS);
+        restart_all(&mut set, SERVERS);
         // The sentinels' own files stay the same, but get the value from another variable.
-        all(&mut set, SENTINELS);
-        for (_, running) in set.testbed.servers() {
-            let works = |password: &str| running.try_command(&["AUTH", "sentinel", password]).is_ok();
+        restart_all(&mut set, SENTINELS);
+        for (_, instance) in set.testbed.servers() {
+            let works = |password: &str| instance.try_command(&["AUTH", "sentinel", password]).is_ok();
             assert_eq!([SECRETS[2].1, "new"].map(works), [false, true], "{server}");
         }
         assert_eq!(set.wait_until_stable(), "a", "{server}");

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use crate::support::cli::combined;
 use crate::support::files::{render, write};
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::Server;
 use crate::support::tls::TlsClient;
 
@@ -41,14 +41,14 @@ pub(crate) struct Testbed {
     pub(crate) login: Option<Login>,
     /// The TLS client for servers that are started from now on.
     pub(crate) tls: Option<TlsClient>,
-    running: BTreeMap<(&'static str, &'static str), RunningServer>,
+    instances: BTreeMap<(&'static str, &'static str), RunningServer>,
 }
 
 impl Testbed {
     pub(crate) fn new(server: &'static Server) -> Self {
         let root = TempDir::with_prefix("cachewright-runbook-").unwrap();
         let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
-        Testbed { server, root, ports, login: None, tls: None, running: BTreeMap::new() }
+        Testbed { server, root, ports, login: None, tls: None, instances: BTreeMap::new() }
     }
 
     /// The port of the servers.
@@ -66,7 +66,7 @@ impl Testbed {
         Ipv4Addr::new(127, 0, 0, u8::try_from(index + 1).unwrap())
     }
 
-    /// A directory of data.
+    /// The data directory of a node. Here and below, `dir` is [`SERVERS`] or [`SENTINELS`].
     pub(crate) fn data(&self, dir: &str, host: &str) -> PathBuf {
         self.root.path().join("data").join(dir).join(host)
     }
@@ -161,7 +161,7 @@ impl Testbed {
         started.unwrap_or_else(|reason| panic!("{}: {dir}/{host} does not start: {reason}", self.server));
     }
 
-    /// The same, with more variables in the environment. Returns the output if it does not start.
+    /// Starts a node with extra environment variables. Returns the output if it does not start.
     pub(crate) fn try_start(
         &mut self,
         dir: &'static str,
@@ -182,19 +182,19 @@ impl Testbed {
         if let Some(client) = &self.tls {
             launch = launch.tls(client.clone());
         }
-        let running = launch.try_start().map_err(|refusal| refusal.output)?;
-        self.running.insert((dir, host), running);
+        let instance = launch.try_start().map_err(|failure| failure.output)?;
+        self.instances.insert((dir, host), instance);
         Ok(())
     }
 
     /// Shuts down the server of a host.
     pub(crate) fn stop(&mut self, dir: &'static str, host: &'static str) {
-        if let Some(running) = self.running.remove(&(dir, host)) {
-            let _ = running.stop();
+        if let Some(instance) = self.instances.remove(&(dir, host)) {
+            let _ = instance.stop();
         }
     }
 
-    /// Shuts down the servers with files in a directory, on every host.
+    /// Shuts down all servers or all sentinels.
     pub(crate) fn stop_all(&mut self, dir: &'static str) {
         for host in HOSTS {
             self.stop(dir, host);
@@ -203,13 +203,13 @@ impl Testbed {
 
     /// Kills the server of a host, like a power failure.
     pub(crate) fn crash(&mut self, dir: &'static str, host: &'static str) {
-        drop(self.running.remove(&(dir, host)));
+        drop(self.instances.remove(&(dir, host)));
     }
 
     /// The server of a host.
     #[track_caller]
     pub(crate) fn node(&self, dir: &'static str, host: &'static str) -> &RunningServer {
-        &self.running[&(dir, host)]
+        &self.instances[&(dir, host)]
     }
 
     /// All running servers, by host.
@@ -217,12 +217,12 @@ impl Testbed {
         self.all(SERVERS)
     }
 
-    /// All running servers with files in a directory, by host.
+    /// All running servers or all running sentinels, by host.
     pub(crate) fn all(&self, dir: &'static str) -> impl Iterator<Item = (&'static str, &RunningServer)> {
-        self.running
+        self.instances
             .iter()
             .filter(move |((group, _), _)| *group == dir)
-            .map(|((_, host), running)| (*host, running))
+            .map(|((_, host), instance)| (*host, instance))
     }
 
     /// Runs the deployment's script as this user and returns its output. It must succeed.

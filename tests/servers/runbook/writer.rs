@@ -10,8 +10,7 @@ use redis::{
 
 /// The number of keys that it writes in turn.
 const KEYS: usize = 400;
-/// The maximum number of redirections.
-const REDIRECTS: usize = 8;
+const MAX_REDIRECTS: usize = 8;
 
 pub(crate) struct ClusterWriter {
     login: RedisConnectionInfo,
@@ -75,7 +74,7 @@ impl ClusterWriter {
     /// Sends a command to the node that has the key, following redirections.
     fn query<T: redis::FromRedisValue>(&mut self, number: usize, command: &Cmd) -> RedisResult<T> {
         let (mut address, mut asking) = (self.key_owners[number].clone(), false);
-        for _ in 0..REDIRECTS {
+        for _ in 0..MAX_REDIRECTS {
             let reply = self.connection(&address).and_then(|connection| {
                 if asking {
                     redis::cmd("ASKING").exec(connection)?;

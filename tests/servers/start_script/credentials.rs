@@ -21,10 +21,10 @@ use crate::support::tools::tool;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Access {
     Owner,
-    List,
+    PosixAcl,
 }
 
-/// A server with passwords in a separate file and in lines.
+/// A server with one password in its own file and one in `secrets.env`.
 const SPEC: &str = r#"
 format = 1
 name = "test"
@@ -84,7 +84,7 @@ impl Unit {
         match (self.access, self.user) {
             (_, None) => {}
             (Access::Owner, Some(user)) => chown(path, Some(user), Some(user)).unwrap(),
-            (Access::List, Some(user)) => {
+            (Access::PosixAcl, Some(user)) => {
                 let entry = format!("u:{user}:{permissions}");
                 let status = Command::new(tool("setfacl")).args(["-m", &entry]).arg(path).status();
                 assert!(status.unwrap().success());
@@ -123,7 +123,7 @@ fn credentials_of_systemd_are_used() {
 #[ignore = "needs root: run scripts/test --hosts"]
 fn credentials_with_an_access_list_are_used_as_root() {
     assert!(is_root(), "this test needs root");
-    assert_credentials_are_used(Access::List);
+    assert_credentials_are_used(Access::PosixAcl);
 }
 
 fn assert_credentials_are_used(access: Access) {
@@ -142,9 +142,9 @@ fn assert_credentials_are_used(access: Access) {
 
         let working = unit.script.data.join("redis.conf");
         let launch = server.launch().file(working).port(port).login(None, "second");
-        let running = launch.start();
+        let instance = launch.start();
         for (password, works) in [("first", true), ("second", true), ("third", false)] {
-            let reply = running.try_command(&["AUTH", "default", password]);
+            let reply = instance.try_command(&["AUTH", "default", password]);
             assert_eq!(reply.is_ok(), works, "{shell:?}, {access:?}: {password}");
         }
         println!("{shell:?}, {access:?}: {server} has its passwords from credentials");
@@ -154,7 +154,7 @@ fn assert_credentials_are_used(access: Access) {
 /// The file in the data directory is only used without credentials, and `CACHEWRIGHT_SECRETS` overrides both.
 #[test]
 #[ignore = "needs tools: run scripts/test"]
-fn secrets_have_one_source() {
+fn secret_sources_have_a_fixed_precedence() {
     for shell in shells() {
         let mut unit = Unit::new(shell, 6379, Access::Owner);
         unit.load("one", "first");

@@ -8,7 +8,7 @@ use super::script::{StartScript, shells};
 use super::testbed::write;
 use crate::support::launch::Launch;
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::wait;
 
@@ -69,17 +69,17 @@ impl Testbed {
     }
 }
 
-fn wait_for_aof(running: &RunningServer) {
+fn wait_for_aof(instance: &RunningServer) {
     wait::until("the AOF is there", || {
         ["aof_rewrite_in_progress", "aof_rewrite_scheduled"]
             .iter()
-            .all(|field| running.info(field).as_deref() == Some("0"))
+            .all(|field| instance.info(field).as_deref() == Some("0"))
     });
 }
 
 #[track_caller]
-fn assert_keys(running: &RunningServer, count: i64) {
-    assert_eq!(running.command(&["DBSIZE"]), redis::Value::Int(count), "{}", running.server());
+fn assert_keys(instance: &RunningServer, count: i64) {
+    assert_eq!(instance.command(&["DBSIZE"]), redis::Value::Int(count), "{}", instance.server());
 }
 
 #[test]
@@ -90,60 +90,60 @@ fn keys_survive_changes_of_data_files() {
     {
         let server = Servers::get(engine, version);
         let testbed = Testbed::new(server);
-        let mut running = testbed.start();
+        let mut instance = testbed.start();
         let fill = "for i = 1, 1000 do redis.call('SET', 'key' .. i, i) end";
-        running.command(&["EVAL", fill, "0"]);
+        instance.command(&["EVAL", fill, "0"]);
 
         testbed.roll_out("appendonly = true");
-        running.restart();
-        assert_keys(&running, 1000);
-        running.command(&["SET", "more", "1"]);
-        running.crash();
-        running.try_start_again().unwrap();
-        assert_keys(&running, 1001);
+        instance.restart();
+        assert_keys(&instance, 1000);
+        instance.command(&["SET", "more", "1"]);
+        instance.crash();
+        instance.try_start_again().unwrap();
+        assert_keys(&instance, 1001);
 
         let mut names = "dbfilename = \"a new.rdb\"\nappendfilename = \"new.aof\"\n".to_owned();
         if version != "6.0" {
             names += "appenddirname = \"new\"\n";
         }
         testbed.roll_out(&format!("appendonly = true\n{names}"));
-        running.restart();
-        assert_keys(&running, 1001);
+        instance.restart();
+        assert_keys(&instance, 1001);
 
         // Writes after the last snapshot are only in the AOF, until the server saves when it stops.
-        running.command(&["SET", "and more", "1"]);
+        instance.command(&["SET", "and more", "1"]);
         testbed.roll_out(&names);
         assert!(testbed.check().contains("is newer than the snapshot"));
-        running.restart();
-        assert_keys(&running, 1002);
+        instance.restart();
+        assert_keys(&instance, 1002);
 
         // The old AOF still exists, and the server only writes snapshots.
-        running.command(&["DEL", "more"]);
-        running.command(&["SAVE"]);
+        instance.command(&["DEL", "more"]);
+        instance.command(&["SAVE"]);
         testbed.roll_out(&format!("appendonly = true\n{names}"));
         assert!(testbed.check().contains("the server ran without its AOF"));
-        running.command(&["CONFIG", "SET", "appendonly", "yes"]);
-        wait_for_aof(&running);
+        instance.command(&["CONFIG", "SET", "appendonly", "yes"]);
+        wait_for_aof(&instance);
         assert_eq!(testbed.check(), "");
-        running.restart();
-        assert_keys(&running, 1001);
+        instance.restart();
+        assert_keys(&instance, 1001);
 
         // Its file still has the AOF on, so the next start would read old data.
-        running.command(&["CONFIG", "SET", "appendonly", "no"]);
+        instance.command(&["CONFIG", "SET", "appendonly", "no"]);
         assert!(testbed.check().contains("the server runs without its AOF"), "{server}");
-        running.command(&["CONFIG", "SET", "appendonly", "yes"]);
-        wait_for_aof(&running);
+        instance.command(&["CONFIG", "SET", "appendonly", "yes"]);
+        wait_for_aof(&instance);
         assert_eq!(testbed.check(), "");
 
         // A server executes commands for a missing database in another one.
-        running.command(&["EVAL", "redis.call('SELECT', 9); redis.call('SET', 'nine', 1)", "0"]);
+        instance.command(&["EVAL", "redis.call('SELECT', 9); redis.call('SET', 'nine', 1)", "0"]);
         testbed.roll_out(&format!("appendonly = true\ndatabases = 4\n{names}"));
         assert!(testbed.check().contains("keys in database 9"));
 
         // A crashed server did not save. The advice of start.sh then keeps all keys.
         testbed.roll_out(&names);
-        running.crash();
-        let reason = running.try_start_again().unwrap_err();
+        instance.crash();
+        let reason = instance.try_start_again().unwrap_err();
         let mut by_hand = testbed.start_by_hand(&reason);
         assert!(
             reason.contains("send it CONFIG SET appendonly no, CONFIG REWRITE and then SAVE"),
@@ -153,8 +153,8 @@ fn keys_survive_changes_of_data_files() {
             by_hand.command(&command.split(' ').collect::<Vec<_>>());
         }
         by_hand.crash();
-        running.try_start_again().unwrap();
-        assert_keys(&running, 1001);
+        instance.try_start_again().unwrap();
+        assert_keys(&instance, 1001);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Two servers in operation, and their expected state.
+//! Applies operations to a primary and its replica, and tracks their expected state.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use super::operation::Operation;
 use super::testbed::{AuthMode, SpecState, Testbed};
 use super::verify::{self, Users};
 use crate::support::fleet::wait_for_replica;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 
 /// The expected state of a server after its next start.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ enum Expected<T> {
 /// The expected state of one server.
 struct ExpectedNode {
     /// The rendering and the secrets that its working files were made from.
-    made_from: (SpecState, u32),
+    built_from: (SpecState, u32),
     settings: Expected<BTreeMap<String, String>>,
     users: Expected<Users>,
 }
@@ -54,13 +54,13 @@ impl<'s> Fleet<'s> {
             let launch =
                 server.launch().via_script(fleet.testbed.rendered(index).join("start.sh")).at(socket);
             let (user, password) = fleet.login();
-            let running = launch.login(user, &password).try_start().map_err(|refusal| refusal.output)?;
-            let known = ExpectedNode {
-                made_from: (state, generation),
+            let instance = launch.login(user, &password).try_start().map_err(|failure| failure.output)?;
+            let expected = ExpectedNode {
+                built_from: (state, generation),
                 settings: Expected::Rendered,
                 users: Expected::Rendered,
             };
-            fleet.nodes.push((running, known));
+            fleet.nodes.push((instance, expected));
         }
         fleet.verify()?;
         Ok(fleet)
@@ -80,12 +80,12 @@ impl<'s> Fleet<'s> {
             self.apply(*operation).map_err(|reason| format!("at operation {}: {reason}", done + 1))?;
         }
         self.roll_out_changed();
-        for (_, known) in &self.nodes {
-            assert_ne!(known.made_from.0, self.state, "the last roll-out changes nothing");
+        for (_, expected) in &self.nodes {
+            assert_ne!(expected.built_from.0, self.state, "the last roll-out changes nothing");
         }
         self.rotate().map_err(|reason| format!("at the last roll-out: {reason}"))?;
-        for (index, (running, _)) in self.nodes.iter().enumerate() {
-            verify::passwords(self.testbed, running, self.generation)?;
+        for (index, (instance, _)) in self.nodes.iter().enumerate() {
+            verify::passwords(self.testbed, instance, self.generation)?;
             verify::modes(self.testbed, index)?;
         }
         if operations.len() > 3 {
@@ -97,9 +97,9 @@ impl<'s> Fleet<'s> {
     fn apply(&mut self, operation: Operation) -> Outcome {
         match operation {
             Operation::ConfigSet => {
-                self.each(&["CONFIG", "SET", "maxmemory", "77mb"]);
-                self.each(&["CONFIG", "SET", "hz", "33"]);
-                self.each(&["CONFIG", "SET", "save", "60 3"]);
+                self.run_on_all(&["CONFIG", "SET", "maxmemory", "77mb"]);
+                self.run_on_all(&["CONFIG", "SET", "hz", "33"]);
+                self.run_on_all(&["CONFIG", "SET", "save", "60 3"]);
             }
             Operation::ConfigRewrite => self.rewrite(),
             Operation::Failover => self.fail_over(),
@@ -130,16 +130,16 @@ impl<'s> Fleet<'s> {
         self.testbed.install(self.state);
     }
 
-    fn each(&self, command: &[&str]) {
-        for (running, _) in &self.nodes {
-            running.command(command);
+    fn run_on_all(&self, command: &[&str]) {
+        for (instance, _) in &self.nodes {
+            instance.command(command);
         }
     }
 
     fn rewrite(&mut self) {
-        self.each(&["CONFIG", "REWRITE"]);
-        for (running, known) in &mut self.nodes {
-            known.settings = Expected::Kept(running.config_get_all());
+        self.run_on_all(&["CONFIG", "REWRITE"]);
+        for (instance, expected) in &mut self.nodes {
+            expected.settings = Expected::Kept(instance.config_get_all());
         }
     }
 
@@ -154,14 +154,14 @@ impl<'s> Fleet<'s> {
 
     /// Without an ACL file, CONFIG REWRITE saves the users.
     fn save_users(&mut self) {
-        self.each(&["ACL", "SETUSER", "app", "on", "+set"]);
-        self.each(&["ACL", "SETUSER", "extra", "on", ">x", "~*", "+get"]);
+        self.run_on_all(&["ACL", "SETUSER", "app", "on", "+set"]);
+        self.run_on_all(&["ACL", "SETUSER", "extra", "on", ">x", "~*", "+get"]);
         if self.testbed.auth == AuthMode::Password {
             return;
         }
-        self.each(&["ACL", "SAVE"]);
-        for (running, known) in &mut self.nodes {
-            known.users = Expected::Kept(verify::users(running));
+        self.run_on_all(&["ACL", "SAVE"]);
+        for (instance, expected) in &mut self.nodes {
+            expected.users = Expected::Kept(verify::users(instance));
         }
     }
 
@@ -173,44 +173,44 @@ impl<'s> Fleet<'s> {
 
     fn restart(&mut self) -> Outcome {
         let (user, password) = self.login();
-        for (running, known) in &mut self.nodes {
-            running.crash();
-            if known.made_from != (self.state, self.generation) {
-                known.settings = Expected::Rendered;
+        for (instance, expected) in &mut self.nodes {
+            instance.crash();
+            if expected.built_from != (self.state, self.generation) {
+                expected.settings = Expected::Rendered;
             }
-            if known.made_from.1 != self.generation {
-                known.users = Expected::Rendered;
+            if expected.built_from.1 != self.generation {
+                expected.users = Expected::Rendered;
             }
-            known.made_from = (self.state, self.generation);
-            running.set_login(user, &password);
+            expected.built_from = (self.state, self.generation);
+            instance.set_login(user, &password);
         }
-        for (running, _) in &mut self.nodes {
-            running.try_start_again()?;
+        for (instance, _) in &mut self.nodes {
+            instance.try_start_again()?;
         }
         self.verify()
     }
 
     /// Checks that each server has its expected state and role.
     fn verify(&self) -> Outcome {
-        for (index, (running, known)) in self.nodes.iter().enumerate() {
+        for (index, (instance, expected)) in self.nodes.iter().enumerate() {
             let primary_port = (index != self.primary).then(|| self.testbed.ports[self.primary].number());
-            verify::role(running, primary_port)?;
-            let settings = match &known.settings {
+            verify::role(instance, primary_port)?;
+            let settings = match &expected.settings {
                 Expected::Rendered => {
                     verify::fresh(self.testbed, self.state, self.generation, index).settings
                 }
                 Expected::Kept(settings) => settings.clone(),
             };
-            verify::same_settings(&settings, &running.config_get_all())?;
-            let users = match &known.users {
+            verify::same_settings(&settings, &instance.config_get_all())?;
+            let users = match &expected.users {
                 Expected::Rendered => verify::fresh(self.testbed, self.state, self.generation, index).users,
                 Expected::Kept(users) => users.clone(),
             };
             // Users without an ACL file are in the working file, and survive a rewrite.
             let users_in_working_file =
-                self.testbed.auth == AuthMode::Password && matches!(known.settings, Expected::Kept(_));
-            if !users_in_working_file && users != verify::users(running) {
-                return Err(format!("users: {:?} instead of {users:?}", verify::users(running)));
+                self.testbed.auth == AuthMode::Password && matches!(expected.settings, Expected::Kept(_));
+            if !users_in_working_file && users != verify::users(instance) {
+                return Err(format!("users: {:?} instead of {users:?}", verify::users(instance)));
             }
         }
         Ok(())

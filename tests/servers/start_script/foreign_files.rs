@@ -37,8 +37,8 @@ fn replica(shell: &[&'static str]) -> StartScript {
     script
 }
 
-/// In a container, everything below `/` may be writable. A directory replaces it here: if nothing changed, there is no
-/// directory for new files, and paths below it would begin at `/`.
+/// In a container, everything below `/` may be writable. If nothing changed, `$staging` is empty, so `$staging/FILE`
+/// would be in `/`. The test redirects those paths to a fake root.
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn an_unchanged_start_does_not_touch_the_root() {
@@ -74,8 +74,7 @@ fn a_foreign_acl_file_is_backed_up() {
         script.prepare();
         assert_eq!(script.text("users.acl.before"), theirs, "{shell:?}");
         assert_ne!(script.text("users.acl"), theirs);
-        // Our own users are not kept as a copy, neither at the next change nor after a start that ended before the
-        // stamp.
+        // An ACL file that start.sh wrote is not backed up, even if it was interrupted before writing the stamp.
         script.set("PASSWORD", "two");
         script.prepare();
         std::fs::remove_file(script.data.join("users.acl.stamp")).unwrap();
@@ -86,7 +85,7 @@ fn a_foreign_acl_file_is_backed_up() {
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
-fn obstacles_are_found_before_anything_moves() {
+fn blocked_paths_are_detected_before_any_file_changes() {
     for shell in shells() {
         for blocked in ["redis.conf", "users.acl", "users.acl.stamp", "redis.conf.before", "users.acl.before"]
         {
@@ -94,7 +93,7 @@ fn obstacles_are_found_before_anything_moves() {
             script.prepare();
             script.set("PASSWORD", "two");
             script.roll_out(&spec("").replace("timeout = 1", "timeout = 2"), "cache", "b");
-            // Both files belong to others, so both must be kept.
+            // start.sh wrote neither file, so it must back up both.
             write(&script.data.join("redis.conf"), b"port 1\n", 0o600);
             std::fs::remove_file(script.data.join("users.acl.stamp")).unwrap();
             let path = script.data.join(blocked);
@@ -141,7 +140,7 @@ fn replicaof(script: &StartScript) -> String {
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
-fn a_role_moves_with_replication_between_plain_and_tls() {
+fn replicaof_switches_between_the_plain_and_tls_port() {
     let tls = |replication: bool| {
         format!(
             "tls = {{ port = 6390, replication = {replication}, cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\" }}"
@@ -165,7 +164,7 @@ fn a_role_moves_with_replication_between_plain_and_tls() {
         adopting.set("CACHEWRIGHT_ADOPT", &old.display().to_string());
         adopting.prepare();
         assert_eq!(replicaof(&adopting), "10.0.0.1 6390", "{shell:?}");
-        // It keeps following a server that is not one of ours.
+        // It keeps replicating from a server that is not in the spec.
         write_role(&script.data, "10.0.0.9 6379");
         script.roll_out(&spec(&tls(true)), "cache", "b");
         script.prepare();

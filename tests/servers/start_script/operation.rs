@@ -4,7 +4,6 @@
 pub(crate) enum Operation {
     /// CONFIG SET for a directive in the spec, and for another one.
     ConfigSet,
-    /// CONFIG REWRITE.
     ConfigRewrite,
     /// The replica becomes the primary and the primary its replica; both write that into their files.
     Failover,

@@ -74,7 +74,7 @@ fn the_role_survives_roll_outs() {
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
-fn with_data_the_role_must_be_set() {
+fn existing_data_requires_an_explicit_role() {
     for shell in shells() {
         for lost in [None, Some(&b""[..]), Some(b"\0\0\0\n")] {
             let mut script = replica(shell);
@@ -124,12 +124,16 @@ fn with_data_the_role_must_be_set() {
 #[ignore = "needs tools: run scripts/test"]
 fn other_topologies_have_no_initial_role() {
     for shell in shells() {
-        let alone = SPEC.replace(
+        let standalone = SPEC.replace(
             "\"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]",
             "\"standalone\"\nhosts = [\"b\"]",
         );
-        let script =
-            StartScript::new(shell, &alone.replace("a = { address = \"10.0.0.1\" }\n", ""), "cache", "b");
+        let script = StartScript::new(
+            shell,
+            &standalone.replace("a = { address = \"10.0.0.1\" }\n", ""),
+            "cache",
+            "b",
+        );
         let data = script.data.join("dump.rdb");
         write(&data, b"REDIS", 0o600);
         script.prepare();
@@ -139,7 +143,7 @@ fn other_topologies_have_no_initial_role() {
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
-fn an_engine_takes_over_from_another() {
+fn the_role_survives_a_change_of_engine() {
     for shell in shells() {
         let script = replica(shell);
         script.prepare();
@@ -167,7 +171,7 @@ fn an_engine_takes_over_from_another() {
 
 #[test]
 #[ignore = "needs tools: run scripts/test"]
-fn two_starts_at_once_make_one_whole_file() {
+fn concurrent_starts_produce_a_complete_file() {
     for shell in shells() {
         let script = replica(shell);
         for revision in 2..6 {
@@ -246,12 +250,12 @@ fn files_of_a_running_server_are_not_changed() {
                 server.launch().line(&dir).lines(without_port).ready_on_log("eady to accept connections"),
             ];
             for (index, launch) in started.into_iter().enumerate() {
-                let running = launch.start();
+                let instance = launch.start();
                 script.prepare();
                 let revision = format!("timeout = {}", 2 + index);
                 script.roll_out(&SPEC.replace("timeout = 1", &revision), "cache", "b");
                 script.assert_fails("stop it first");
-                drop(running);
+                drop(instance);
                 let left_behind = Orphan::start(&script);
                 script.prepare();
                 assert_eq!(script.directive("redis.conf", "timeout"), [(2 + index).to_string().into_bytes()]);

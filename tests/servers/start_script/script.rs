@@ -23,7 +23,7 @@ pub(crate) fn shells() -> &'static [Vec<&'static str>] {
 /// A new rendered directory and data directory of a node.
 pub(crate) struct StartScript {
     pub(crate) root: TempDir,
-    /// The files of a node, relative to its directory.
+    /// The directory with the node's rendered files.
     pub(crate) rendered: PathBuf,
     pub(crate) data: PathBuf,
     pub(crate) environment: BTreeMap<String, String>,

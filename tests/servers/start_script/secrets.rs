@@ -29,7 +29,7 @@ passwords = [{ env = "PASSWORD" }, { env = "NEXT_PASSWORD" }]
 rules = "~* +@all"
 "#;
 
-const ODD: [&[u8]; 9] = [
+const ODD_PASSWORDS: [&[u8]; 9] = [
     b"plain",
     b"it's a \"quoted\" one",
     br"back\slash \n \x41 \\",
@@ -54,7 +54,7 @@ fn odd_passwords_work_from_every_source() {
     for shell in shells() {
         let script = script(shell, "7.0");
         let data = script.root.path().join("data");
-        for secret in ODD {
+        for secret in ODD_PASSWORDS {
             let mut command = script.command(&[]);
             command.env("PASSWORD", std::ffi::OsStr::from_bytes(secret));
             assert!(command.status().unwrap().success());
@@ -169,7 +169,7 @@ fn secrets_that_a_server_would_change_are_rejected() {
 #[ignore = "needs servers: run scripts/test"]
 fn passwords_survive_config_rewrite() {
     let spec = SPEC.split("masterauth").next().unwrap();
-    for (engine, version, keeps) in
+    for (engine, version, expected_accepted) in
         [(Engine::Redis, "6.0", 1), (Engine::Valkey, "8.1", 2), (Engine::Redis, "7.0", 4)]
     {
         let server = Servers::get(engine, version);
@@ -188,12 +188,12 @@ fn passwords_survive_config_rewrite() {
             }
             accepted += 1;
             let working = script.data.join(format!("{}.conf", engine.name()));
-            let mut running = server.launch().file(working).port(port).login(None, secret).start();
-            running.command(&["CONFIG", "REWRITE"]);
-            running.restart();
-            running.command(&["PING"]);
+            let mut instance = server.launch().file(working).port(port).login(None, secret).start();
+            instance.command(&["CONFIG", "REWRITE"]);
+            instance.restart();
+            instance.command(&["PING"]);
         }
-        assert_eq!(accepted, keeps, "{server}");
+        assert_eq!(accepted, expected_accepted, "{server}");
     }
 }
 

@@ -10,7 +10,7 @@ use super::script::{StartScript, shells};
 use super::testbed::{render, write};
 use crate::support::fleet::{replicated, sentinel_field};
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tools::tool;
 use crate::support::wait;
@@ -59,13 +59,13 @@ fn has_users(server: &Server) -> bool {
 }
 
 /// A sentinel, its primary and replica, and the directory of its files.
-struct Watched {
+struct SentinelHost {
     root: TempDir,
     ports: Vec<Port>,
     sentinel: Option<RunningServer>,
 }
 
-impl Watched {
+impl SentinelHost {
     fn roll_out(&self, server: &Server, watches: &[(&str, Watch)], password: &str) {
         let port = self.ports[0].number();
         let data = self.root.path().join("data");
@@ -120,56 +120,56 @@ impl Watched {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn sentinel_state_survives_roll_outs() {
-    in_parallel(Servers::redis_and_valkey(), keeps_what_it_learned);
+    in_parallel(Servers::redis_and_valkey(), assert_state_survives);
 }
 
-fn keeps_what_it_learned(server: &'static Server) {
+fn assert_state_survives(server: &'static Server) {
     let fleet = replicated(server, 1, &[]);
     let (primary, replica) = (fleet.primary.port(), fleet.replicas[0].port());
     let ports = Port::reserve_range(2, false);
-    let mut watched = Watched { root: TempDir::new().unwrap(), ports, sentinel: None };
+    let mut host = SentinelHost { root: TempDir::new().unwrap(), ports, sentinel: None };
     let one = Watch {
         port: primary,
         quorum: 1,
         settings: "down-after-milliseconds = 1000\nfailover-timeout = 2000\nparallel-syncs = 3",
     };
     let other = Watch { port: 1, ..one.clone() };
-    watched.roll_out(server, &[("one", one.clone()), ("other", other)], "first");
-    watched.start(server);
-    let id = watched.id();
+    host.roll_out(server, &[("one", one.clone()), ("other", other)], "first");
+    host.start(server);
+    let id = host.id();
     // Servers without a password refuse its login, but it continues.
-    wait::until("the replica is known", || watched.field("one", "num-slaves") == "1");
+    wait::until("the replica is known", || host.field("one", "num-slaves") == "1");
     // A manual change, which an unchanged roll-out keeps.
-    watched.sentinel().command(&["SENTINEL", "SET", "one", "parallel-syncs", "7"]);
-    watched.start(server);
-    assert_eq!(watched.field("one", "parallel-syncs"), "7", "{server}");
-    // Until the file is created again, which can be requested while Sentinel runs.
-    let renew = std::process::Command::new(watched.root.path().join("etc/start.sh")).arg("--renew").status();
+    host.sentinel().command(&["SENTINEL", "SET", "one", "parallel-syncs", "7"]);
+    host.start(server);
+    assert_eq!(host.field("one", "parallel-syncs"), "7", "{server}");
+    // `--renew` discards it at the next start, and can be passed while Sentinel runs.
+    let renew = std::process::Command::new(host.root.path().join("etc/start.sh")).arg("--renew").status();
     assert!(renew.unwrap().success(), "{server}");
-    watched.start(server);
-    assert_eq!((watched.field("one", "parallel-syncs"), watched.id()), ("3".into(), id.clone()), "{server}");
+    host.start(server);
+    assert_eq!((host.field("one", "parallel-syncs"), host.id()), ("3".into(), id.clone()), "{server}");
 
     wait::until("the replica is ready for promotion", || {
-        watched.sentinel().try_command(&["SENTINEL", "FAILOVER", "one"]).is_ok()
+        host.sentinel().try_command(&["SENTINEL", "FAILOVER", "one"]).is_ok()
     });
-    wait::until("the replica is primary", || watched.field("one", "port") == replica.to_string());
+    wait::until("the replica is primary", || host.field("one", "port") == replica.to_string());
     wait::until("Sentinel has written that", || {
-        watched.working().contains(&format!("sentinel monitor one 127.0.0.1 {replica} 1\n"))
+        host.working().contains(&format!("sentinel monitor one 127.0.0.1 {replica} 1\n"))
     });
     // Sentinel disconnects clients, so a response may be missing.
     wait::until("the old primary is a replica", || {
         let role = fleet.primary.try_command(&["ROLE"]);
         role.is_ok_and(|role| format!("{role:?}").contains("slave"))
     });
-    let epoch = watched.field("one", "config-epoch");
+    let epoch = host.field("one", "config-epoch");
 
     // A changed rendering: another quorum, a removed option, a removed and a new master, another password.
     let changed =
         Watch { quorum: 2, settings: "down-after-milliseconds = 900\nfailover-timeout = 2000", ..one };
     let newcomer = Watch { port: 2, ..changed.clone() };
-    watched.roll_out(server, &[("newcomer", newcomer), ("one", changed)], "second");
-    watched.start(server);
-    assert_eq!(watched.id(), id, "{server}");
+    host.roll_out(server, &[("newcomer", newcomer), ("one", changed)], "second");
+    host.start(server);
+    assert_eq!(host.id(), id, "{server}");
     for (name, field, expected) in [
         ("one", "port", replica.to_string()),
         ("one", "quorum", "2".into()),
@@ -180,24 +180,24 @@ fn keeps_what_it_learned(server: &'static Server) {
         ("newcomer", "port", "2".into()),
         ("other", "port", String::new()),
     ] {
-        assert_eq!(watched.field(name, field), expected, "{server}: {field} of {name}");
+        assert_eq!(host.field(name, field), expected, "{server}: {field} of {name}");
     }
-    let text = watched.working();
+    let text = host.working();
     assert!(text.contains("auth-pass one \"second\"") || text.contains("auth-pass one second"), "{text}");
     assert!(!text.contains("first") && !text.contains(" other "), "{text}");
     if has_users(server) {
-        let asked = watched.sentinel().command(&["AUTH", "cachewright", "second"]);
-        assert_eq!(asked, redis::Value::Okay, "{server}");
-        assert!(watched.sentinel().try_command(&["AUTH", "cachewright", "first"]).is_err(), "{server}");
+        let reply = host.sentinel().command(&["AUTH", "cachewright", "second"]);
+        assert_eq!(reply, redis::Value::Okay, "{server}");
+        assert!(host.sentinel().try_command(&["AUTH", "cachewright", "first"]).is_err(), "{server}");
     }
     // The same again changes nothing.
-    watched.start(server);
-    assert_eq!(watched.id(), id, "{server}");
-    assert_eq!(watched.field("one", "config-epoch"), epoch, "{server}");
+    host.start(server);
+    assert_eq!(host.id(), id, "{server}");
+    assert_eq!(host.field("one", "config-epoch"), epoch, "{server}");
     println!("{server}: ID, epoch {epoch} and address kept, settings replaced");
 }
 
-/// The same with every awk, and with lines that Sentinel does not write.
+/// Includes lines that Sentinel itself would not write.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn files_are_merged_by_every_awk() {

@@ -7,10 +7,9 @@ use super::testbed::AuthMode;
 use crate::support::random::Random;
 use crate::support::sampling::is_exhaustive;
 
-/// Random sequences of all operations per server and shape.
-const RANDOM: usize = 2;
+/// How many times the longest random sequence contains each operation.
+const MAX_ROUNDS: usize = 2;
 
-/// Operations one after the other.
 #[derive(Debug, Clone)]
 pub(crate) struct Sequence {
     pub(crate) auth: AuthMode,
@@ -26,31 +25,31 @@ impl fmt::Display for Sequence {
 /// How many sequences are tested on one testbed, one after the other.
 const BATCH_SIZE: usize = 24;
 
-/// Orders of one shape.
+/// Sequences that share a testbed.
 pub(crate) struct Batch {
     pub(crate) auth: AuthMode,
     pub(crate) sequences: Vec<Sequence>,
 }
 
-/// A random sequence with every operation twice, different for each shape and each server, whose index this is. Long
-/// runs also have shorter ones and every ordered pair of operations, each beginning with a first start; with
-/// `SEQUENCES=all`, every triple too. `SEQUENCES_SEED` is a number for other random orders.
+/// A random sequence with every operation twice, different for each auth mode and `server` index. Long runs also have
+/// shorter ones and every ordered pair of operations, each beginning with a first start; with `SEQUENCES=all`, every
+/// triple too. `SEQUENCES_SEED` changes the seed.
 pub(crate) fn batches(server: u64) -> Vec<Batch> {
     let length = if std::env::var("SEQUENCES").is_ok_and(|sequences| sequences == "all") { 3 } else { 2 };
     let seed =
         std::env::var("SEQUENCES_SEED").map_or(0, |seed| seed.parse().expect("SEQUENCES_SEED is a number"));
     let mut batches = Vec::new();
     for (index, auth) in AuthMode::ALL.into_iter().enumerate() {
-        // Each shape gets every second one.
+        // The auth modes split the permutations between them.
         let mut operations: Vec<Vec<Operation>> = if is_exhaustive() {
             permutations(length).into_iter().skip(index).step_by(AuthMode::ALL.len()).collect()
         } else {
             Vec::new()
         };
         let mut random = Random::new(seed + 10 * server + index as u64);
-        let min_count = if is_exhaustive() { 1 } else { RANDOM };
+        let min_rounds = if is_exhaustive() { 1 } else { MAX_ROUNDS };
         operations.extend(
-            (min_count..=RANDOM).map(|rounds| (0..rounds).flat_map(|_| shuffled(&mut random)).collect()),
+            (min_rounds..=MAX_ROUNDS).map(|rounds| (0..rounds).flat_map(|_| shuffled(&mut random)).collect()),
         );
         let sequences: Vec<Sequence> =
             operations.into_iter().map(|operations| Sequence { auth, operations }).collect();

@@ -23,18 +23,17 @@ impl AuthMode {
     pub(crate) const ALL: [Self; 2] = [Self::Users, Self::Password];
 }
 
-/// A state of the spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SpecState {
-    /// The number of the edition, which changes with each rendering.
+    /// Advanced by each roll-out of a changed spec.
     pub(crate) revision: u32,
     pub(crate) changed: bool,
     pub(crate) dropped: bool,
 }
 
 impl SpecState {
-    /// The number of editions. No sequence rolls out three of them without a restart, so the next one always differs
-    /// from the running one, and each must be rendered and started only once.
+    /// The number of distinct revisions. No sequence rolls out three of them without a restart, so the next one always
+    /// differs from the running one, and each must be rendered and started only once.
     const REVISIONS: u32 = 3;
 
     /// The state before any changes.

@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use super::testbed::{AuthMode, SECRETS, SpecState, Testbed};
 use crate::support::files::sha256;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 
 /// ACL LIST with sorted lines and words, because servers before 8.0 print commands in their own order.
 pub(crate) type Users = Vec<String>;
 
 type Outcome = Result<(), String>;
 
-/// Directives to ignore: the role belongs to the server, and the port differs between sites.
+/// Directives to ignore: the role belongs to the server, and the port differs between testbeds.
 const IGNORED: [&str; 3] = ["replicaof", "slaveof", "port"];
 
 /// The reported state of a server.
@@ -23,8 +23,8 @@ pub(crate) struct Observed {
     pub(crate) users: Users,
 }
 
-pub(crate) fn users(running: &RunningServer) -> Users {
-    let lines: Vec<String> = redis::from_redis_value(running.command(&["ACL", "LIST"])).unwrap();
+pub(crate) fn users(instance: &RunningServer) -> Users {
+    let lines: Vec<String> = redis::from_redis_value(instance.command(&["ACL", "LIST"])).unwrap();
     let sorted = |line: String| {
         let mut words: Vec<&str> = line.split(' ').collect();
         words[2..].sort_unstable();
@@ -35,7 +35,7 @@ pub(crate) fn users(running: &RunningServer) -> Users {
     users
 }
 
-/// The state of a new server for a state of the spec, with the directories and passwords of another site.
+/// The state of a new server for a state of the spec, with the directories and passwords of `testbed`.
 pub(crate) fn fresh(testbed: &Testbed, state: SpecState, generation: u32, index: usize) -> Observed {
     type Key = (String, AuthMode, SpecState);
     type Cell = Arc<OnceLock<[Observed; 2]>>;
@@ -73,15 +73,15 @@ fn start_fresh(testbed: &Testbed, index: usize) -> Observed {
     };
     let socket = std::net::SocketAddrV4::new(std::net::Ipv4Addr::LOCALHOST, testbed.ports[index].number());
     let launch = testbed.server.launch().via_script(testbed.rendered(index).join("start.sh")).at(socket);
-    let running = launch.login(user, &testbed.secret(name, 0)).start();
-    let observed = Observed { settings: running.config_get_all(), users: users(&running) };
+    let instance = launch.login(user, &testbed.secret(name, 0)).start();
+    let observed = Observed { settings: instance.config_get_all(), users: users(&instance) };
     let placeholders = placeholders(testbed, 0);
     observed.map(|text| {
         placeholders.iter().fold(text.to_owned(), |text, (value, name)| text.replace(value, name))
     })
 }
 
-/// Passwords and directories of a site, with their placeholders.
+/// Passwords and directories of a testbed, with their placeholders.
 fn placeholders(testbed: &Testbed, generation: u32) -> Vec<(String, String)> {
     let mut placeholders = Vec::new();
     for name in SECRETS {
@@ -103,18 +103,18 @@ pub(crate) fn same_settings(
     let names: std::collections::BTreeSet<&String> = expected.keys().chain(found.keys()).collect();
     let differs =
         |name: &&&String| !IGNORED.contains(&name.as_str()) && expected.get(**name) != found.get(**name);
-    let wrong: Vec<String> = names
+    let errors: Vec<String> = names
         .iter()
         .filter(differs)
         .map(|name| format!("{name} is {:?} instead of {:?}", found.get(*name), expected.get(*name)))
         .collect();
-    if wrong.is_empty() { Ok(()) } else { Err(wrong.join(", ")) }
+    if errors.is_empty() { Ok(()) } else { Err(errors.join(", ")) }
 }
 
 /// It is a replica of this port, or a primary.
-pub(crate) fn role(running: &RunningServer, primary_port: Option<u16>) -> Outcome {
-    let is_replica = running.info("role").as_deref() == Some("slave");
-    let port = running.info("master_port").and_then(|port| port.parse().ok());
+pub(crate) fn role(instance: &RunningServer, primary_port: Option<u16>) -> Outcome {
+    let is_replica = instance.info("role").as_deref() == Some("slave");
+    let port = instance.info("master_port").and_then(|port| port.parse().ok());
     if is_replica == primary_port.is_some() && port == primary_port {
         return Ok(());
     }
@@ -122,7 +122,7 @@ pub(crate) fn role(running: &RunningServer, primary_port: Option<u16>) -> Outcom
 }
 
 /// The current passwords work, and the old ones do not.
-pub(crate) fn passwords(testbed: &Testbed, running: &RunningServer, generation: u32) -> Outcome {
+pub(crate) fn passwords(testbed: &Testbed, instance: &RunningServer, generation: u32) -> Outcome {
     let tried: &[(&str, &str)] = match testbed.auth {
         AuthMode::Users => &[("admin", SECRETS[0]), ("app", SECRETS[1]), ("replica", SECRETS[2])],
         AuthMode::Password => &[("default", SECRETS[2])],
@@ -130,7 +130,7 @@ pub(crate) fn passwords(testbed: &Testbed, running: &RunningServer, generation: 
     for (user, name) in tried {
         for (age, works) in [(0, true), (1, false)] {
             let secret = testbed.secret(name, generation - age);
-            let reply = running.try_command(&["AUTH", user, &secret]);
+            let reply = instance.try_command(&["AUTH", user, &secret]);
             if reply.is_ok() != works {
                 return Err(format!("{user} with a password {age} rotations old: {reply:?}"));
             }
@@ -142,27 +142,27 @@ pub(crate) fn passwords(testbed: &Testbed, running: &RunningServer, generation: 
 /// No files are readable for others, and there are no leftovers.
 pub(crate) fn modes(testbed: &Testbed, index: usize) -> Outcome {
     let data = testbed.data(index);
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let mut check = |path: &std::path::Path, is_good: &dyn Fn(u32) -> bool| match std::fs::metadata(path) {
         Ok(found) => {
             let mode = found.permissions().mode() & 0o777;
             if !is_good(mode) {
-                wrong.push(format!("{mode:o} {}", path.display()));
+                errors.push(format!("{mode:o} {}", path.display()));
             }
         }
         // Replicas create and remove snapshots from their primary.
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-        Err(error) => wrong.push(format!("{}: {error}", path.display())),
+        Err(error) => errors.push(format!("{}: {error}", path.display())),
     };
     check(&data, &|mode| mode == 0o700);
     for entry in std::fs::read_dir(&data).unwrap() {
         let path = entry.unwrap().path();
-        let left = path.file_name().unwrap().to_string_lossy().starts_with(".start.");
+        let is_leftover = path.file_name().unwrap().to_string_lossy().starts_with(".start.");
         let is_dir = path.is_dir();
-        check(&path, &|mode| !left && (is_dir || mode == 0o600));
+        check(&path, &|mode| !is_leftover && (is_dir || mode == 0o600));
     }
     if !testbed.working_file(index).is_file() {
-        wrong.push("no working file".into());
+        errors.push("no working file".into());
     }
-    if wrong.is_empty() { Ok(()) } else { Err(wrong.join(", ")) }
+    if errors.is_empty() { Ok(()) } else { Err(errors.join(", ")) }
 }

@@ -10,7 +10,7 @@ use cachewright::model::{Deployment, Node};
 use super::compare_all;
 use super::specs::TlsSpec;
 use crate::support::passwords::Passwords;
-use crate::support::running::{RunningServer, command};
+use crate::support::running_server::{RunningServer, command};
 use crate::support::servers::{Server, Servers, Version};
 use crate::support::site::Site;
 use crate::support::tls::{Certificates, TlsClient};
@@ -20,9 +20,9 @@ struct Clients([TlsClient; 3]);
 
 impl Clients {
     /// Which of them are accepted on a port.
-    fn served(&self, running: &RunningServer, port: u16) -> [bool; 3] {
+    fn served(&self, instance: &RunningServer, port: u16) -> [bool; 3] {
         self.0.each_ref().map(|client| {
-            running
+            instance
                 .connect_tls(port, client)
                 .and_then(|mut connection| command(&mut connection, &["PING"]))
                 .is_ok()
@@ -48,34 +48,33 @@ fn clients_are_accepted_as_declared() {
         let dir = certificates.ca_dir();
         spec.deployment("silent", &(at(0) + &spec.tls("")));
         spec.deployment("required", &(at(1) + &spec.tls(", auth-clients = \"required\"")));
-        let table =
-            spec.tls_without_authority(&format!("auth-clients = \"optional\", ca-cert-dir = {dir:?}"));
+        let table = spec.tls_without_ca(&format!("auth-clients = \"optional\", ca-cert-dir = {dir:?}"));
         // Redis 6.0 only has yes and no.
-        let knows_optional = server.version >= Version(6, 2, 0);
-        if knows_optional {
+        let supports_optional = server.version >= Version(6, 2, 0);
+        if supports_optional {
             spec.deployment("optional", &(at(2) + &table));
         } else {
             let mut refused = TlsSpec::new(server, &certificates);
             refused.deployment("optional", &(at(2) + &table));
-            let reason = refused.refusal();
+            let reason = refused.render_error();
             assert!(reason.contains("`tls-auth-clients` would be `optional`"), "{server}: {reason}");
         }
-        spec.deployment("none", &(at(3) + &spec.tls_without_authority("auth-clients = \"no\"")));
+        spec.deployment("none", &(at(3) + &spec.tls_without_ca("auth-clients = \"no\"")));
         spec.deployment("beside", &(at(4) + &spec.tls(&format!(", port = {}", port + 5))));
         let site = spec.render();
         for deployment in &site.model.deployments {
-            let running = start(&site, server, deployment);
+            let instance = start(&site, server, deployment);
             let (tls_port, served) = match deployment.name.value.as_str() {
                 "beside" => (port + 5, [true, false, false]),
-                "optional" => (running.port(), [true, true, false]),
-                "none" => (running.port(), [true, true, true]),
-                _ => (running.port(), [true, false, false]),
+                "optional" => (instance.port(), [true, true, false]),
+                "none" => (instance.port(), [true, true, true]),
+                _ => (instance.port(), [true, false, false]),
             };
             let name = &deployment.name.value;
-            assert_eq!(clients.served(&running, tls_port), served, "{server}, {name}");
-            assert_eq!(speaks_plain_text(&running), name == "beside", "{server}, {name}");
+            assert_eq!(clients.served(&instance, tls_port), served, "{server}, {name}");
+            assert_eq!(accepts_plaintext(&instance), name == "beside", "{server}, {name}");
         }
-        assert_eq!(site.model.deployments.len(), if knows_optional { 5 } else { 4 });
+        assert_eq!(site.model.deployments.len(), if supports_optional { 5 } else { 4 });
         println!("{server}: {} ways to let clients in", site.model.deployments.len());
     }
 }
@@ -97,14 +96,14 @@ fn keys_can_have_a_password() {
         let placement = format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n");
         spec.deployment("protected", &(placement + &table));
         if server.version < Version(6, 2, 2) {
-            let reason = spec.refusal();
+            let reason = spec.render_error();
             assert!(reason.contains("`tls.key-file-password` needs Redis 6.2.2"), "{server}: {reason}");
             println!("{server}: check refuses a key with a password");
             continue;
         }
         let site = spec.render();
-        let running = start(&site, server, &site.model.deployments[0]);
-        assert!(running.try_command(&["PING"]).is_ok(), "{server}");
+        let instance = start(&site, server, &site.model.deployments[0]);
+        assert!(instance.try_command(&["PING"]).is_ok(), "{server}");
         println!("{server}: a key with a password is used");
     }
 }
@@ -117,15 +116,15 @@ fn key_password() -> cachewright::spec::SecretRef {
 #[track_caller]
 fn start(site: &Site, server: &Server, deployment: &Deployment) -> RunningServer {
     let node: &Node = &deployment.nodes[0];
-    let running = [site.launch(server, deployment, node).start()];
-    compare_all(site, deployment, &running);
-    let [running] = running;
-    running
+    let instances = [site.launch(server, deployment, node).start()];
+    compare_all(site, deployment, &instances);
+    let [instance] = instances;
+    instance
 }
 
 /// Whether its port responds without TLS.
-fn speaks_plain_text(running: &RunningServer) -> bool {
-    let mut stream = TcpStream::connect(running.socket()).unwrap();
+fn accepts_plaintext(instance: &RunningServer) -> bool {
+    let mut stream = TcpStream::connect(instance.socket()).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
     stream.write_all(b"PING\r\n").unwrap();
     let mut reply = [0; 64];

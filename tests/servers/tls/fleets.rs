@@ -1,4 +1,4 @@
-//! Servers that know each other over TLS.
+//! Replication, Sentinel and clusters over TLS.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::{compare_all, three_servers_with_tls};
 use crate::support::failover::fail_over;
 use crate::support::fleet::{wait_for_cluster, wait_for_replica};
 use crate::support::passwords::Passwords;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Server, Servers, in_parallel};
 use crate::support::site::{ADMIN, Site, start_all};
 use crate::support::tls::Certificates;
@@ -34,11 +34,11 @@ fn replication_works_over_tls() {
             spec.deployment("copies", &(placement + &spec.tls(&extra)));
             let site = spec.render();
             let deployment = &site.model.deployments[0];
-            let running = start_all(&site, server, deployment);
-            compare_all(&site, deployment, &running);
+            let instances = start_all(&site, server, deployment);
+            compare_all(&site, deployment, &instances);
             bootstrap(&site, server, "copies", "all others follow one primary:");
-            running[0].command(&["SET", "key", "value"]);
-            for replica in &running[1..] {
+            instances[0].command(&["SET", "key", "value"]);
+            for replica in &instances[1..] {
                 wait_for_replica(replica);
                 let link = if has_plain_port { tls_port } else { port };
                 assert_eq!(replica.info("master_port"), Some(link.to_string()), "{server}: the TLS port");
@@ -74,13 +74,13 @@ fn sentinels_fail_over_with_tls() {
 fn a_cluster_forms_over_tls() {
     let certificates = Arc::new(Certificates::generate());
     in_parallel(three_servers_with_tls(), |server| {
-        form(server, &certificates, false, false);
-        form(server, &certificates, true, true);
+        form_cluster(server, &certificates, false, false);
+        form_cluster(server, &certificates, true, true);
     });
 }
 
 /// Forms a cluster of six nodes whose bus uses TLS, and tests it.
-fn form(server: &Server, certificates: &Arc<Certificates>, users: bool, has_plain_port: bool) {
+fn form_cluster(server: &Server, certificates: &Arc<Certificates>, users: bool, has_plain_port: bool) {
     let mut spec = TlsSpec::new(server, certificates);
     let (port, tls_port) = (spec.ports(2), spec.ports(2));
     let placement = format!(
@@ -93,32 +93,32 @@ fn form(server: &Server, certificates: &Arc<Certificates>, users: bool, has_plai
     }
     let site = spec.render();
     let deployment = &site.model.deployments[0];
-    let running = start_all(&site, server, deployment);
-    compare_all(&site, deployment, &running);
+    let instances = start_all(&site, server, deployment);
+    compare_all(&site, deployment, &instances);
     bootstrap(&site, server, "catalog", "the cluster is formed");
-    wait_for_cluster(&running);
+    wait_for_cluster(&instances);
     let replicas: Vec<&RunningServer> =
-        running.iter().filter(|node| node.info("role").as_deref() == Some("slave")).collect();
+        instances.iter().filter(|node| node.info("role").as_deref() == Some("slave")).collect();
     assert_eq!(replicas.len(), 3, "{server}");
     replicas.into_iter().for_each(wait_for_replica);
-    assert_eq!(keys_found(&running), 30, "{server}: each key is somewhere");
+    assert_eq!(count_accepted_keys(&instances), 30, "{server}: each key is somewhere");
     bootstrap(&site, server, "catalog", "nothing was changed");
     println!("{server}: a cluster over TLS, users: {users}, a plain port beside it: {has_plain_port}");
 }
 
-/// Writes thirty keys to every node. Returns those that some primary accepted.
-fn keys_found(running: &[RunningServer]) -> usize {
-    let mut connections: Vec<_> = running.iter().map(|node| node.connect().unwrap()).collect();
-    let mut taken = BTreeSet::new();
+/// Writes thirty keys to every node. Returns how many of them some primary accepted.
+fn count_accepted_keys(instances: &[RunningServer]) -> usize {
+    let mut connections: Vec<_> = instances.iter().map(|node| node.connect().unwrap()).collect();
+    let mut accepted = BTreeSet::new();
     for key in 0..30 {
         for connection in &mut connections {
             let set = redis::cmd("SET").arg(format!("key-{key}")).arg("value").query::<()>(connection);
             if set.is_ok() {
-                taken.insert(key);
+                accepted.insert(key);
             }
         }
     }
-    taken.len()
+    accepted.len()
 }
 
 /// Runs the script of a deployment, as the user of the harness if there are users. It must succeed and print this.

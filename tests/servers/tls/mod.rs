@@ -8,7 +8,7 @@ mod specs;
 use std::collections::BTreeSet;
 
 use crate::support::compare;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 use crate::support::site::Site;
 use cachewright::model::Deployment;
@@ -28,14 +28,14 @@ fn three_servers_with_tls() -> Vec<&'static Server> {
 
 /// CONFIG GET * of every node matches the model.
 #[track_caller]
-fn compare_all(site: &Site, deployment: &Deployment, running: &[RunningServer]) {
-    for (node, running) in deployment.nodes.iter().zip(running) {
-        let compared = compare::config(running, deployment, node, site.passwords.as_ref());
+fn compare_all(site: &Site, deployment: &Deployment, instances: &[RunningServer]) {
+    for (node, instance) in deployment.nodes.iter().zip(instances) {
+        let compared = compare::config(instance, deployment, node, site.passwords.as_ref());
         assert_eq!(
             compared.mismatches,
             [""; 0],
             "{}, {} {}",
-            running.server(),
+            instance.server(),
             deployment.name.value,
             node.id
         );

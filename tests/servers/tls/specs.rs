@@ -1,4 +1,4 @@
-//! The specs for the tests.
+//! Builds specs with `tls` tables.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -29,9 +29,9 @@ impl<'s> TlsSpec<'s> {
 
     /// Reserves this number of consecutive ports with their bus ports, and returns the first.
     pub(crate) fn ports(&mut self, count: usize) -> u16 {
-        let row = Port::reserve_range(count, true);
-        let first = row[0].number();
-        self.ports.extend(row);
+        let range = Port::reserve_range(count, true);
+        let first = range[0].number();
+        self.ports.extend(range);
         first
     }
 
@@ -77,11 +77,11 @@ impl<'s> TlsSpec<'s> {
     /// A TLS table with the certificate and its authority.
     pub(crate) fn tls(&self, extra: &str) -> String {
         let ca_cert = self.certificates.ca_cert();
-        self.tls_without_authority(&format!("ca-cert-file = {ca_cert:?}{extra}"))
+        self.tls_without_ca(&format!("ca-cert-file = {ca_cert:?}{extra}"))
     }
 
     /// A TLS table with the certificate.
-    pub(crate) fn tls_without_authority(&self, extra: &str) -> String {
+    pub(crate) fn tls_without_ca(&self, extra: &str) -> String {
         let (cert, key) = (self.certificates.cert(), self.certificates.key());
         format!("tls = {{ cert-file = {cert:?}, key-file = {key:?}, {extra} }}")
     }
@@ -89,12 +89,12 @@ impl<'s> TlsSpec<'s> {
     /// Checks and renders it, and writes every file where its server expects it.
     fn try_render(&self) -> Result<Site, SiteError> {
         let path = Path::new("tls.toml");
-        let texts = SpecFiles::default().with(path, self.text.clone());
-        let site = Site::render(&texts, path, Some(Passwords::default()))?;
+        let spec_files = SpecFiles::default().with(path, self.text.clone());
+        let site = Site::render(&spec_files, path, Some(Passwords::default()))?;
         Ok(site.with_certificates(&self.certificates))
     }
 
-    /// The same, without any findings.
+    /// Like [`Self::try_render`], but panics on errors.
     #[track_caller]
     pub(crate) fn render(&self) -> Site {
         self.try_render().unwrap_or_else(|reason| panic!("{}: {reason}\n{}", self.server, self.text))
@@ -102,7 +102,7 @@ impl<'s> TlsSpec<'s> {
 
     /// Why it cannot be rendered.
     #[track_caller]
-    pub(crate) fn refusal(&self) -> String {
+    pub(crate) fn render_error(&self) -> String {
         match self.try_render() {
             Ok(_) => panic!("{}: nothing was found\n{}", self.server, self.text),
             Err(reason) => reason.to_string(),

@@ -1,4 +1,4 @@
-//! Random specs.
+//! Generates specs from a seed, with random topologies, settings and users.
 
 mod tls;
 mod values;
@@ -22,7 +22,6 @@ pub(crate) struct RandomSpec {
     _ports: Vec<Port>,
 }
 
-/// The spec for a seed.
 pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> RandomSpec {
     let mut random = Random::new(seed);
     let random = &mut random;
@@ -35,7 +34,7 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
     let mut text = "format = 1\nname = \"random\"\n\n[hosts]\n".to_owned();
     for host in 1..=hosts {
         // Each has its own address, so that they can use the same ports.
-        let zone = if random.once_in(2) { format!(", zone = \"z{host}\"") } else { String::new() };
+        let zone = if random.one_in(2) { format!(", zone = \"z{host}\"") } else { String::new() };
         writeln!(text, "h{host} = {{ address = \"127.0.0.{}\"{zone} }}", host + 1).unwrap();
     }
     writeln!(text, "\n[{engine}.d]\nversion = \"{}\"\ntopology = \"{topology}\"", target.versions).unwrap();
@@ -45,12 +44,12 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
     if let Some(tls) = &tls {
         writeln!(text, "{}", tls.deployment).unwrap();
     }
-    let users = random.once_in(2);
+    let users = random.one_in(2);
     if users {
         writeln!(text, "replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}").unwrap();
     }
     let mut profiles = String::new();
-    if random.once_in(2) {
+    if random.one_in(2) {
         let count = 1 + random.below(2);
         let names: Vec<String> = (1..=count).map(|number| quoted(&format!("p{number}"))).collect();
         writeln!(text, "profiles = [{}]", names.join(", ")).unwrap();
@@ -58,12 +57,12 @@ pub(crate) fn spec(seed: u64, target: &Target, certificates: &Certificates) -> R
             write!(profiles, "\n[profiles.p{number}.config]\n{}", config(12, target, random)).unwrap();
         }
     }
-    let many = if random.once_in(4) { 200 } else { 40 };
-    write!(text, "\n[{engine}.d.config]\n{}", config(many, target, random)).unwrap();
-    if random.once_in(2) {
+    let max_settings = if random.one_in(4) { 200 } else { 40 };
+    write!(text, "\n[{engine}.d.config]\n{}", config(max_settings, target, random)).unwrap();
+    if random.one_in(2) {
         let name = if topology == "cluster" { format!("h1-{port}") } else { "h1".to_owned() };
-        let own = config(8, target, random);
-        write!(text, "\n[{engine}.d.nodes.{name}.config]\n{own}").unwrap();
+        let node_config = config(8, target, random);
+        write!(text, "\n[{engine}.d.nodes.{name}.config]\n{node_config}").unwrap();
     }
     if users {
         write!(text, "{}", self::users(engine, random)).unwrap();
@@ -138,7 +137,7 @@ fn users(engine: &str, random: &mut Random) -> String {
             "-@all +ping",
             "allkeys +@string -set",
         ]);
-        let enabled = if random.once_in(4) { "enabled = false\n" } else { "" };
+        let enabled = if random.one_in(4) { "enabled = false\n" } else { "" };
         write!(
             text,
             "\n[{engine}.d.users.{name}]\npasswords = [{{ env = \"{}\" }}, {{ file = \"/run/old\" }}]\n{enabled}rules = \"{rules}\"\n",

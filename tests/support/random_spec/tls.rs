@@ -5,7 +5,6 @@ use cachewright::servers::catalog::{Engine, Target, Version};
 use crate::support::random::Random;
 use crate::support::tls::Certificates;
 
-/// The tables of one spec.
 #[derive(Debug)]
 pub(crate) struct TlsTables {
     /// The table of the deployment.
@@ -24,14 +23,14 @@ pub(crate) fn tables(
     certificates: &Certificates,
 ) -> Option<TlsTables> {
     let mut random = Random::new(seed ^ 0x0074_6c73);
-    if !target.build.tls || !random.once_in(3) {
+    if !target.build.tls || !random.one_in(3) {
         return None;
     }
     let (engine, first) = (target.engine, target.versions.first);
     let since = |version| engine == Engine::Valkey || first >= version;
     let mut keys = vec![format!("cert-file = {:?}", certificates.cert())];
     // `tls-key-file-pass` and `tls-auth-clients optional` came with 6.2.
-    if since(Version::new(6, 2, 2)) && random.once_in(3) {
+    if since(Version::new(6, 2, 2)) && random.one_in(3) {
         keys.push(format!("key-file = {:?}", certificates.protected_key("secret-of-env:KEY")));
         keys.push("key-file-password = { env = \"KEY\" }".to_owned());
     } else {
@@ -39,24 +38,24 @@ pub(crate) fn tables(
     }
     let words = ["required", "no", "optional"];
     let words = if since(Version::new(6, 2, 0)) { &words[..] } else { &words[..2] };
-    let clients = random.once_in(2).then(|| *random.pick(words));
+    let clients = random.one_in(2).then(|| *random.pick(words));
     keys.extend(clients.map(|word| format!("auth-clients = \"{word}\"")));
-    // Without certificate checks, no authority is needed.
-    let needed = topology != "standalone" || clients != Some("no") || random.once_in(2);
-    if needed && random.once_in(3) {
+    // Without certificate checks, no CA is needed.
+    let needs_ca = topology != "standalone" || clients != Some("no") || random.one_in(2);
+    if needs_ca && random.one_in(3) {
         keys.push(format!("ca-cert-dir = {:?}", certificates.ca_dir()));
-    } else if needed {
+    } else if needs_ca {
         keys.push(format!("ca-cert-file = {:?}", certificates.ca_cert()));
     }
-    let mut links = true;
-    if random.once_in(2) {
+    let mut replicates_over_tls = true;
+    if random.one_in(2) {
         keys.push(format!("port = {tls_port}"));
-        links = random.once_in(2);
-        if !links {
+        replicates_over_tls = random.one_in(2);
+        if !replicates_over_tls {
             keys.push("replication = false".to_owned());
         }
-        if topology == "cluster" && random.once_in(2) {
-            keys.push(format!("cluster-bus = {}", random.once_in(2)));
+        if topology == "cluster" && random.one_in(2) {
+            keys.push(format!("cluster-bus = {}", random.one_in(2)));
         }
     }
     let for_sentinels = format!(
@@ -67,6 +66,6 @@ pub(crate) fn tables(
     );
     Some(TlsTables {
         deployment: format!("tls = {{ {} }}", keys.join(", ")),
-        sentinels: links.then_some(for_sentinels),
+        sentinels: replicates_over_tls.then_some(for_sentinels),
     })
 }

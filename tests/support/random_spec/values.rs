@@ -33,7 +33,7 @@ const EXCLUDED: &[(&str, &str)] = &[
     ("watchdog-period", "interrupts the server with a signal"),
 ];
 
-/// Limits of the machine or the harness, if the server would accept more.
+/// Narrower ranges for directives whose extreme values would overload the machine or break the harness.
 const SAFE_RANGES: &[(&str, i128, i128)] = &[
     ("client-query-buffer-limit", 1 << 20, 1 << 30),
     ("cluster-databases", 1, 1000),
@@ -46,8 +46,8 @@ const SAFE_RANGES: &[(&str, i128, i128)] = &[
     ("timeout", 100, 1 << 30),
 ];
 
-/// Texts for directives that need something special. Others accept any word.
-const TEXTS: &[(&str, &[&str])] = &[
+/// Values for string directives that need a specific format. Others accept any word.
+const STRING_VALUES: &[(&str, &[&str])] = &[
     ("appenddirname", &["aof", "append only"]),
     ("appendfilename", &["a.aof", "append only.aof"]),
     ("bind-source-addr", &["127.0.0.1", ""]),
@@ -95,13 +95,13 @@ pub(crate) fn line(directive: &'static Directive, target: &Target, random: &mut 
     // Sometimes an alias, otherwise the server's own name.
     let name = match facts.aliases {
         [] => facts.name,
-        aliases if random.once_in(4) => random.pick(aliases),
+        aliases if random.one_in(4) => random.pick(aliases),
         _ => facts.name,
     };
     Some(format!("{name} = {value}"))
 }
 
-/// These belong to the TLS table, or to files that it does not have.
+/// Whether the directive is set by the `tls` table, or needs files that the tests do not create.
 fn needs_certificates(name: &str) -> bool {
     const PLAIN: [&str; 4] =
         ["tls-ciphers", "tls-ciphersuites", "tls-prefer-server-ciphers", "tls-protocols"];
@@ -122,7 +122,7 @@ fn value(name: &str, facts: &DirectiveFacts, target: &Target, random: &mut Rando
         ValueKind::Enum(words) => {
             let words = usable(words, target);
             let word = random.pick(&words);
-            if random.once_in(3) { quoted(&word.to_uppercase()) } else { quoted(word) }
+            if random.one_in(3) { quoted(&word.to_uppercase()) } else { quoted(word) }
         }
         ValueKind::Flags(words) => flags(&usable(words, target), random),
         ValueKind::Integer(numeric) => {
@@ -137,7 +137,7 @@ fn value(name: &str, facts: &DirectiveFacts, target: &Target, random: &mut Rando
             size(min, max, random)
         }
         ValueKind::MemoryOrPercent { numeric, max_percent } => {
-            if random.once_in(2) {
+            if random.one_in(2) {
                 // A percentage of `maxmemory`, which is either 0 or not small.
                 quoted(&format!("{}%", random.number(1, max_percent.into())))
             } else {
@@ -149,7 +149,7 @@ fn value(name: &str, facts: &DirectiveFacts, target: &Target, random: &mut Rando
             quoted(random.pick::<&str>(&["700", "770", "0777", "0", "600"]))
         }
         ValueKind::Text { .. } => {
-            let known = TEXTS.iter().find(|(known, _)| *known == name).map(|(_, texts)| *texts);
+            let known = STRING_VALUES.iter().find(|(known, _)| *known == name).map(|(_, texts)| *texts);
             quoted(random.pick::<&str>(known.unwrap_or(&["word-1", "two words", "üñï \\ 'x'"])))
         }
         ValueKind::Special(special) => special_values(special, random)?,
@@ -169,8 +169,8 @@ fn usable(words: &[EnumWord], target: &Target) -> Vec<&'static str> {
 /// One word, or two if they are compatible: `save` and `nosave` are not.
 fn flags(words: &[&str], random: &mut Random) -> String {
     let (one, other) = (*random.pick(words), *random.pick(words));
-    let alone = |word: &str| matches!(word, "default" | "save" | "nosave");
-    if one == other || alone(one) || alone(other) {
+    let is_exclusive = |word: &str| matches!(word, "default" | "save" | "nosave");
+    if one == other || is_exclusive(one) || is_exclusive(other) {
         quoted(one)
     } else {
         format!("[{}, {}]", quoted(one), quoted(other))
@@ -186,7 +186,7 @@ fn size(min: i128, max: i128, random: &mut Random) -> String {
     let written = ["1mb", "64MB", "2gb", "100k", "3m", "512kb"];
     let bytes = [1 << 20, 64 << 20, 2 << 30, 100_000, 3_000_000, 512 << 10];
     let index = random.below(written.len());
-    if (min..=max).contains(&bytes[index]) && !random.once_in(3) {
+    if (min..=max).contains(&bytes[index]) && !random.one_in(3) {
         quoted(written[index])
     } else {
         number(random.number(min, max))
@@ -213,11 +213,11 @@ fn special_values(special: SpecialSyntax, random: &mut Random) -> Option<String>
         SpecialSyntax::NotifyKeyspaceEvents { all, others } => {
             let letters: Vec<char> = all.chars().chain(others.chars()).collect();
             let mut text: String = (0..random.below(6)).map(|_| *random.pick(&letters)).collect();
-            if random.once_in(3) {
+            if random.one_in(3) {
                 text.push('A');
             }
             // Without K or E, no events are published, but servers accept that.
-            quoted(&(if random.once_in(5) { text } else { text + "K" }))
+            quoted(&(if random.one_in(5) { text } else { text + "K" }))
         }
         SpecialSyntax::OomScoreAdjValues { .. } => {
             (*random.pick(&["[0, 200, 800]", "\"100 200 300\"", "[-1000, 0, 1000]"])).to_owned()
@@ -230,7 +230,7 @@ fn special_values(special: SpecialSyntax, random: &mut Random) -> Option<String>
     })
 }
 
-/// A basic string of TOML.
+/// Quotes `text` as a TOML string.
 pub(crate) fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

@@ -108,8 +108,8 @@ impl Outline {
             Shape::Lints(item) => self.shape(item, &format!("{path}.RULE")),
             Shape::Either(shapes) => shapes.iter().for_each(|shape| self.shape(shape, path)),
             Shape::Scalar(scalar) => {
-                let known_names = self.scalars.iter().any(|other| other.name == scalar.name);
-                if !known_names && !matches!(scalar.forms, [Form::Integer(min, max)] if min == max) {
+                let is_listed = self.scalars.iter().any(|other| other.name == scalar.name);
+                if !is_listed && !matches!(scalar.forms, [Form::Integer(min, max)] if min == max) {
                     self.scalars.push(scalar);
                 }
             }

@@ -22,8 +22,8 @@ fn logins_work_like_in_redis_cli() {
          topology = \"standalone\"\nhosts = [\"a\"]\nport = {number}\n{}{users}",
         version_and_build(server)
     );
-    let running = server.launch().port(port).start();
-    running.command(&[
+    let instance = server.launch().port(port).start();
+    instance.command(&[
         "ACL",
         "SETUSER",
         "reader",
@@ -34,19 +34,19 @@ fn logins_work_like_in_redis_cli() {
         "+config|get",
         "+acl|list",
     ]);
-    running.command(&["ACL", "SETUSER", "pinger", "reset", "on", ">pinger-password", "+ping"]);
-    running.command(&["ACL", "SETUSER", "default", "resetpass", ">default-password"]);
+    instance.command(&["ACL", "SETUSER", "pinger", "reset", "on", ">pinger-password", "+ping"]);
+    instance.command(&["ACL", "SETUSER", "default", "resetpass", ">default-password"]);
     let dir = tempfile::tempdir().unwrap();
     let spec = dir.path().join("spec.toml");
     std::fs::write(&spec, &text).unwrap();
     let drift = |args: &[&str], variables: &[(&str, &str)]| {
-        let mut program = cachewright();
-        program.arg("drift").arg(&spec).args(args);
+        let mut cli = cachewright();
+        cli.arg("drift").arg(&spec).args(args);
         let known =
             [("READER", "reader-password"), ("PINGER", "pinger-password"), ("PASSWORD", "default-password")];
-        capture(program.envs(known.into_iter().chain(variables.iter().copied())))
+        capture(cli.envs(known.into_iter().chain(variables.iter().copied())))
     };
-    let observed = |run: &Run| !run.out.contains("could not be checked");
+    let was_checked = |run: &Run| !run.out.contains("could not be checked");
     for (args, variables) in [
         (&[][..], &[][..]),
         (&[], &[("REDISCLI_AUTH", "default-password")]),
@@ -54,9 +54,9 @@ fn logins_work_like_in_redis_cli() {
         (&["--user", "reader"], &[("REDISCLI_AUTH", "reader-password")]),
     ] {
         let run = drift(args, variables);
-        assert!(observed(&run), "{args:?} {variables:?}: {}{}", run.out, run.err);
+        assert!(was_checked(&run), "{args:?} {variables:?}: {}{}", run.out, run.err);
     }
-    for (args, variables, reported) in [
+    for (args, variables, expected) in [
         (&[][..], &[("REDISCLI_AUTH", "x")][..], "tried the default user with the password in REDISCLI_AUTH"),
         (
             &[],
@@ -75,7 +75,7 @@ fn logins_work_like_in_redis_cli() {
         let run = drift(args, variables);
         assert_eq!(run.code, Some(3), "{}", run.out);
         let words = run.out.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(words.contains(reported), "{args:?} {variables:?}: no {reported}: {}", run.out);
+        assert!(words.contains(expected), "{args:?} {variables:?}: no {expected}: {}", run.out);
     }
     // An observer that is declared but not rolled out yet.
     let observer =
@@ -83,9 +83,9 @@ fn logins_work_like_in_redis_cli() {
     std::fs::write(&spec, text.replace("[redis.one.users.default]", observer)).unwrap();
     let run = drift(&[], &[]);
     let words = run.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    let reported = "it may not be rolled out yet. To log in as another user, pass `--user NAME`";
-    assert!(run.code == Some(3) && words.contains(reported), "{}", run.out);
-    assert!(observed(&drift(&["--user", "default"], &[])));
+    let expected = "it may not be rolled out yet. To log in as another user, pass `--user NAME`";
+    assert!(run.code == Some(3) && words.contains(expected), "{}", run.out);
+    assert!(was_checked(&drift(&["--user", "default"], &[])));
 }
 
 #[test]
@@ -99,18 +99,18 @@ fn nodes_can_have_other_addresses() {
     // The network in the spec cannot be reached from here.
     std::fs::write(&elsewhere, text.replace("\"127.0.0.1\"", "\"192.0.2.7\"")).unwrap();
     let drift = |args: &[&str]| {
-        let mut program = cachewright();
-        program.arg("drift").arg(&elsewhere).args(args).env("PASSWORD", CANARY);
-        capture(program.args(["--connect-timeout", "500ms"]))
+        let mut cli = cachewright();
+        cli.arg("drift").arg(&elsewhere).args(args).env("PASSWORD", CANARY);
+        capture(cli.args(["--connect-timeout", "500ms"]))
     };
     let [from_first, from_second] =
         [&first, &second].map(|address| address.replace("127.0.0.1", "192.0.2.7"));
     let map = fixture.file("tunnels");
     std::fs::write(&map, format!("# tunnels\n\n{from_first}={first}\n  {from_second} = {second}\n")).unwrap();
     let by_file = drift(&["--via", &format!("@{}", map.display())]);
-    let by_hand =
+    let by_args =
         drift(&["--via", &format!("{from_first}={first}"), "--via", &format!("{from_second}={second}")]);
-    assert_eq!(by_file.out, by_hand.out);
+    assert_eq!(by_file.out, by_args.out);
     // They listen on other addresses than in the spec, so only `bind` differs.
     assert_eq!(by_file.code, Some(1), "{}{}", by_file.out, by_file.err);
     assert!(
@@ -159,24 +159,24 @@ fn tls_errors_suggest_options() {
         format!("tls-key-file {key}"),
         format!("tls-ca-cert-file {ca}"),
     ];
-    let running = server.launch().at(format!("127.0.0.1:{number}").parse().unwrap());
-    let running = running.lines(lines).tls(own.client()).start();
+    let instance = server.launch().at(format!("127.0.0.1:{number}").parse().unwrap());
+    let instance = instance.lines(lines).tls(own.client()).start();
     let drift = |files: &str, args: &[&str]| {
         std::fs::write(&spec, text(&version_and_build(server), files)).unwrap();
-        let mut program = cachewright();
-        let run = capture(program.arg("drift").arg(&spec).args(args));
+        let mut cli = cachewright();
+        let run = capture(cli.arg("drift").arg(&spec).args(args));
         (run.code, run.out.split_whitespace().collect::<Vec<_>>().join(" "))
     };
     let pair = ["--cert", cert.as_str(), "--key", key.as_str()];
     let with = |ca_cert: &str| [&pair[..], &["--cacert", ca_cert]].concat().join("\n");
     // Suggested commands connect in the same way.
-    running.command(&["CONFIG", "SET", "hz", "20"]);
+    instance.command(&["CONFIG", "SET", "hz", "20"]);
     let (_, out) = drift(&local_files, &["--format", "json"]);
     let lines = fixes::commands(&out).unwrap();
     let tls = format!("--tls --cacert {ca} --cert {cert} --key {key} CONFIG SET");
     assert!(!lines.is_empty() && lines.iter().all(|line| line.contains(&tls)), "{lines:?}");
     fixes::run(server, lines.iter().find(|line| line.ends_with("hz 10")).unwrap());
-    assert_eq!(running.config_get_all()["hz"], "10");
+    assert_eq!(instance.config_get_all()["hz"], "10");
     for args in [String::new(), with(&ca), [&pair[..], &["--insecure"]].concat().join("\n")] {
         let args: Vec<&str> = args.lines().collect();
         let files = if args.is_empty() { local_files.as_str() } else { remote_files };
@@ -203,12 +203,12 @@ fn tls_errors_suggest_options() {
     {
         let (code, out) = drift(files, &args);
         assert_eq!(code, Some(3), "{out}");
-        for reported in [
+        for expected in [
             "its certificate is not valid for elsewhere.example.org, but for 127.0.0.1, 127.0.0.2",
             "no password was sent",
             "`tls.server-name` in the spec",
         ] {
-            assert!(out.contains(reported), "no {reported}: {out}");
+            assert!(out.contains(expected), "no {expected}: {out}");
         }
     }
     let (code, out) = drift(&named, &with_args(&["--no-verify-name"]));
@@ -221,5 +221,5 @@ fn tls_errors_suggest_options() {
     let via = format!("127.0.0.1:{number}=localhost:{number}");
     let (code, out) = drift(remote_files, &[&ours[..], &["--via", &via]].concat());
     assert!(matches!(code, Some(0 | 1)), "{out}");
-    drop(running);
+    drop(instance);
 }

@@ -9,8 +9,8 @@ fn a_baseline_only_accepts_known_drift() {
     let fixture = Fixture::start(server);
     let (file, name) = (fixture.file("baseline.toml"), "baseline.toml");
     let path = file.to_str().unwrap();
-    for running in &fixture.servers {
-        running.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
+    for instance in &fixture.servers {
+        instance.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
     }
     fixture.servers[0].command(&["CONFIG", "SET", "hz", "20"]);
     let run = fixture.drift(&["--write-baseline", path]);

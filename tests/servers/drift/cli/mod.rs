@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use crate::drift::fixture::version_and_build;
 use crate::support::cli::{Run, cachewright, capture};
 use crate::support::port::Port;
-use crate::support::running::RunningServer;
+use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 
 /// Secrets that must never appear.
@@ -39,8 +39,8 @@ impl Fixture {
 
     /// The same with other settings and tables.
     fn start_with(server: &'static Server, extra: &str) -> Self {
-        let row = Port::reserve_range(2, false);
-        let [first, second] = <[Port; 2]>::try_from(row).unwrap();
+        let ports = Port::reserve_range(2, false);
+        let [first, second] = <[Port; 2]>::try_from(ports).unwrap();
         let dir = TempDir::with_prefix("cachewright-drift-").unwrap();
         let root = dir.path().canonicalize().unwrap();
         let spec = format!(
@@ -84,10 +84,10 @@ impl Fixture {
     }
 
     fn cachewright(&self, command: &str) -> Command {
-        let mut program = cachewright();
-        program.arg(command).arg(self.spec()).stdin(Stdio::null());
-        program.env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
-        program
+        let mut cli = cachewright();
+        cli.arg(command).arg(self.spec()).stdin(Stdio::null());
+        cli.env_remove("REDISCLI_AUTH").env("PASSWORD", CANARY);
+        cli
     }
 
     fn drift(&self, args: &[&str]) -> Run {
@@ -119,8 +119,8 @@ fn exit_codes_distinguish_clean_drift_and_unchecked() {
         "fix: REDISCLI_AUTH=\"$PASSWORD\" redis-cli -h 127.0.0.1 -p {} CONFIG SET maxmemory 1gb\n",
         fixture.ports[0].number()
     );
-    for reported in ["maxmemory", "1gb", "512mb", &fix, "1 difference on 1 node"] {
-        assert!(run.out.contains(reported), "no {reported}: {}", run.out);
+    for expected in ["maxmemory", "1gb", "512mb", &fix, "1 difference on 1 node"] {
+        assert!(run.out.contains(expected), "no {expected}: {}", run.out);
     }
     // The other node has no drift.
     assert_eq!(fixture.drift(&[&fixture.node(1)]).code, Some(0));
@@ -195,8 +195,8 @@ fn errors_in_the_spec_are_reported_but_not_lints() {
     let dir = tempfile::tempdir().unwrap();
     let spec = dir.path().join("spec.toml");
     let drift = |path: &Path| {
-        let mut program = cachewright();
-        capture(program.arg("drift").arg(path).args(["--connect-timeout", "200ms", "--retries", "0"]))
+        let mut cli = cachewright();
+        capture(cli.arg("drift").arg(path).args(["--connect-timeout", "200ms", "--retries", "0"]))
     };
     let port = Port::reserve();
     let text = format!(

@@ -27,10 +27,10 @@ fn passwords_are_not_in_any_report() {
     let extra = format!("masterauth = {{ env = \"PASSWORD\" }}\n{users}");
     let fixture = Fixture::start_with(server, &extra);
     let secrets = [CANARY, WRONG, LIVE];
-    let sums: Vec<String> = secrets.iter().map(sha256).collect();
+    let hashes: Vec<String> = secrets.iter().map(sha256).collect();
     let check = |what: &str, run: &Run, codes: &[i32]| {
         assert!(codes.contains(&run.code.unwrap()), "{what}: {:?}\n{}{}", run.code, run.out, run.err);
-        for secret in secrets.iter().copied().chain(sums.iter().map(String::as_str)) {
+        for secret in secrets.iter().copied().chain(hashes.iter().map(String::as_str)) {
             let all = format!("{}{}", run.out, run.err);
             assert!(!all.contains(secret), "{what}: {all}");
             // Nor does a useful part of it.
@@ -51,8 +51,8 @@ fn passwords_are_not_in_any_report() {
     check("written", &fixture.drift(&["--write-baseline", baseline.to_str().unwrap()]), &[0]);
     let written = std::fs::read_to_string(&baseline).unwrap();
     assert!(written.contains("(secret)") && !written.contains("c4n4ry"), "{written}");
-    assert!(!sums.iter().any(|sum| written.contains(sum)), "{written}");
-    // A server that repeats everything it gets.
+    assert!(!hashes.iter().any(|hash| written.contains(hash)), "{written}");
+    // A server that echoes the request in its error.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let via = format!(
         "127.0.0.1:{}=127.0.0.1:{}",
@@ -63,8 +63,8 @@ fn passwords_are_not_in_any_report() {
         for _ in FORMATS {
             let (mut stream, _) = listener.accept().unwrap();
             let mut lines = BufReader::new(stream.try_clone().unwrap()).lines();
-            let reported: Vec<String> = lines.by_ref().take(5).map(Result::unwrap).collect();
-            let _ = write!(stream, "-ERR unknown command, with args: {}\r\n", reported.join(" "));
+            let request: Vec<String> = lines.by_ref().take(5).map(Result::unwrap).collect();
+            let _ = write!(stream, "-ERR unknown command, with args: {}\r\n", request.join(" "));
             let _ = lines.count();
         }
     });
@@ -100,16 +100,16 @@ fn secrets_can_come_from_the_file_of_start_sh() {
     std::fs::write(path("secrets.env"), format!("# of one\nPASSWORD=old\nPASSWORD={password}\n")).unwrap();
     let chmod = |mode| std::fs::set_permissions(path("secrets.env"), Permissions::from_mode(mode)).unwrap();
     let run_cli = |args: &[&str]| {
-        let mut program = cachewright();
-        program.args(args).current_dir(dir.path()).env_remove("PASSWORD");
-        capture(program.env("CACHEWRIGHT_SECRETS", "secrets.env"))
+        let mut cli = cachewright();
+        cli.args(args).current_dir(dir.path()).env_remove("PASSWORD");
+        capture(cli.env("CACHEWRIGHT_SECRETS", "secrets.env"))
     };
     chmod(0o600);
     let rendered = run_cli(&["render", "spec.toml", "--with-secrets", "-o", "out"]);
     assert_eq!(rendered.code, Some(0), "{}", rendered.err);
     let launch = server.launch().file(path("out/one/a/redis.conf"));
     let launch = launch.at(format!("127.0.0.1:{}", port.number()).parse().unwrap());
-    let _running = launch.login(None, password).start();
+    let _instance = launch.login(None, password).start();
     let run = run_cli(&["drift", "spec.toml"]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), "no drift: 1 node compared\n"), "{}", run.err);
     assert!(!path("x").exists());
@@ -124,7 +124,7 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
     let server = server();
     let port = Port::reserve();
     let number = port.number();
-    let running = server.launch().port(port).line("rename-command AUTH ENTER").start();
+    let instance = server.launch().port(port).line("rename-command AUTH ENTER").start();
     let dir = tempfile::tempdir().unwrap();
     let spec = dir.path().join("spec.toml");
     let text = |extra: &str| {
@@ -136,8 +136,8 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
         )
     };
     let drift = || {
-        let mut program = cachewright();
-        capture(program.arg("drift").arg(&spec).env("PASSWORD", CANARY))
+        let mut cli = cachewright();
+        capture(cli.arg("drift").arg(&spec).env("PASSWORD", CANARY))
     };
     std::fs::write(&spec, text("")).unwrap();
     let run = drift();
@@ -148,5 +148,5 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
     let run = drift();
     assert!(run.code != Some(3), "{}{}", run.out, run.err);
     assert!(!run.out.contains(&CANARY[..4]), "{}", run.out);
-    drop(running);
+    drop(instance);
 }

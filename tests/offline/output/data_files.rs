@@ -3,7 +3,7 @@
 use super::{Workspace, spec};
 
 #[test]
-fn changes_of_data_files_are_announced() {
+fn changes_to_data_files_give_a_warning() {
     let changes = [
         ("hz = 10", "hz = 10, appendonly = true", "`appendonly` changed: run `CONFIG SET appendonly yes`"),
         ("hz = 10", "hz = 10, dbfilename = \"x\"", "`dbfilename` changed: the next start looks for"),
@@ -12,14 +12,14 @@ fn changes_of_data_files_are_announced() {
     ];
     for (old, new, expected) in changes {
         let workspace = Workspace::new();
-        workspace.rendered(&workspace.spec("one.toml", &spec(2, 10)));
-        let run = workspace.rendered(&workspace.spec("one.toml", &spec(2, 20)));
+        workspace.render_ok(&workspace.spec("one.toml", &spec(2, 10)));
+        let run = workspace.render_ok(&workspace.spec("one.toml", &spec(2, 20)));
         assert!(!run.err.contains("warning"), "{}", run.err);
         let changed = workspace.spec("one.toml", &spec(2, 10).replace(old, new));
-        for run in [workspace.check(&changed), workspace.rendered(&changed)] {
+        for run in [workspace.check(&changed), workspace.render_ok(&changed)] {
             assert!(run.err.contains(expected) && run.err.contains("s/a-6379/redis.conf"), "{}", run.err);
         }
-        let run = workspace.rendered(&changed);
+        let run = workspace.render_ok(&changed);
         assert!(!run.err.contains("warning"), "{}", run.err);
     }
 }

@@ -97,7 +97,7 @@ impl RunningServer {
         command(&mut self.connect()?, arguments)
     }
 
-    /// Runs a command whose response is one text (INFO, CLUSTER INFO …).
+    /// Runs a command whose response is a string (INFO, CLUSTER INFO …).
     #[track_caller]
     pub(crate) fn text(&self, arguments: &[&str]) -> String {
         redis::from_redis_value(self.command(arguments)).unwrap_or_else(|e| panic!("{arguments:?}: {e}"))
@@ -110,7 +110,6 @@ impl RunningServer {
             .find_map(|line| line.strip_prefix(field)?.strip_prefix(':').map(|v| v.trim().to_owned()))
     }
 
-    /// CONFIG GET *.
     #[track_caller]
     pub(crate) fn config_get_all(&self) -> BTreeMap<String, String> {
         config_get_all(&mut self.connect().expect("a connection")).expect("CONFIG GET *")
@@ -128,9 +127,9 @@ impl RunningServer {
             if received == "END" {
                 break;
             }
-            let is_one_of_many = received.starts_with("STAT ") || received.starts_with("VALUE ");
+            let is_multiline = received.starts_with("STAT ") || received.starts_with("VALUE ");
             reply.push(received);
-            if !is_one_of_many && !reply[0].starts_with("VALUE ") {
+            if !is_multiline && !reply[0].starts_with("VALUE ") {
                 break;
             }
         }
