@@ -29,9 +29,9 @@ const ONE_WAY_DELAY: Duration = Duration::from_millis(10);
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match args.first().map(String::as_str) {
-        // cargo test builds benches and runs them with this.
-        Some("--test") => {}
         Some("--floor") => baseline(&args[1..]),
+        // `cargo test --benches` runs this binary without `--bench`.
+        _ if !std::env::args().any(|arg| arg == "--bench") => {}
         _ => run_all(),
     }
 }

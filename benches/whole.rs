@@ -25,10 +25,10 @@ const TMPFS: &str = "/dev/shm";
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match args.first().map(String::as_str) {
-        // cargo test builds benches and runs them with this.
-        Some("--test") => {}
         Some("--floor") => write_baseline(Path::new(&args[1]), Path::new(&args[2])),
         Some("--look") => read_baseline(Path::new(&args[1]), Path::new(&args[2])),
+        // `cargo test --benches` runs this binary without `--bench`.
+        _ if !std::env::args().any(|arg| arg == "--bench") => {}
         _ => {
             let sizes: Vec<usize> = args.iter().filter_map(|arg| arg.parse().ok()).collect();
             run_all(if sizes.is_empty() { &[100, 1000, 10_000] } else { &sizes });

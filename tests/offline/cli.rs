@@ -244,14 +244,11 @@ fn starter_specs_pass() {
 #[test]
 fn a_closed_pipe_does_not_panic() {
     for args in [&["catalog"][..], &["explain"], &["init", "cluster"], &["--help"]] {
-        let mut child =
-            cachewright().args(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        drop(child.stdout.take());
-        let mut err = String::new();
-        child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
-        let status = child.wait().unwrap();
-        assert!(!err.contains("panicked"), "{args:?}: {err}");
-        assert!(status.code().is_some(), "{args:?}");
+        let (reader, writer) = std::io::pipe().unwrap();
+        drop(reader);
+        let run = capture(cachewright().args(args).stdout(writer));
+        assert!(!run.err.contains("panicked"), "{args:?}: {run:?}");
+        assert_eq!(run.code, Some(0), "{args:?}: {run:?}");
     }
 }
 

@@ -10,7 +10,6 @@ use tempfile::TempDir;
 use crate::support::NOBODY;
 use crate::support::cli::{cachewright, unprivileged};
 use crate::support::files::{set_mode, temp_dir_with};
-use crate::support::is_root;
 
 /// Comments and a layout that any formatter would change.
 const UNFORMATTED: &str = "# The shop's caches.\r\nformat=1\r\nname   = 'x'\r\n\r\n[hosts]\r\na = { address = \"127.0.0.1\" }\t# one\r\n\
@@ -170,17 +169,25 @@ fn files_without_permission_stay_unchanged() {
 }
 
 #[test]
-fn a_file_keeps_its_owner_and_its_mode() {
+fn a_file_keeps_its_mode() {
+    assert_fix_keeps_metadata(&temp_dir_with(&[("x.toml", UNFORMATTED)]));
+}
+
+#[test]
+#[ignore = "needs root: run scripts/test --hosts"]
+fn a_file_keeps_its_owner_as_root() {
     let dir = temp_dir_with(&[("x.toml", UNFORMATTED)]);
+    std::os::unix::fs::chown(dir.path().join("x.toml"), Some(NOBODY), Some(NOBODY - 1)).unwrap();
+    assert_fix_keeps_metadata(&dir);
+}
+
+fn assert_fix_keeps_metadata(dir: &TempDir) {
     let file = dir.path().join("x.toml");
-    if is_root() {
-        std::os::unix::fs::chown(&file, Some(NOBODY), Some(NOBODY - 1)).unwrap();
-    }
     set_mode(&file, 0o2604);
     let ownership = || std::fs::metadata(&file).map(|file| (file.uid(), file.gid(), file.mode())).unwrap();
     let before = ownership();
     assert_eq!(fix(dir.path(), &["x.toml"]).status.code(), Some(0));
-    assert_eq!((ownership(), read(&dir, "x.toml")), (before, with_fixes(UNFORMATTED)));
+    assert_eq!((ownership(), read(dir, "x.toml")), (before, with_fixes(UNFORMATTED)));
 }
 
 /// A named pipe among the inputs blocks the binary while the test modifies the spec.

@@ -44,6 +44,11 @@ const RESOURCE_LIMITS: [(&str, i64); 9] = [
     ("ext_page_size", 64),
 ];
 
+/// The minimum number of values to compare for each server, far below the usual count.
+const MIN_COMPARED: usize = 30;
+/// The share of starts that may be inconclusive.
+const MAX_INCONCLUSIVE_PERCENT: usize = 10;
+
 /// One start: options with values as on the command line.
 type CommandLine = Vec<(&'static str, Option<String>)>;
 
@@ -291,8 +296,13 @@ fn printed(facts: &OptionFacts, value: &str) -> Option<(&'static str, String)> {
     Some((stat.name, text))
 }
 
-/// Starts the server once. Returns a difference to our verdict, if any, and the number of compared values.
-fn compare_start(server: &Server, target: &Target, command_line: &CommandLine) -> (Vec<String>, usize) {
+/// Starts the server once. Returns a difference to our verdict, if any, and the number of compared values, or
+/// `None` if the start is inconclusive.
+fn compare_start(
+    server: &Server,
+    target: &Target,
+    command_line: &CommandLine,
+) -> Option<(Vec<String>, usize)> {
     let mut launch = server.launch().timeout(Duration::from_secs(4));
     launch.write("auth", "user:password\n");
     let dir = launch.dir().display().to_string();
@@ -308,21 +318,17 @@ fn compare_start(server: &Server, target: &Target, command_line: &CommandLine) -
     let ours = our_verdict(&command_line, target);
     let (instance, canonical) = match (launch.try_start(), ours) {
         (Ok(instance), Ok(canonical)) => (instance, canonical),
-        (Err(_), Err(_)) => return (Vec::new(), 0),
-        // It runs, but does not respond to the harness: it needs a login or another protocol.
-        (Err(failure), Ok(_)) if failure.status.is_none() => return (Vec::new(), 0),
+        // It neither exits nor responds: it needs a login or another protocol, or it hangs.
+        (Err(failure), _) if failure.status.is_none() => return None,
+        (Err(_), Err(_)) => return Some((Vec::new(), 0)),
         // The configuration of SASL depends on the machine.
-        (Err(failure), Ok(_)) if failure.output.contains("Error initializing sasl") => {
-            return (Vec::new(), 0);
-        }
+        (Err(failure), Ok(_)) if failure.output.contains("Error initializing sasl") => return None,
         (Ok(_), Err(reason)) => {
-            return (vec![format!("{server}: {command_line:?}: it starts, we say: {reason}")], 0);
+            return Some((vec![format!("{server}: {command_line:?}: it starts, we say: {reason}")], 0));
         }
         (Err(failure), Ok(_)) => {
-            return (
-                vec![format!("{server}: {command_line:?}: we accept, it says: {}", failure.reason())],
-                0,
-            );
+            let reason = failure.reason();
+            return Some((vec![format!("{server}: {command_line:?}: we accept, it says: {reason}")], 0));
         }
     };
     let unsafe_row = |name: &str| {
@@ -331,7 +337,7 @@ fn compare_start(server: &Server, target: &Target, command_line: &CommandLine) -
             .is_some_and(|stat| stat.format == StatFormat::Unsafe)
     };
     if canonical.iter().any(|(name, _)| unsafe_row(name)) {
-        return (Vec::new(), 0);
+        return Some((Vec::new(), 0));
     }
     let rows = instance.memcached("stats settings");
     let mut mismatches = Vec::new();
@@ -350,7 +356,7 @@ fn compare_start(server: &Server, target: &Target, command_line: &CommandLine) -
             mismatches.push(format!("{server}: {command_line:?}: {row} is {line:?}, we say {text:?}"));
         }
     }
-    (mismatches, compared)
+    Some((mismatches, compared))
 }
 
 #[test]
@@ -364,12 +370,15 @@ fn starts_and_settings_agree() {
         let tried: Vec<&CommandLine> =
             all.iter().filter(|command_line| !exceeds_resource_limits(command_line)).collect();
         let (next, compared) = (AtomicUsize::new(0), AtomicUsize::new(0));
-        let mismatches = Mutex::new(Vec::new());
+        let (mismatches, inconclusive) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
                     while let Some(command_line) = tried.get(next.fetch_add(1, Ordering::Relaxed)) {
-                        let (found, values) = compare_start(server, &target, command_line);
+                        let Some((found, values)) = compare_start(server, &target, command_line) else {
+                            inconclusive.lock().unwrap().push(command_line);
+                            continue;
+                        };
                         mismatches.lock().unwrap().extend(found);
                         compared.fetch_add(values, Ordering::Relaxed);
                     }
@@ -378,11 +387,17 @@ fn starts_and_settings_agree() {
         });
         let mut mismatches = mismatches.into_inner().unwrap();
         mismatches.sort();
+        let (compared, inconclusive) = (compared.into_inner(), inconclusive.into_inner().unwrap());
+        eprintln!("{server}: inconclusive starts: {inconclusive:?}");
+        assert!(
+            inconclusive.len() * 100 <= tried.len() * MAX_INCONCLUSIVE_PERCENT,
+            "{server}: too many inconclusive starts"
+        );
+        assert!(compared >= MIN_COMPARED, "{server}: only {compared} values compared");
         eprintln!(
-            "{server}: {} starts tried, {} left out (too much for a test), {} values compared, {} disagreements, {:?}",
+            "{server}: {} starts tried, {} left out (too much for a test), {compared} values compared, {} disagreements, {:?}",
             tried.len(),
             all.len() - tried.len(),
-            compared.into_inner(),
             mismatches.len(),
             started.elapsed()
         );

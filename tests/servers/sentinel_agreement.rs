@@ -18,6 +18,8 @@ use cachewright::servers::value::{HostNames, Verdict, check_sentinel_rewrite, va
 
 /// A script that exists and is executable.
 const SCRIPT: &str = "/bin/sh";
+/// The minimum number of cases for each server and test.
+const MIN_CASES: usize = 10;
 
 fn sentinels() -> impl Iterator<Item = (&'static Server, Target)> {
     Servers::all()
@@ -421,9 +423,10 @@ fn verdicts_agree() {
                 });
             }
         });
+        let tried = tried.into_inner();
+        assert!(tried >= MIN_CASES, "{server}: only {tried} lines tried");
         eprintln!(
-            "{server}: {} lines tried, {} left out, {} disagreements, {:?}",
-            tried.into_inner(),
+            "{server}: {tried} lines tried, {} left out, {} disagreements, {:?}",
             skipped.into_inner(),
             disagreements.lock().unwrap().len() - before,
             started.elapsed()
@@ -475,7 +478,7 @@ fn numbers_are_read_as_expected() {
             let fields = primaries.iter().find(|fields| fields["name"] == *name).unwrap();
             assert_eq!(&fields[*field], value, "{server}: {field} of {name}");
         }
-        eprintln!("{server}: {} numbers read as claimed", expectations.len());
+        assert!(expectations.len() >= MIN_CASES, "{server}: only {} numbers compared", expectations.len());
     }
 }
 
@@ -528,7 +531,7 @@ fn rewrites_lose_what_we_expect() {
                 count += 1;
             }
         }
-        eprintln!("{server}: {count} texts kept or lost as claimed");
+        assert!(count >= MIN_CASES, "{server}: only {count} texts compared");
     }
 }
 

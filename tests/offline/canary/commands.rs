@@ -60,6 +60,7 @@ const INVOCATIONS: &[(&[&str], i32)] = &[
     (&["drift", "spec.toml", "--connect-timeout", "50ms"], 3),
     (&["drift", "spec.toml", "@h1", "--connect-timeout", "50ms", "--format", "json"], 3),
     (&["analyze", "spec.toml", "--connect-timeout", "50ms", "--for", "100ms"], 3),
+    (&["upgrade", "spec.toml", "--to", "8.0"], 1),
     (&["design", "session"], 0),
     (&["graph", "spec.toml"], 0),
     (&["mcp", "--live", "spec.toml"], 2),
@@ -87,7 +88,6 @@ fn no_command_shows_a_secret() {
         for &(args, code) in INVOCATIONS {
             assert_eq!(run(&canary_spec, args), Some(code), "{args:?}");
         }
-        assert!(run(&canary_spec, &["upgrade", "spec.toml", "--to", "8.0"]).is_some());
         // `with_secrets` checks the files that may contain secrets.
         std::fs::remove_dir_all(canary_spec.dir.path().join("secret")).unwrap();
         assert_no_leak_in_files(&canary_spec);
@@ -102,7 +102,10 @@ fn no_command_shows_a_secret() {
         ] {
             assert_eq!(run(&canary_spec, &["why", "spec.toml", node]), Some(0), "{node}");
             for directive in ["requirepass", "tls-key-file-pass", "auth-pass"] {
-                run(&canary_spec, &["why", "spec.toml", node, directive]);
+                // Only sentinels have `auth-pass`.
+                let code = if directive == "auth-pass" && !node.starts_with("sentinels-") { 2 } else { 0 };
+                let args = ["why", "spec.toml", node, directive];
+                assert_eq!(run(&canary_spec, &args), Some(code), "{args:?}");
             }
         }
     }
@@ -120,9 +123,8 @@ fn invocations_cover_every_command() {
         .collect();
     names.retain(|name| *name != "help");
     assert_eq!(names, crate::generated_cli::COMMANDS);
-    // `upgrade` is run separately, because its exit code depends on the engine.
     for name in names {
-        assert!(name == "upgrade" || INVOCATIONS.iter().any(|(args, _)| args[0] == name), "{name}");
+        assert!(INVOCATIONS.iter().any(|(args, _)| args[0] == name), "{name}");
     }
 }
 

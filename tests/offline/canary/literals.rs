@@ -369,12 +369,11 @@ fn redacted_in_acl_rules() {
             let text = canary_spec.text.replacen(from, &format!("{key}{literal} #"), 1);
             cases.assert_no_leak(&compile(&text), &format!("{key}{rules}"));
         }
-        let user = format!(".plain.config]\nuser = {literal}\n");
+        // Each item of a list is a whole `user` line, so it needs a name before the password.
+        let lines = literal.replace("\">", "\"app >").replace("\" >", "\" app >");
+        let user = format!(".plain.config]\nuser = {lines}\n");
         let compiled = compile(&canary_spec.text.replacen(".plain.config]\n", &user, 1));
-        // The second line may look like a user with a strange name.
-        if !compiled.diagnostics.is_empty() {
-            cases.assert_no_leak(&compiled, &format!("user = {rules}"));
-        }
+        cases.assert_no_leak(&compiled, &format!("user = {rules}"));
     }
 }
 

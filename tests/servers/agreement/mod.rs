@@ -16,6 +16,8 @@ use lines::{LineCase, lines};
 
 /// The maximum number of disagreements to print for each server.
 const MAX_PRINTED: usize = 40;
+/// The minimum number of cases of each kind for each server, far below the usual counts.
+const MIN_CASES: usize = 10;
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
@@ -29,6 +31,8 @@ fn the_parsers_agree() {
         let mismatches: Vec<String> =
             lines.iter().zip(&verdicts).filter_map(|(line, verdict)| disagreement(line, verdict)).collect();
         let refused = verdicts.iter().filter(|verdict| !verdict.is_accepted()).count();
+        let accepted = verdicts.len() - refused;
+        assert!(accepted.min(refused) >= MIN_CASES, "{server}: {accepted} accepted, {refused} refused");
         println!(
             "{server}: {} lines tried, {refused} refused, {} disagreements",
             lines.len(),
@@ -68,6 +72,7 @@ fn the_servers_print_our_canonical_form() {
     for (offset, server) in servers().enumerate() {
         let target = target(server);
         let report = start::compare(server, &target, &lines(server, &target, offset), offset);
+        assert!(report.tried >= MIN_CASES, "{server}: only {} values tried", report.tried);
         println!(
             "{server}: {} values started in {} runs, {} printed differently",
             report.tried,
@@ -86,6 +91,7 @@ fn verdicts_on_whole_files_match_real_starts() {
     let mut disagreements = 0;
     for server in Servers::redis_and_valkey() {
         let (tried, mismatches) = files::compare(server, &target(server));
+        assert!(tried >= MIN_CASES, "{server}: only {tried} files tried");
         println!("{server}: {tried} files tried, {} disagreements", mismatches.len());
         mismatches.iter().take(MAX_PRINTED).for_each(|details| println!("    {details}"));
         disagreements += mismatches.len();

@@ -52,6 +52,18 @@ fn requests() -> Vec<Request> {
     all
 }
 
+/// Sends every request except those for sentinels, and stops at the first error.
+fn send_server_requests(connection: &mut redis::Connection) -> redis::RedisResult<()> {
+    for request in requests() {
+        let words = request.args();
+        let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
+        if words[0] != "SENTINEL" {
+            redis::cmd(words[0]).arg(&words[1..]).query::<redis::Value>(connection)?;
+        }
+    }
+    Ok(())
+}
+
 #[test]
 fn the_page_lists_every_command_that_is_sent() {
     let sent: Vec<String> = requests().iter().map(|request| request.args().join(" ")).collect();
@@ -65,21 +77,20 @@ fn the_permissions_on_the_page_are_sufficient_and_necessary() {
     let rules: Vec<&str> = rules.split_whitespace().collect();
     for server in Servers::redis_and_valkey() {
         let instance = server.launch().port(Port::reserve_for_cluster()).line("cluster-enabled yes").start();
-        let mut set = vec!["ACL", "SETUSER", "watcher", "reset", "on", "nopass"];
-        set.extend(&rules);
-        instance.command(&set);
-        let mut connection = instance.connect().unwrap();
-        redis::cmd("AUTH").arg("watcher").arg("x").query::<()>(&mut connection).unwrap();
-        for request in requests() {
-            let words = request.args();
-            // Servers do not know these.
-            if words[0] == "SENTINEL" {
-                continue;
-            }
-            let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
-            let reply = redis::cmd(words[0]).arg(&words[1..]).query::<redis::Value>(&mut connection);
-            assert!(reply.is_ok(), "{server}: {}: {reply:?}", words.join(" "));
+        let log_in_with = |rules: &[&str]| {
+            instance.command(&[&["ACL", "SETUSER", "watcher", "reset", "on", "nopass"], rules].concat());
+            let mut connection = instance.connect().unwrap();
+            redis::cmd("AUTH").arg("watcher").arg("x").query::<()>(&mut connection).unwrap();
+            connection
+        };
+        for omitted in &rules {
+            let others: Vec<&str> = rules.iter().copied().filter(|rule| rule != omitted).collect();
+            let error = send_server_requests(&mut log_in_with(&others)).err();
+            let code = error.as_ref().and_then(redis::RedisError::code);
+            assert_eq!(code, Some("NOPERM"), "{server}: without {omitted}: {error:?}");
         }
+        let mut connection = log_in_with(&rules);
+        send_server_requests(&mut connection).unwrap_or_else(|error| panic!("{server}: {error}"));
         // None of them changes a server.
         for words in [
             &["CONFIG", "SET", "hz", "20"][..],

@@ -1,5 +1,6 @@
 //! Sentinels: a set that watches a primary and its replicas.
 
+use cachewright::servers::catalog::Version;
 use cachewright::servers::catalog::sentinel::{SentinelScope, directives};
 
 use super::fixes;
@@ -166,6 +167,7 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
         assert_eq!(fixture.differences(), [""; 0], "{server}: {option}, and back");
         tried += 1;
     }
+    assert!(tried > 0, "{server}: no options of a primary");
     tried
 }
 
@@ -173,12 +175,13 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
 fn change_global_settings(fixture: &Fixture) -> usize {
     let sentinel = &fixture.sentinels[2];
     let server = sentinel.server();
+    // `SENTINEL CONFIG` was added in 6.2.
+    if server.catalog_version() < Version::new(6, 2, 0) {
+        return 0;
+    }
     let rows: Vec<(String, String)> =
-        match sentinel.try_command(&["SENTINEL", "CONFIG", "GET", "*"]).map(redis::from_redis_value) {
-            Ok(rows) => rows.unwrap(),
-            // 6.0 has no such command.
-            Err(_) => return 0,
-        };
+        redis::from_redis_value(sentinel.command(&["SENTINEL", "CONFIG", "GET", "*"])).unwrap();
+    assert!(!rows.is_empty(), "{server}: no global settings");
     for (name, before) in &rows {
         let value = match (name.as_str(), before.as_str()) {
             ("announce-ip", _) => "127.0.0.2",

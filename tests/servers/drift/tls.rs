@@ -59,7 +59,8 @@ fn certificates_are_checked() {
         let text: Vec<String> = outcome.iter().filter_map(|change| change.note.clone()).collect();
         assert!(text.iter().any(|note| note.contains("it has not reloaded the file")), "{server}: {text:?}");
 
-        // The wrong authority, no client certificate, and no check.
+        // The wrong authority, no check, and the wrong name. `tls_errors_suggest_options` covers a missing client
+        // certificate.
         let read = |path: String| Some(std::fs::read(path).unwrap());
         let wrong = DriftOptions {
             tls: TlsSettings { authorities: read(others.ca_cert()), ..TlsSettings::default() },
