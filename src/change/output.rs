@@ -11,6 +11,7 @@ use crate::render::tree::{ExistingFile, FileOrigin, OutputComparison};
 use crate::render::{Artifact, conf_file};
 use crate::servers::catalog::{self, Engine};
 use crate::servers::text::conf::ConfDoc;
+use crate::spec::secrets::may_take_secret;
 
 const ENGINES: [Engine; 2] = [Engine::Redis, Engine::Valkey];
 
@@ -119,8 +120,9 @@ fn diff_lines(old: &ExistingFile, new: &Artifact) -> (Vec<(ChangeTag, String)>, 
 fn redact_handwritten(line: &str) -> String {
     let words: Vec<&str> = line.split_whitespace().collect();
     let Some(name) = words.first() else { return String::new() };
+    let is_plain = words.len() == 2 && !line.contains("://");
     match find_directive(name.trim_matches(['"', '\''])) {
-        Some(directive) if !directive.secret && words.len() == 2 && !line.contains("://") => line.to_owned(),
+        Some(directive) if is_plain && !may_take_secret(directive) => line.to_owned(),
         Some(directive) => format!("{} {MASK}", directive.name),
         None => MASK.to_owned(),
     }
@@ -211,6 +213,8 @@ mod tests {
             "primaryauth hunter2",
             "tls-key-file-pass hunter2",
             "user app on >hunter2 ~*",
+            "user >hunter2",
+            "sentinel hunter2",
             "sentinel auth-pass mymaster hunter2",
             "sentinel sentinel-pass hunter2",
             "export X=\"hunter2\"",

@@ -7,8 +7,9 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use super::FileError;
-use crate::diagnostic::closest_match;
+use crate::diagnostic::{Sources, closest_match};
 use crate::servers::catalog::{self, Engine};
+use crate::spec::parse::parse;
 use crate::spec::{EXTENDS, FactsSpec, Spec, UNSET};
 
 /// The variables of `/etc/sysconfig/memcached`, the only environment file that is known to hold no secrets.
@@ -24,12 +25,16 @@ pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Res
             let (table, _) = toml::de::DeTable::parse_recoverable(text);
             is_majority(table.get_ref().keys().map(|key| is_spec_key(key.get_ref())))
         }
-        (Some("json"), Some("json")) => match serde_json::from_str(text.trim_start_matches('\u{feff}')) {
-            Ok(serde_json::Value::Object(object)) => is_majority(object.keys().map(|key| is_spec_key(key))),
-            Ok(_) => false,
-            // Syntax errors are reported without an excerpt.
-            Err(_) => true,
-        },
+        (Some("json"), Some("json")) => {
+            let text = text.trim_start_matches('\u{feff}');
+            let mut sources = Sources::default();
+            let id = sources.add("layer.json", text);
+            match parse(id, sources.get(id)) {
+                Ok(table) => is_majority(table.entries.keys().map(|key| is_spec_key(key))),
+                // Syntax errors are reported without an excerpt.
+                Err(_) => text.trim_start().starts_with('{'),
+            }
+        }
         _ => return Err(FileError::UnexpectedContent("part of a spec (.toml or .json)")),
     };
     has_spec_keys
@@ -123,6 +128,8 @@ mod tests {
             ("a.toml", "TOKEN='hunter2'\n", false),
             ("a.json", r#"{"name": "ci", "token": "hunter2"}"#, false),
             ("a.json", r#""hunter2""#, false),
+            ("a.json", "{\"token\": \"hunter2\t\"}", false),
+            ("a.json", r#"{"token": "hunter2", "n": 1e999}"#, false),
             ("a.env", "name='hunter2'\n", false),
         ] {
             assert_eq!(expect_spec_file(Path::new(name), Path::new(name), text).is_ok(), is_layer, "{text}");

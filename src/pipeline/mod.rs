@@ -80,16 +80,13 @@ impl Compiled {
         self.diagnostics = merge_duplicates(diagnostics);
     }
 
-    /// The spans that reports must redact. Empty if there are no diagnostics, because then no source is shown.
+    /// The spans that reports must redact.
     pub fn secrets(&self) -> Vec<Span> {
         self.secrets_with(&Diagnostics::default())
     }
 
     /// The same as [`Compiled::secrets`], with those from additional diagnostics.
     pub(crate) fn secrets_with(&self, extra: &Diagnostics) -> Vec<Span> {
-        if self.diagnostics.is_empty() && extra.is_empty() {
-            return Vec::new();
-        }
         let secret = |diagnostic: &Diagnostic| {
             diagnostic.span().filter(|_| diagnostic.rule == builtin::LITERAL_SECRET)
         };

@@ -13,32 +13,49 @@ use super::raw::{RawNode, RawTable, RawValue};
 use super::shape::{Field, Shape};
 use crate::diagnostic::{Source, SourceId, Sources, Span, closest_match};
 use crate::servers::catalog::{self, Engine, memcached, sentinel};
+use crate::servers::text::acl::read_rules;
 use crate::servers::text::conf::split_args;
 
 /// An unknown key that contains one of these is treated as a misspelled secret key.
 const SECRET_KEY_FRAGMENTS: [&str; 6] = ["pas", "auth", "secret", "pwd", "pw", "credential"];
 /// The name of every secret key and directive contains one of these.
-const SECRET_WORDS: [&str; 5] = ["pass", "masterauth", "primaryauth", "secret", "pwd"];
+const SECRET_WORDS: [&str; 7] = ["pass", "pasw", "masterauth", "primaryauth", "secret", "pwd", "setuser"];
+/// Keys that are expected in a reference to a secret. Any other key may be the secret itself.
+const REFERENCE_KEYS: [&str; 6] = ["env", "file", "hashed", "override", "unset", "value"];
+const QUOTES: [char; 2] = ['"', '\''];
 
-/// The spans to redact in a TOML or JSON file. If it does not parse, that is the whole file.
+/// The spans to redact in a TOML or JSON file. If it does not parse or has only comments, that is the whole file.
 pub(crate) fn in_layer(id: SourceId, source: &Source) -> Vec<Span> {
     let text = &source.text;
-    let Ok(root) = parse(id, source) else { return vec![Sources::span(id, 0..text.len())] };
+    let Some(root) = parse(id, source).ok().filter(|root| text.is_empty() || !root.entries.is_empty()) else {
+        return vec![Sources::span(id, 0..text.len())];
+    };
     let mut finder = SecretFinder { text, ranges: Vec::new() };
     finder.visit_table("", &root, false);
     for comment in toml_parser::Source::new(text).lex().filter(|token| token.kind() == TokenKind::Comment) {
-        finder.visit_line(comment.span().start()..comment.span().end());
+        finder.visit_comment(comment.span().start()..comment.span().end());
     }
     finder.into_spans(id)
 }
 
 /// The spans to redact in a server's configuration file, in addition to the passwords that `import` reads from its
-/// directives: commented-out or malformed passwords, and whole lines that do not parse.
+/// directives: commented-out or malformed passwords, and whole lines that do not parse and may hold one.
 pub(crate) fn in_conf(id: SourceId, source: &Source) -> Vec<Span> {
     let mut finder = SecretFinder { text: &source.text, ranges: Vec::new() };
     for (index, line) in source.text.lines().enumerate() {
         let range = source.line_range(index + 1);
-        if line.trim_start().starts_with('#') || split_args(line.as_bytes(), 0).is_ok() {
+        let name = line.split_whitespace().next().unwrap_or_default();
+        let is_public =
+            |engine| catalog::directive(engine, name).is_some_and(|known| !may_take_secret(known));
+        if name.starts_with('#') {
+            finder.visit_comment(range);
+        } else if split_args(line.as_bytes(), 0).is_ok()
+            || is_public(Engine::Redis)
+            || is_public(Engine::Valkey)
+        {
+            if name.eq_ignore_ascii_case("user") {
+                finder.add_malformed_acl_passwords(range.clone());
+            }
             finder.visit_line(range);
         } else {
             finder.ranges.push(range);
@@ -47,11 +64,27 @@ pub(crate) fn in_conf(id: SourceId, source: &Source) -> Vec<Span> {
     finder.into_spans(id)
 }
 
-/// Whether a template names a secret or has an ACL password. Such a template is never quoted.
+/// Whether any argument of a directive can be a secret.
+pub(crate) fn may_take_secret(directive: &catalog::Directive) -> bool {
+    directive.secret || matches!(directive.name, "user" | "sentinel" | "loadmodule" | "rename-command")
+}
+
+/// Whether a template or comment names a secret or has an ACL password. If so, it is never quoted.
 pub(crate) fn mentions_secret(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     SECRET_WORDS.iter().any(|word| text.contains(word))
+        || text.split(is_separator).any(|word| word.ends_with("auth"))
         || text.lines().any(|line| line.trim_start().starts_with("user ") && line.contains('>'))
+}
+
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || QUOTES.contains(&c) || "#=:".contains(c)
+}
+
+/// Ignores prefixes, as in `--requirepass` and `config.requirepass`.
+fn is_secret_directive(word: &str) -> bool {
+    let word = word.to_ascii_lowercase();
+    key_index().secret_directives.iter().any(|name| word.ends_with(name))
 }
 
 struct SecretFinder<'a> {
@@ -62,9 +95,17 @@ struct SecretFinder<'a> {
 impl SecretFinder<'_> {
     fn visit_table(&mut self, table_key: &str, table: &RawTable, in_secret: bool) {
         for (key, entry) in &table.entries {
+            if in_secret
+                && is_secret_key(table_key)
+                && closest_match(key, REFERENCE_KEYS.into_iter()).is_none()
+            {
+                self.ranges.push(entry.key_span.range());
+            }
+            self.add_text_after(entry.key_span.range(), |word, _| is_secret_directive(word));
             let is_secret = match (key.as_str(), &entry.value.value) {
                 ("env", RawValue::Text(name)) if is_env_var(name) => false,
                 ("file", RawValue::Text(_)) => false,
+                ("auth", RawValue::Text(_) | RawValue::List(_)) => true,
                 // A host named `auth-1` or the lint `shared-password` is not a misspelled secret key.
                 (_, RawValue::Table(_)) if key_index().maps.contains(table_key) => in_secret,
                 _ => in_secret || (table_key != "lints" && may_hold_secret(key)),
@@ -76,28 +117,76 @@ impl SecretFinder<'_> {
     fn visit_value(&mut self, key: &str, node: &RawNode, is_secret: bool) {
         match &node.value {
             RawValue::Table(table) => self.visit_table(key, table, is_secret),
-            RawValue::List(items) => items.iter().for_each(|item| self.visit_value(key, item, is_secret)),
+            RawValue::List(items) => {
+                let mut is_secret = is_secret;
+                for item in items {
+                    self.visit_value(key, item, is_secret);
+                    is_secret |=
+                        key == "config" && matches!(&item.value, RawValue::Text(name) if is_secret_key(name));
+                }
+            }
             _ if is_secret => self.ranges.push(node.span.range()),
-            _ => self.add_acl_passwords(node.span.range()),
+            _ => {
+                self.add_text_after(node.span.range(), |word, _| is_secret_directive(word));
+                self.add_acl_passwords(node.span.range());
+                if matches!(key, "rules" | "user") {
+                    self.add_malformed_acl_passwords(node.span.range());
+                }
+            }
         }
     }
 
-    /// Redacts the rest of a line or comment that starts like `requirepass …` or contains `password = …`.
+    fn visit_comment(&mut self, range: Range<usize>) {
+        if mentions_secret(&self.text[range.clone()]) {
+            self.ranges.push(range);
+        } else {
+            self.add_acl_passwords(range);
+        }
+    }
+
+    /// Redacts the rest of a line that starts like `password …`, or contains `password = …` or a secret directive.
     fn visit_line(&mut self, range: Range<usize>) {
-        let is_separator = |c: char| c.is_whitespace() || "#=:".contains(c);
         let line = &self.text[range.clone()];
-        let mut rest = line.trim_start_matches(is_separator).trim_start_matches("sentinel ");
-        let mut is_first = true;
-        while let Some(end) = rest.find(is_separator) {
-            let (word, tail) = rest.split_at(end);
-            rest = tail.trim_start_matches(is_separator);
-            if (is_first || tail.trim_start().starts_with(['=', ':'])) && mentions_secret(word) {
-                self.ranges.push(range.end - rest.len()..range.end);
-                break;
-            }
-            is_first = false;
+        let name = line.split(is_separator).find(|word| !matches!(*word, "" | "sentinel"));
+        self.add_text_after(range.clone(), |word, tail| {
+            // `~auth:*` is a key pattern.
+            let is_key = name == Some(word)
+                || (tail.trim_start().starts_with(['=', ':']) && !word.contains(['~', '&']));
+            is_secret_directive(word) || (is_key && mentions_secret(word))
+        });
+        if let Some(offset) = line.find(" #") {
+            self.visit_comment(range.start + offset + 1..range.end);
         }
         self.add_acl_passwords(range);
+    }
+
+    /// Redacts everything after the first word that `names_secret` accepts, given the word and the text after it.
+    fn add_text_after(&mut self, range: Range<usize>, names_secret: impl Fn(&str, &str) -> bool) {
+        let mut rest = self.text[range.clone()].trim_end_matches(QUOTES);
+        let end = range.start + rest.len();
+        while let Some(word_len) = rest.find(is_separator) {
+            let (word, tail) = rest.split_at(word_len);
+            rest = tail.trim_start_matches(is_separator);
+            if !word.is_empty() && names_secret(word, tail) {
+                self.ranges.push(end - rest.len()..end);
+                break;
+            }
+        }
+    }
+
+    /// Redacts every invalid ACL rule from the first `>`, `<` or `#` on, as in `on>password` and `> password`.
+    fn add_malformed_acl_passwords(&mut self, range: Range<usize>) {
+        let (mut start, mut after_marker) = (range.start, false);
+        for word in self.text[range].split_inclusive(char::is_whitespace) {
+            let unquoted = word.trim_start_matches(['"', '\'', '(']);
+            let rule = unquoted.trim_end().trim_end_matches(['"', '\'', ')']);
+            after_marker |= rule.contains(['>', '<', '#']);
+            if after_marker && !read_rules(rule).errors.is_empty() {
+                let rule_start = start + word.len() - unquoted.len();
+                self.ranges.push(rule_start..rule_start + rule.len());
+            }
+            start += word.len();
+        }
     }
 
     /// Redacts the passwords in the ACL rules `>password` and `<password`.
@@ -175,6 +264,7 @@ fn is_secret_key(name: &str) -> bool {
 /// The keys of the language and the directives that hold secrets, and all other keys of the language.
 struct KeyIndex {
     secret: BTreeSet<&'static str>,
+    secret_directives: Vec<&'static str>,
     public: BTreeSet<&'static str>,
     /// Keys of tables whose entries the user names, such as `hosts`.
     maps: BTreeSet<&'static str>,
@@ -185,6 +275,7 @@ fn key_index() -> &'static KeyIndex {
     INDEX.get_or_init(|| {
         let mut key_index = KeyIndex {
             secret: catalog::secret_setting_names().collect(),
+            secret_directives: catalog::secret_setting_names().collect(),
             public: BTreeSet::new(),
             maps: BTreeSet::new(),
         };
@@ -243,8 +334,8 @@ mod tests {
             ("[password]\nvalue = 1234", "1234"),
             ("password = { env = 'a-b' } # why", "'a-b'"),
             ("rules = 'on >hunter2 ~*'", "hunter2"),
-            ("hz = 1 #config.requirepass hunter2", "hunter2"),
-            ("# was: password = 'hunter2'\r\n", "'hunter2'"),
+            ("hz = 1 #config.requirepass hunter2", "#config.requirepass hunter2"),
+            ("# was: password = 'hunter2'\r\nhz = 1", "# was: password = 'hunter2'"),
         ] {
             assert_eq!(redacted(in_layer, text), [secret]);
         }
@@ -252,7 +343,7 @@ mod tests {
 
     #[test]
     fn references_and_names_are_not_redacted() {
-        let text = "passwords = [{ env = 'A' }, { file = '/a' }] # the passwords rotate\nunset = ['requirepass', 'hz']\n\
+        let text = "passwords = [{ env = 'A' }, { file = '/a' }] # ask the author\nunset = ['requirepass', 'hz']\n\
                     auth-user = 'z'\nlints.shared-password = 'allow'\n[redis.passports]\nversion = '7.2'";
         assert_eq!(redacted(in_layer, text), [""; 0]);
     }
@@ -267,7 +358,13 @@ mod tests {
     fn commented_and_malformed_conf_lines_are_redacted() {
         let text =
             "hz 10\n# it's fine\n# sentinel auth-pass m a\nrequirepass=b\nmastrauth \"c\n# user u on >d\n";
-        assert_eq!(redacted(in_conf, text), ["m a", "b", "mastrauth \"c", "d"]);
+        assert_eq!(redacted(in_conf, text), ["# sentinel auth-pass m a", "b", "mastrauth \"c", "d"]);
+    }
+
+    #[test]
+    fn ordinary_conf_lines_are_not_redacted() {
+        let text = "dir \"/var/lib\ntls-auth-clients no\ntls-key-file /run/secrets/key # a > b\nuser a nopass ~auth:* +auth bad\n";
+        assert_eq!(redacted(in_conf, text), [""; 0]);
     }
 
     #[test]

@@ -50,7 +50,10 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
     let names = |user: &User| -> BTreeSet<String> {
         user.passwords
             .iter()
-            .map(|password| format!("{} {}", password.value.secret, password.value.hashed))
+            .map(|password| {
+                let suffix = if password.value.hashed { " (hashed)" } else { "" };
+                format!("{}{suffix}", password.value.secret)
+            })
             .collect()
     };
     for user in new {

@@ -87,6 +87,10 @@ fn check_files<'m>(
     for file in &dir.files {
         let file_uses = TemplateUses::read(file, environment.syntax());
         diagnostics.extend(forbidden::diagnostics(&file_uses));
+        diagnostics.extend(file_uses.empty_cycles.iter().map(|span| {
+            Diagnostic::new(builtin::INVALID_TEMPLATE, *span, "`loop.cycle` needs at least one value")
+                .help("list the values, as in `loop.cycle(\"odd\", \"even\")`")
+        }));
         if let Some(span) = file_uses.too_long {
             let title = format!(
                 "template is too complex: the limits are {MAX_TOKENS_PER_TAG} tokens per tag and {MAX_ELIF} `elif` per file"

@@ -20,6 +20,8 @@ pub(super) struct TemplateUses<'t> {
     pub(super) templates: Vec<&'t str>,
     /// Whether the name of such a template is computed.
     pub(super) computes_names: bool,
+    /// Calls of `loop.cycle` that may have no arguments, on which minijinja 3.1 panics.
+    pub(super) empty_cycles: Vec<Span>,
     /// Where it exceeds one of the limits. If so, it must not be compiled.
     pub(super) too_long: Option<Span>,
 }
@@ -43,6 +45,14 @@ impl<'t> TemplateUses<'t> {
             for pair in tag.windows(2) {
                 if let [(Token::Pipe, _), (Token::Ident(name), span)] = pair {
                     uses.filters.push(Spanned::new(name, *span));
+                }
+            }
+            for call in tag.windows(4) {
+                if let [(Token::Dot, _), (Token::Ident("cycle"), span), (Token::ParenOpen, _), (next, _)] =
+                    call
+                    && matches!(next, Token::ParenClose | Token::Mul | Token::Pow)
+                {
+                    uses.empty_cycles.push(*span);
                 }
             }
             if let [(Token::BlockStart, _), (Token::Ident(keyword), span), arguments @ ..] = tag {

@@ -97,9 +97,13 @@ fn parse(bytes: &[u8]) -> Result<StoredManifest, String> {
     }
 }
 
-/// Whether a path is normalized, relative, and outside the work directory.
+/// Whether a path is normalized, relative, and outside the work directory and `.git`.
 fn is_output_path(path: &str) -> bool {
-    !path.contains(['\0', '\\']) && path.split('/').all(|part| !matches!(part, "" | "." | ".." | WORK_DIR))
+    !path.contains(['\0', '\\'])
+        && path
+            .to_ascii_lowercase()
+            .split('/')
+            .all(|part| !matches!(part, "" | "." | ".." | ".git" | WORK_DIR))
 }
 
 #[cfg(test)]
@@ -108,12 +112,14 @@ mod tests {
 
     #[test]
     fn paths_cannot_leave_the_output_directory() {
-        for path in ["a", "a/b", "a/b/c.conf", "...", "a b/ü"] {
+        for path in ["a", "a/b", "a/b/c.conf", "...", ".mcp.json", "a b/ü"] {
             assert!(is_output_path(path), "{path}");
         }
         for path in ["", "/", "/a", "a/", "a//b", "..", "a/..", "../a", "a/./b", "./a", "a\\b", "a\0"] {
             assert!(!is_output_path(path), "{path}");
         }
-        assert!(!is_output_path(".cachewright/staged"));
+        for path in [".cachewright/staged", ".git/HEAD", "a/.GIT/HEAD", "a/.git"] {
+            assert!(!is_output_path(path), "{path}");
+        }
     }
 }

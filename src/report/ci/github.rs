@@ -1,7 +1,7 @@
 //! Annotations for GitHub Actions, written as workflow commands.
 
 use crate::diagnostic::Level;
-use crate::escape::escape_controls;
+use crate::escape::{escape_controls, sanitize_output};
 use crate::report::messages::Message;
 
 pub(super) fn render(messages: &[Message]) -> String {
@@ -27,7 +27,8 @@ fn annotation(message: &Message) -> String {
 
 /// Escapes a message for the runner, as `escapeData` in actions/toolkit, packages/core/src/command.ts.
 fn escape_data(text: &str) -> String {
-    escape_controls(text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+    let line = escape_controls(text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
+    sanitize_output(&line, false).into_owned()
 }
 
 /// Escapes a property for the runner, as `escapeProperty` in the same file.
@@ -41,6 +42,11 @@ mod tests {
     use crate::change::rules::DRIFTED;
     use crate::diagnostic::{Diagnostic, Sources};
     use crate::report::ci::Suite;
+
+    #[test]
+    fn inline_commands_are_broken_up() {
+        assert_eq!(escape_data("a ##vso[b] ##[c]"), "a ## vso[b] ## [c]");
+    }
 
     #[test]
     fn messages_and_properties_are_escaped() {

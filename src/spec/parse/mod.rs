@@ -14,7 +14,7 @@ use crate::diagnostic::{Diagnostic, Source, SourceId, Sources, Span, builtin};
 type ParseResult<T> = Result<T, Box<Diagnostic>>;
 
 /// Parses a file as JSON if its name ends in `.json`, and as TOML otherwise.
-pub(super) fn parse(id: SourceId, source: &Source) -> ParseResult<RawTable> {
+pub(crate) fn parse(id: SourceId, source: &Source) -> ParseResult<RawTable> {
     if is_json(source) { json::parse(id, &source.text) } else { parse_toml(id, &source.text) }
 }
 

@@ -165,3 +165,13 @@ fn a_password_in_a_url_is_never_echoed() {
         checkout.assert_prints(&format!("{command} app:{SECRET}@127.0.0.1:1"), 2, "REDISCLI_AUTH");
     }
 }
+
+#[test]
+fn an_empty_cycle_in_a_template_does_not_panic() {
+    let checkout = Checkout::new();
+    checkout.write("shop.toml", &super::spec_with_template("templates", "main.j2"));
+    for call in ["loop.cycle()", "loop.cycle(*[])"] {
+        checkout.write("templates/main.j2", &["{% for a in [1] %}{{ ", call, " }}{% endfor %}"].concat());
+        checkout.assert_prints("check shop.toml", 1, "needs at least one value");
+    }
+}

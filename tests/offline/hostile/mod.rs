@@ -1,6 +1,7 @@
 //! What a hostile pull request or server can try. docs/secrets.md lists the guarantees.
 
 mod injection;
+mod masking;
 mod reading;
 mod revisions;
 mod writing;
