@@ -41,9 +41,7 @@ pub(crate) fn lint_level(
 ) -> Option<Level> {
     match configured_level(model, today, rule, Some(owner)) {
         None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
-        Some((LintLevel::Allow, _)) => None,
-        Some((LintLevel::Warn, _)) => Some(Level::Warning),
-        Some((LintLevel::Error, _)) => Some(Level::Error),
+        Some((level, _)) => level,
     }
 }
 
@@ -56,23 +54,22 @@ fn apply_level(
 ) -> bool {
     match configured_level(model, today, diagnostic.rule, diagnostic.owner.as_ref().map(Owner::as_deref)) {
         None => return diagnostic.rule.enabled != Enabled::OptIn,
-        Some((LintLevel::Allow, entry)) => {
+        Some((None, entry)) => {
             silenced.insert(entry);
             return false;
         }
-        Some((LintLevel::Warn, _)) => diagnostic.level = Level::Warning,
-        Some((LintLevel::Error, _)) => diagnostic.level = Level::Error,
+        Some((Some(level), _)) => diagnostic.level = level,
     }
     true
 }
 
-/// The level that the spec sets for a rule, with the span of the entry that does.
+/// The level that the spec sets for a rule (`None` for `allow`), with the span of the entry that does.
 fn configured_level(
     model: &Model,
     today: Date,
     rule: &'static Rule,
     owner: Option<Owner<&str>>,
-) -> Option<(LintLevel, Span)> {
+) -> Option<(Option<Level>, Span)> {
     if !rule.is_lint() {
         return None;
     }
@@ -80,7 +77,14 @@ fn configured_level(
     let entry = |lints: &Named<Lint>, name: &str| {
         let (key, lint) = lints.iter().find(|(key, _)| key.value == name)?;
         let level = lint.level.filter(|_| !lint.is_expired(today))?;
-        Some((level.value, key.span))
+        let level = match level.value {
+            LintLevel::Error => Some(Level::Error),
+            LintLevel::Warn => Some(Level::Warning),
+            LintLevel::Info => Some(Level::Info),
+            LintLevel::Hint => Some(Level::Hint),
+            LintLevel::Allow => None,
+        };
+        Some((level, key.span))
     };
     let level_in = |lints: &Named<Lint>| entry(lints, rule.name).or_else(|| entry(lints, rule.group.name()));
     let owner_table = lint_tables(model).find(|(other, _)| owner.is_some() && *other == owner);

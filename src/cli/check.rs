@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::args::FileAccessArgs;
 use super::exit::Exit;
 use super::output::Output;
-use crate::diagnostic::{Diagnostics, Level, Redaction, Span};
+use crate::diagnostic::{Level, Redaction, Span};
 use crate::files::{ConfinedReader, is_stdin};
 use crate::pipeline::Compiled;
 use crate::pipeline::clock::today;
@@ -109,7 +109,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
     let names: Vec<Cow<'_, str>> = specs.iter().map(|path| path.to_string_lossy()).collect();
     let render_ci = |format| {
         let suites = names.iter().zip(&reports).map(|(name, report)| Suite::from_report(name, report));
-        ci::render(format, "check", suites, |_, level| deny || level == Level::Error)
+        ci::render(format, "check", None, suites, |_, level| fails(level, deny))
     };
     match args.format {
         CheckFormat::Human => {
@@ -176,14 +176,21 @@ fn exit_code(compiled: &Compiled, deny_warnings: bool) -> Exit {
     if compiled.unreadable {
         return Exit::Usage;
     }
-    if fails(&compiled.diagnostics, deny_warnings) { Exit::Findings } else { Exit::Clean }
+    if compiled.has_skipped_files {
+        return Exit::Unchecked;
+    }
+    let failed = compiled.diagnostics.iter().any(|diagnostic| fails(diagnostic.level, deny_warnings));
+    if failed { Exit::Findings } else { Exit::Clean }
 }
 
-fn fails(diagnostics: &Diagnostics, deny_warnings: bool) -> bool {
-    diagnostics.iter().any(|diagnostic| diagnostic.level == Level::Error || deny_warnings)
+fn fails(level: Level, deny_warnings: bool) -> bool {
+    level == Level::Error || (deny_warnings && level == Level::Warning)
 }
 
 fn clean_line(name: &str, compiled: &Compiled) -> String {
+    if compiled.has_skipped_files {
+        return "only partly checked: a file was skipped\n".to_owned();
+    }
     if compiled.version_note.is_some() {
         return "no findings\n".to_owned();
     }

@@ -137,7 +137,12 @@ impl ConfinedReader {
 
     /// A reader for the files that server configuration, a manifest or a unit refers to.
     pub(crate) fn server_configs(&self) -> ServerConfigReader<'_> {
-        ServerConfigReader { reader: self, bytes_read: Cell::new(0), failures: RefCell::default() }
+        ServerConfigReader {
+            reader: self,
+            bytes_read: Cell::new(0),
+            failures: RefCell::default(),
+            has_skipped_files: Cell::new(false),
+        }
     }
 
     /// Reads a file without checking its content. It may hold secrets, so the caller must not print it.
@@ -263,9 +268,15 @@ pub(crate) struct ServerConfigReader<'a> {
     reader: &'a ConfinedReader,
     bytes_read: Cell<u64>,
     failures: RefCell<Vec<String>>,
+    has_skipped_files: Cell<bool>,
 }
 
 impl ServerConfigReader<'_> {
+    /// Whether a file exists, but was not read because it may hold secrets. Its server is then only partly known.
+    pub(crate) fn has_skipped_files(&self) -> bool {
+        self.has_skipped_files.get()
+    }
+
     /// A message for each file that could not be read so far.
     pub(crate) fn take_failures(&self) -> Vec<String> {
         self.failures.take()
@@ -277,9 +288,13 @@ impl ReadText for ServerConfigReader<'_> {
         let result = if self.bytes_read.get() > MAX_INCLUDED_BYTES {
             Err(format!("the included files are larger than {} MiB in total", MAX_INCLUDED_BYTES >> 20))
         } else {
-            self.reader
-                .read_text(path, |_, text| expect_server_config(text))
-                .map_err(|error| error.to_string())
+            self.reader.read_text(path, |_, text| expect_server_config(text)).map_err(|error| match error {
+                FileError::UnexpectedContent(_) => {
+                    self.has_skipped_files.set(true);
+                    format!("{error}; if this one is safe to print, pass `--allow-path FILE`")
+                }
+                _ => error.to_string(),
+            })
         };
         match &result {
             Ok(text) => self.bytes_read.update(|total| total + text.len() as u64),

@@ -19,8 +19,10 @@ pub(crate) struct Input {
     pub(crate) reader: ConfinedReader,
     /// The servers that the input configures. Empty for a spec.
     pub(crate) servers: Vec<ServerFiles>,
-    /// A message for each file that a manifest or unit refers to and that could not be read.
+    /// A message for each file that the input refers to and that could not be read.
     pub(crate) unread_files: Vec<String>,
+    /// Whether one of them exists, but was skipped because it may hold secrets.
+    has_skipped_files: bool,
 }
 
 impl Input {
@@ -31,6 +33,7 @@ impl Input {
             reader: ConfinedReader::for_inputs(&[path], policy),
             servers: Vec::new(),
             unread_files: Vec::new(),
+            has_skipped_files: false,
         }
     }
 
@@ -60,13 +63,17 @@ impl Input {
                     ServerFiles::read_with_first_source(first_source_id, kind, name, text, &reader)
                 }),
             );
+            self.has_skipped_files = reader.has_skipped_files();
+            // Missing includes have their own rule.
+            if self.has_skipped_files {
+                self.unread_files = reader.take_failures();
+            }
             return Ok(());
         }
         let containers = servers_in_manifest(name, &text, &reader).map_err(|error| self.read_error(error))?;
         if containers.is_empty() {
             return Err(format!("{} starts no Redis, Valkey or memcached", name.display()));
         }
-        self.unread_files = reader.take_failures();
         for container in containers {
             let source_id = next_source_id(&self.servers).max(first_source_id);
             let mut server = ServerFiles::read_with_first_source(
@@ -79,7 +86,13 @@ impl Input {
             (server.address, server.release) = (container.address, container.release);
             self.servers.push(server);
         }
+        (self.unread_files, self.has_skipped_files) = (reader.take_failures(), reader.has_skipped_files());
         Ok(())
+    }
+
+    /// A spec imported without a skipped file could lack its password or listen address.
+    fn require_all_files(&self) -> Result<(), String> {
+        if self.has_skipped_files { Err(self.unread_files.join("\n")) } else { Ok(()) }
     }
 
     fn read_error(&self, error: impl std::fmt::Display) -> String {
@@ -111,13 +124,20 @@ impl Input {
                 path if path == self.name => path.to_owned(),
                 container => format!("{}, as {}", self.name.display(), container.display()).into(),
             };
-            (name, check_existing(server, release, today))
+            (
+                name,
+                Compiled {
+                    has_skipped_files: self.has_skipped_files,
+                    ..check_existing(server, release, today)
+                },
+            )
         };
         self.servers.iter().map(check_server).collect()
     }
 
     /// Imports a spec from the servers, for [`Self::compile`] and [`Self::edit`] to use.
     pub(super) fn import_servers(&mut self, release: Option<Release>, today: Date) -> Result<(), String> {
+        self.require_all_files()?;
         let name = self.name.file_stem().unwrap_or_default().to_string_lossy();
         let imported = import(&name, &self.servers, release, today)?;
         self.name = self.reader.replace_input(imported.text);
@@ -140,6 +160,7 @@ pub(crate) fn read_servers(
         let mut input = Input::spec(path, policy);
         let text = input.reader.read_config_input(&input.name).map_err(|error| input.read_error(error))?;
         input.parse_servers(text, next_source_id(&servers))?;
+        input.require_all_files()?;
         if input.servers.is_empty() {
             return Err(format!("{} is not the configuration of a server", input.name.display()));
         }
@@ -171,7 +192,9 @@ pub(crate) fn check_command(
     today: Date,
 ) -> Compiled {
     let reader = ConfinedReader::for_inputs(&["."], policy);
-    check_existing(&ServerFiles::from_command_line(command, &reader.server_configs()), release, today)
+    let reader = reader.server_configs();
+    let compiled = check_existing(&ServerFiles::from_command_line(command, &reader), release, today);
+    Compiled { has_skipped_files: reader.has_skipped_files(), ..compiled }
 }
 
 /// Writes edited specs back to the files that they were read from.

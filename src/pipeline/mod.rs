@@ -35,6 +35,8 @@ pub struct Compiled {
     pub model: Option<Model>,
     /// Whether the main file could not be read.
     pub unreadable: bool,
+    /// Whether the configuration of an existing server refers to a file that was skipped because it may hold secrets.
+    pub has_skipped_files: bool,
     /// If this is the configuration of an existing server: the version that it was checked for.
     pub version_note: Option<String>,
     /// The spans of passwords in the configuration of an existing server.
@@ -171,8 +173,7 @@ fn compile_layers(
         diagnostics: merge_duplicates(diagnostics),
         model,
         unreadable: layers.unreadable,
-        version_note: None,
-        passwords: Vec::new(),
+        ..Compiled::default()
     }
 }
 

@@ -82,7 +82,7 @@ fn render_ci(report: &AnalyzeReport<'_>, format: CiFormat) -> String {
         let nodes = deployment.nodes.iter().map(|analysis| analysis.node.full_name()).collect();
         Suite { nodes, ..Suite::new(deployment.name, diagnostics, report.sources) }
     });
-    ci::render(format, "analyze", suites, is_problem)
+    ci::render(format, "analyze", Some(report.name).filter(|name| !name.is_empty()), suites, is_problem)
 }
 
 /// Diagnostics for everything that could not be read from a node.

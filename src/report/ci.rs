@@ -41,10 +41,12 @@ impl Suite {
     }
 }
 
-/// Writes the report of `command`. `fails` decides which diagnostics fail a JUnit test case.
+/// Writes the report of `command`. `spec` keeps JUnit test IDs unique if the suites are deployments.
+/// `fails` decides which diagnostics fail a JUnit test case.
 pub(crate) fn render(
     format: CiFormat,
     command: &str,
+    spec: Option<&str>,
     suites: impl IntoIterator<Item = Suite>,
     fails: impl Fn(&Rule, Level) -> bool,
 ) -> String {
@@ -52,6 +54,6 @@ pub(crate) fn render(
     match format {
         CiFormat::Github => github::render(&messages::unique(suites.flat_map(|suite| suite.messages))),
         CiFormat::Sarif => sarif::render(&messages::unique(suites.flat_map(|suite| suite.messages))),
-        CiFormat::Junit => junit::render(command, suites, &fails),
+        CiFormat::Junit => junit::render(command, spec, suites, &fails),
     }
 }

@@ -108,8 +108,7 @@ pub(crate) fn layer_line(name: &str, specs: &[Cow<'_, str>]) -> String {
 /// The line below the reports of several specs. A diagnostic in a layer that they share counts once.
 pub(crate) fn total_line(reports: &[CheckReport<'_>]) -> String {
     let messages = messages::unique(reports.iter().flat_map(messages::resolve));
-    let errors = messages.iter().filter(|message| message.level == Level::Error).count();
-    let counts = LevelCounts { errors, warnings: messages.len() - errors };
+    let counts = LevelCounts::from_levels(messages.iter().map(|message| message.level));
     let with_diagnostics = reports.iter().filter(|report| !report.diagnostics.is_empty()).count();
     let location =
         if with_diagnostics == 0 { String::new() } else { format!(" in {with_diagnostics} of them") };
@@ -152,7 +151,7 @@ impl<'a> DiagnosticPrinter<'a> {
         let severity = match diagnostic.level {
             Level::Error => Severity::ERROR,
             Level::Warning => Severity::WARNING,
-            Level::Info | Level::Hint => Severity::INFO,
+            Level::Info | Level::Hint => Severity::INFO.with_name(diagnostic.level.name()),
         };
         let title = self.sanitize_line(&diagnostic.title);
         let mut group = Group::with_title(severity.primary_title(title).id(diagnostic.rule.name));

@@ -35,21 +35,35 @@ pub struct PrintOptions<'a> {
 struct LevelCounts {
     errors: usize,
     warnings: usize,
+    /// `Info` and `Hint`.
+    recommendations: usize,
 }
 
 impl LevelCounts {
     fn new(diagnostics: &Diagnostics) -> Self {
-        let errors = diagnostics.iter().filter(|diagnostic| diagnostic.level == Level::Error).count();
-        LevelCounts { errors, warnings: diagnostics.len() - errors }
+        Self::from_levels(diagnostics.iter().map(|diagnostic| diagnostic.level))
+    }
+
+    fn from_levels(levels: impl Iterator<Item = Level>) -> Self {
+        let mut counts = LevelCounts::default();
+        for level in levels {
+            match level {
+                Level::Error => counts.errors += 1,
+                Level::Warning => counts.warnings += 1,
+                Level::Info | Level::Hint => counts.recommendations += 1,
+            }
+        }
+        counts
     }
 
     /// `2 errors, 1 warning`.
     fn text(self) -> String {
-        let counts: Vec<String> = [(self.errors, "error"), (self.warnings, "warning")]
-            .into_iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, noun)| pluralize(count, noun))
-            .collect();
+        let counts: Vec<String> =
+            [(self.errors, "error"), (self.warnings, "warning"), (self.recommendations, "recommendation")]
+                .into_iter()
+                .filter(|(count, _)| *count > 0)
+                .map(|(count, noun)| pluralize(count, noun))
+                .collect();
         if counts.is_empty() { "no findings".to_owned() } else { counts.join(", ") }
     }
 }

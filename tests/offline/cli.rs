@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::support::cli::{Run, cachewright, capture};
+use crate::support::cli::{Run, cachewright, capture, run_in};
 use crate::support::files::{repo_path, tree};
 
 const VALID: &str = "format = 1\nname = \"t\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
@@ -683,5 +683,21 @@ fn a_diff_reads_other_revisions_with_their_layers() {
     ] {
         let (code, text) = diff(&[wrong, "shop.toml"]);
         assert!(code == Some(2) && text.contains(expected), "{wrong}: {text}");
+    }
+}
+
+#[test]
+fn only_warnings_are_denied() {
+    let dir = tempfile::tempdir().unwrap();
+    for (level, code, summary) in
+        [("warn", 1, "1 warning"), ("info", 0, "1 recommendation"), ("hint", 0, "hint[unused-host]")]
+    {
+        let spec = format!(
+            "format = 1\nname = \"x\"\nhosts.a.address = \"127.0.0.1\"\nlints.unused-host = \"{level}\"\n"
+        );
+        std::fs::write(dir.path().join("a.toml"), spec).unwrap();
+        let run = run_in(dir.path(), &["check", "--deny", "warnings", "a.toml"]);
+        assert_eq!(run.code, Some(code), "{level}");
+        assert!(run.out.contains(summary), "{}", run.out);
     }
 }

@@ -15,7 +15,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let title = format!("`{}` logs every command with its key", server.name());
         diagnostics.push(
             Diagnostic::new(RULE, span, title)
-                .help("write 1, or remove the line; to debug, send `verbosity 2` to the server")
+                .help("remove the option; to debug, send `verbosity 2` to the server")
                 .owned_by(server.name()),
         );
     }

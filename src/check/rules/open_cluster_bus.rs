@@ -21,13 +21,18 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let span = servers.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span());
         let title =
             format!("the nodes of `{}` refuse to start: their cluster bus has no TLS", deployment.name.value);
+        let table = if model.has_spec { " to `config`" } else { "" };
         let diagnostic = Diagnostic::new(RULE, span.unwrap_or(servers.version_span), title)
             .help(if model.has_spec {
                 "declare a `tls` table: nodes then use TLS among themselves"
             } else {
                 "set `tls-cluster yes` on all nodes"
             })
-            .suggest("or, if a firewall lets only trusted hosts reach the bus port", SETTING, false)
+            .suggest(
+                format!("or, if a firewall lets only trusted hosts reach the bus port, add this{table}"),
+                SETTING,
+                false,
+            )
             .note(
                 "anyone who can reach the bus port can join the cluster, and read, change or delete all data",
             );

@@ -11,18 +11,20 @@ use crate::report::messages::Message;
 
 pub(super) fn render(
     command: &str,
+    spec: Option<&str>,
     suites: impl Iterator<Item = Suite>,
     fails: &impl Fn(&Rule, Level) -> bool,
 ) -> String {
     let mut report = Report::new(format!("cachewright {command}"));
     for suite in suites {
+        let classname = spec.map_or_else(|| suite.name.clone(), |spec| format!("{spec}.{}", suite.name));
         let mut test_suite = TestSuite::new(&suite.name);
         for (name, messages) in group_by_case(&suite) {
             let (failed, passed): (Vec<&Message>, Vec<&Message>) =
                 messages.into_iter().partition(|message| fails(message.rule, message.level));
-            let mut case = TestCase::new(name, status(&failed));
-            case.set_classname(&suite.name);
-            if !passed.is_empty() {
+            let mut case = TestCase::new(name, status(&failed, &passed));
+            case.set_classname(&classname);
+            if failed.is_empty() && !passed.is_empty() {
                 case.set_system_out(describe(&passed));
             }
             test_suite.add_test_case(case);
@@ -54,7 +56,7 @@ fn group_by_case(suite: &Suite) -> BTreeMap<String, Vec<&Message>> {
 }
 
 /// As with exit codes, "could not be checked" outweighs a failure.
-fn status(failed: &[&Message]) -> TestCaseStatus {
+fn status(failed: &[&Message], passed: &[&Message]) -> TestCaseStatus {
     let (kind, message) = match (failed.iter().find(|message| message.rule == NOT_CHECKED), failed.first()) {
         (Some(message), _) => (NonSuccessKind::Error, message),
         (None, Some(message)) => (NonSuccessKind::Failure, message),
@@ -62,7 +64,9 @@ fn status(failed: &[&Message]) -> TestCaseStatus {
     };
     let mut status = TestCaseStatus::non_success(kind);
     let title = message.text.lines().next().unwrap_or_default();
-    status.set_type(message.rule.name).set_message(title).set_description(describe(failed));
+    // Many CI systems only show this text, and the other messages may warn of data loss.
+    let description = describe(&[failed, passed].concat());
+    status.set_type(message.rule.name).set_message(title).set_description(description);
     status
 }
 

@@ -12,15 +12,20 @@ pub(super) fn render(report: &DiffReport<'_>, format: CiFormat) -> String {
     if suites.is_empty() {
         suites.push(Suite::new(&report.model.name, [], report.sources));
     }
-    ci::render(format, "diff", suites, |rule, level| level == Level::Error || rule == NEEDS_RESTART)
+    ci::render(format, "diff", Some(&report.model.name), suites, |rule, level| {
+        level == Level::Error || rule == NEEDS_RESTART
+    })
 }
 
 fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) -> Suite {
     let (mut diagnostics, mut all_nodes) = (Vec::new(), Vec::new());
     for group in section.groups {
         let nodes: Vec<String> = group.nodes.iter().map(|node| format!("{name}/{node}")).collect();
-        // The list of changed files would only repeat the other annotations.
-        let changes = group.changes.iter().filter(|change| change.subject != Subject::Files);
+        // The list of changed files only matters if nothing else explains it.
+        let changes = group
+            .changes
+            .iter()
+            .filter(|change| change.subject != Subject::Files || group.changes.len() == 1);
         diagnostics.extend(changes.map(|change| describe(report, name, &nodes, change)));
         all_nodes.extend(nodes);
     }

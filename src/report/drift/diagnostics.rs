@@ -28,7 +28,7 @@ pub(super) fn render(report: &DriftReport<'_>, format: CiFormat) -> String {
     if let Some(baseline) = report.baseline {
         suites.push(Suite::new(baseline.name, baseline.diagnostics.to_vec(), baseline.sources));
     }
-    ci::render(format, "drift", suites, |_, level| level == Level::Error)
+    ci::render(format, "drift", Some(&report.model.name), suites, |_, level| level == Level::Error)
 }
 
 fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {

@@ -336,6 +336,10 @@ choice! {
         Error = "error",
         /// Findings are warnings.
         Warn = "warn",
+        /// Findings are recommendations, and never fail a command.
+        Info = "info",
+        /// Like `info`, with the lowest priority.
+        Hint = "hint",
         /// Findings are not reported.
         Allow = "allow",
     }

@@ -56,8 +56,9 @@ fn include_and_aclfile_do_not_quote_secrets() {
     let checkout = Checkout::new();
     for name in SECRET_FILES.map(|(name, _)| name).into_iter().chain(["./cred*", ".git/config"]) {
         checkout.write("redis.conf", &format!("include {name}\naclfile {name}\n"));
-        checkout.assert_prints("check redis.conf --version 7.2", 0, "unseen-include");
-        checkout.assert_prints("import redis.conf --version 7.2 --report", 0, "could not be read");
+        let (check_exit, import_exit) = if name == ".git/config" { (0, 0) } else { (3, 2) };
+        checkout.assert_prints("check redis.conf --version 7.2", check_exit, "unseen-include");
+        checkout.run("import redis.conf --version 7.2 --report", import_exit);
     }
 }
 
@@ -79,7 +80,7 @@ fn a_compose_volume_cannot_mount_a_secret() {
         "compose.yml",
         "services: { cache: { image: 'redis:7.2', volumes: ['./redis.conf:/redis.conf'] } }",
     );
-    checkout.assert_prints("check compose.yml", 0, "cannot read ./redis.conf");
+    checkout.assert_prints("check compose.yml", 3, "cannot read ./redis.conf");
 }
 
 #[test]
@@ -90,7 +91,8 @@ fn a_unit_cannot_print_its_environment_file() {
     checkout.write("unit.conf", unit);
     assert!(checkout.call_mcp("", "check", &json!({ "path": "unit.conf" })).contains("does not look like"));
     checkout.write("redis.service", unit);
-    checkout.assert_prints("check redis.service", 1, "cannot read secrets.env");
+    checkout.assert_prints("check redis.service", 3, "cannot read secrets.env");
+    checkout.assert_prints("import redis.service", 2, "--allow-path FILE");
 }
 
 #[test]
@@ -103,7 +105,7 @@ fn allow_path_with_a_file_skips_the_content_check() {
     );
     checkout.assert_prints(
         "check redis.service --allow-path ..",
-        1,
+        3,
         "does not look like server configuration",
     );
     checkout.assert_prints("import redis.service --allow-path ../redis.env", 0, "123mb");
