@@ -86,7 +86,7 @@ impl MeasuredNode<'_> {
             NodeState::Sentinel(state) => {
                 let mut quorums = state.peers.values().filter_map(|peers| peers.quorum.as_ref().err());
                 let refused = quorums.find(|error| !error.has_code("NOQUORUM"));
-                vec![("sentinel|masters", state.watched.as_ref().err()), ("sentinel|ckquorum", refused)]
+                vec![("sentinel|masters", state.monitored.as_ref().err()), ("sentinel|ckquorum", refused)]
             }
             _ => Vec::new(),
         };

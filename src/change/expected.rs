@@ -157,7 +157,7 @@ fn sentinel(
     let users = DeclaredUsers::for_sentinel(set, sentinel, set.target.engine);
     SentinelState {
         info: BTreeMap::new(),
-        watched: Ok(watched),
+        monitored: Ok(watched),
         peers: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect::<LiveSettings>()),
         users: Ok(if has_users { acl_list(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),

@@ -44,7 +44,7 @@ fn unknown_primaries(
     reported: &SentinelState,
     differences: &mut Vec<Change>,
 ) {
-    let watched = match &reported.watched {
+    let watched = match &reported.monitored {
         Ok(watched) => watched,
         Err(error) => {
             let subject = Subject::Watch("*".to_owned());

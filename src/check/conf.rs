@@ -103,7 +103,7 @@ pub struct ConfVerdict {
     /// The effective values of directives with a single value whose lines are all accepted.
     pub settings: FileSettings,
     /// Combinations with which the server does not start.
-    pub combinations: Vec<StartupError>,
+    pub startup_errors: Vec<StartupError>,
     /// The rejected line that the server reports: the first in reading order.
     first: Option<usize>,
 }
@@ -111,7 +111,7 @@ pub struct ConfVerdict {
 impl ConfVerdict {
     /// Whether a server starts with the file, as far as it depends on the file.
     pub fn is_accepted(&self) -> bool {
-        self.combinations.is_empty() && self.lines.iter().all(|line| line.problem.is_none())
+        self.startup_errors.is_empty() && self.lines.iter().all(|line| line.problem.is_none())
     }
 
     /// The line at which the server stops.
@@ -147,7 +147,7 @@ pub fn validate_conf(doc: &ConfDoc, target: &Target, mode: ServerMode) -> ConfVe
         .or_else(|| validator.lines.iter().position(|line| line.problem.is_some()));
     let settings = settings(doc, target);
     let combinations = file_rules(&settings, target);
-    ConfVerdict { lines: validator.lines, settings, combinations, first }
+    ConfVerdict { lines: validator.lines, settings, startup_errors: combinations, first }
 }
 
 struct Validator<'d> {
@@ -354,7 +354,7 @@ mod tests {
         let verdict = validate_conf(&ConfDoc::parse(text), &target, mode);
         assert_eq!(
             verdict.is_accepted(),
-            verdict.first_rejection().is_none() && verdict.combinations.is_empty(),
+            verdict.first_rejection().is_none() && verdict.startup_errors.is_empty(),
             "{text}"
         );
         verdict.first_rejection().map(|line| (line.line, line.problem.clone().unwrap()))
@@ -407,7 +407,7 @@ mod tests {
         let target = Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build);
         let doc = ConfDoc::parse("user a on\naclfile /etc/users.acl\nport 0\nport 7000\n");
         let verdict = validate_conf(&doc, &target, ServerMode::Server);
-        assert_eq!(verdict.combinations, [StartupError::UsersAndAclFile]);
+        assert_eq!(verdict.startup_errors, [StartupError::UsersAndAclFile]);
         assert_eq!(verdict.settings.values["port"], Value::Integer(7000));
         assert!(verdict.first_rejection().is_none() && !verdict.is_accepted());
     }

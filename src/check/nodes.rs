@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::diagnostic::{Span, Spanned, quoted_list};
 use crate::model::{Deployment, EffectiveConfig, HostId, Model, Node, NodeGroup, SentinelSet, Topology};
 use crate::servers::text::sysctl::dotted;
-use crate::servers::value::{StartupError, file_rules, tls_problem};
+use crate::servers::value::{StartupError, file_rules, tls_startup_error};
 use crate::spec::Purpose;
 
 /// Groups the nodes that violate a rule by the span that causes it, so that one line gives one diagnostic. No group is
@@ -38,7 +38,7 @@ pub(super) fn startup_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &
 
 /// Missing TLS settings, each with the first affected node.
 pub(super) fn tls_errors(servers: NodeGroup<'_>) -> BTreeMap<StartupError, &Node> {
-    first_node_per_error(servers, |server| tls_problem(server, servers.target))
+    first_node_per_error(servers, |server| tls_startup_error(server, servers.target))
 }
 
 fn first_node_per_error<'m, P: IntoIterator<Item = StartupError>>(

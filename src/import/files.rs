@@ -31,7 +31,7 @@ pub struct ServerFiles {
     /// The file that `aclfile` names, or the main file if it is an ACL file.
     pub acl_file: Option<(SourceId, AclFile)>,
     /// Set if the configuration was read from a running server.
-    pub running: Option<LiveServerInfo>,
+    pub live: Option<LiveServerInfo>,
     /// The span and error of each `include` that could not be read.
     pub unreadable_includes: Vec<(Span, String)>,
 }
@@ -119,7 +119,7 @@ impl ServerFiles {
             docs: Vec::new(),
             order: Vec::new(),
             acl_file: None,
-            running: None,
+            live: None,
             unreadable_includes: Vec::new(),
         }
     }

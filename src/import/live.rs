@@ -39,7 +39,7 @@ pub(crate) fn from_state(
                 let value = option_value_from_stat(facts, row);
                 let value = if facts.takes_value() { format!("={value}") } else { String::new() };
                 // Writing to a String cannot fail.
-                let _ = match option.spelling {
+                let _ = match option.syntax {
                     OptionSyntax::Flag { long: Some(long), .. } => writeln!(text, "--{long}{value}"),
                     OptionSyntax::Flag { short, long: None } => {
                         writeln!(text, "-{short} {}", value.trim_start_matches('='))
@@ -60,7 +60,7 @@ pub(crate) fn from_state(
     );
     let shard = if let NodeState::Server(state) = state { shard_membership(state) } else { None };
     files.address = Some(address.host.clone());
-    files.running = Some(LiveServerInfo { target: identity.target(), shard });
+    files.live = Some(LiveServerInfo { target: identity.target(), shard });
     Ok(files)
 }
 
@@ -162,7 +162,7 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
 }
 
 fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, String> {
-    let watched = state.watched.as_ref().map_err(|error| format!("SENTINEL MASTERS: {error}"))?;
+    let watched = state.monitored.as_ref().map_err(|error| format!("SENTINEL MASTERS: {error}"))?;
     let identity = &state.identity;
     let target = identity.target();
     let mut text = format!("port {}\n", address.port);

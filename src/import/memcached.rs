@@ -71,7 +71,7 @@ fn read_arguments(text: &[u8]) -> (Vec<Word>, Vec<(ByteRange, SyntaxErrorKind)>)
 }
 
 fn option_spec(option: &'static MemcachedOption) -> Option<OptionSpec<'static>> {
-    let OptionSyntax::Flag { short, long } = option.spelling else { return None };
+    let OptionSyntax::Flag { short, long } = option.syntax else { return None };
     let takes = match newest_facts(option) {
         Some(facts) if !facts.takes_value() => TakesValue::Nothing,
         Some(facts) if facts.without_value.is_some() => TakesValue::OptionalLong,

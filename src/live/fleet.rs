@@ -69,7 +69,7 @@ pub struct FleetAccess<'a> {
     pub secrets: &'a dyn SecretSource,
     /// Reads a local file.
     pub read: &'a dyn Fn(&Path) -> Option<Vec<u8>>,
-    pub limits: Timeouts,
+    pub timeouts: Timeouts,
     /// How many servers are queried at a time.
     pub concurrency: usize,
 }
@@ -153,7 +153,7 @@ async fn observe_node(
     server: &ConnectOptions,
     access: &FleetAccess<'_>,
 ) -> Result<NodeState, Error> {
-    let timeouts = access.limits;
+    let timeouts = access.timeouts;
     match node {
         AnyNode::Server(deployment, _) => {
             let in_cluster = matches!(deployment.topology, Topology::Cluster { .. });
@@ -291,7 +291,7 @@ fn merged_tls_settings(spec: DeclaredTls<'_>, access: &FleetAccess<'_>) -> TlsSe
     let read = |path: Option<&str>| path.and_then(|path| (access.read)(Path::new(path)));
     let use_server_certificate = from_cli.certificate.is_none();
     TlsSettings {
-        authorities: from_cli.authorities.clone().or_else(|| read(spec.authorities)),
+        ca_certs: from_cli.ca_certs.clone().or_else(|| read(spec.authorities)),
         certificate: from_cli.certificate.clone().or_else(|| read(spec.certificate)),
         key: if use_server_certificate { read(spec.key) } else { from_cli.key.clone() },
         name: from_cli.name.clone().or_else(|| spec.server_name.map(str::to_owned)),

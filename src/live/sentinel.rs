@@ -16,7 +16,7 @@ pub struct SentinelState {
     pub identity: Identity,
     pub info: InfoFields,
     /// `SENTINEL MASTERS`, keyed by master name.
-    pub watched: Result<BTreeMap<String, InfoFields>, RequestError>,
+    pub monitored: Result<BTreeMap<String, InfoFields>, RequestError>,
     /// Details of the requested primaries, keyed by master name.
     pub peers: BTreeMap<String, PrimaryPeers>,
     /// Its own settings, as `SENTINEL CONFIG GET` prints them (6.2 and later). May hold a password.
@@ -66,5 +66,13 @@ pub(crate) async fn observe_sentinel(
             (name.clone(), primary_peers)
         })
         .collect();
-    Ok(SentinelState { identity, info, watched, peers, settings, users, certificate: replies.certificate })
+    Ok(SentinelState {
+        identity,
+        info,
+        monitored: watched,
+        peers,
+        settings,
+        users,
+        certificate: replies.certificate,
+    })
 }

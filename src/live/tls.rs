@@ -16,7 +16,7 @@ use super::Error;
 #[derive(Clone, Default)]
 pub struct TlsSettings {
     /// Trusted CA certificates; `None` uses the system's.
-    pub authorities: Option<Vec<u8>>,
+    pub ca_certs: Option<Vec<u8>>,
     /// The client certificate, followed by any intermediates.
     pub certificate: Option<Vec<u8>>,
     pub key: Option<Vec<u8>>,
@@ -47,7 +47,7 @@ pub struct TlsClient {
 impl TlsClient {
     pub fn new(settings: &TlsSettings) -> Result<Self, String> {
         let provider = Arc::new(ring::default_provider());
-        if settings.skip_name_check && settings.authorities.is_none() {
+        if settings.skip_name_check && settings.ca_certs.is_none() {
             return Err("`--no-verify-name` needs your own certificate authority, `--cacert FILE`: those of the system \
                         sign certificates for anyone"
                 .to_owned());
@@ -55,7 +55,7 @@ impl TlsClient {
         let authorities = if settings.insecure {
             None
         } else {
-            let roots = Arc::new(roots(settings.authorities.as_deref())?);
+            let roots = Arc::new(roots(settings.ca_certs.as_deref())?);
             let verifier = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
             Some(verifier.map_err(|error| format!("the certificate authorities cannot be used: {error}"))?)
         };

@@ -126,7 +126,7 @@ fn report_rejected_lines(files: &ServerFiles, target: &Target, diagnostics: &mut
         let rejected = validation.lines.iter().filter(is_new);
         let rejected: Vec<Diagnostic> = rejected.filter_map(|line| diagnose_line(*id, line, files)).collect();
         diagnostics.extend(rejected);
-        if validation.combinations.contains(&StartupError::UsersAndAclFile) {
+        if validation.startup_errors.contains(&StartupError::UsersAndAclFile) {
             let title = "there are `user` lines and an `aclfile`: servers refuse to start with both";
             let location = Location::Named(files.sources.get(*id).name.clone());
             diagnostics.push(Diagnostic::at(builtin::CONTRADICTORY_SETTINGS, location, title));

@@ -52,7 +52,7 @@ pub fn import(
     let mut secrets = ImportedSecrets::default();
     let mut errors = Vec::new();
     let target = |files: &ServerFiles| {
-        let checked = match &files.running {
+        let checked = match &files.live {
             Some(running) => return Ok(running.target),
             None => check_existing(files, release, today),
         };
@@ -99,7 +99,7 @@ fn review_notes(
 ) -> Vec<String> {
     let mut notes = Vec::new();
     let all_files = || instances.iter().map(|instance| instance.files);
-    if release.is_none() && all_files().any(|files| files.running.is_none() && files.release.is_none()) {
+    if release.is_none() && all_files().any(|files| files.live.is_none() && files.release.is_none()) {
         notes.push("`version` is a guess: correct it, or import again with `--version`".to_owned());
     }
     let has_absolute_dir = |instance: &ImportedInstance<'_>| {
@@ -300,7 +300,7 @@ fn non_server_settings(instance: &ImportedInstance<'_>) -> RawTable {
     let mut settings = instance.config.clone();
     settings.entries.retain(|key, _| !LAYOUT_DIRECTIVES.contains(&key.as_str()));
     // The spec derives it; a running sentinel may announce nothing.
-    if instance.files.running.is_some()
+    if instance.files.live.is_some()
         && let Some(entry) = settings.entries.get_mut("announce-ip")
     {
         entry.value.value = as_override(entry.value.clone());
@@ -387,7 +387,7 @@ fn differing_settings(
         let has_no_port =
             name == "port" && matches!(entry.value.value, RawValue::Integer(0)) && deployment.tls.is_none();
         // A running server may announce nothing, though the spec knows its address.
-        let announces = instance.files.running.is_some() && name.ends_with("-announce-ip");
+        let announces = instance.files.live.is_some() && name.ends_with("-announce-ip");
         // Keep references to files that we could not read.
         let is_unread = (name == "aclfile" && instance.files.acl_file.is_none())
             || (name == "include" && !instance.files.unreadable_includes.is_empty());
@@ -404,7 +404,7 @@ fn differing_settings(
                 .is_some_and(|text| text.as_bytes() == value.printed(directive, version)),
             _ => false,
         };
-        if is_layout || !is_needed || (instance.files.running.is_some() && is_default()) {
+        if is_layout || !is_needed || (instance.files.live.is_some() && is_default()) {
             continue;
         }
         let mut entry = entry.clone();

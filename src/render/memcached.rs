@@ -96,7 +96,7 @@ fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
     options.sort_by_key(|(_, _, option)| !option.is_some_and(must_come_first));
     let (mut args, mut extended) = (Vec::new(), Vec::new());
     for (name, value, option) in options {
-        match option.map(|option| option.spelling) {
+        match option.map(|option| option.syntax) {
             Some(OptionSyntax::Extended) => extended.push((name, value)),
             // An unknown option. Extended (`-o`) options have no dash in their names.
             None if !name.contains('-') => extended.push((name, value)),

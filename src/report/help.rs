@@ -40,7 +40,7 @@ fn arguments(value: &Literal) -> Vec<Vec<String>> {
 }
 
 fn memcached_flag(name: &str, value: &str) -> String {
-    match memcached::option(name).map(|option| option.spelling) {
+    match memcached::option(name).map(|option| option.syntax) {
         Some(OptionSyntax::Flag { short, .. }) => format!("-{short} {value}"),
         _ => format!("-o {name}={value}"),
     }

@@ -263,7 +263,7 @@ fn our_verdict(command_line: &CommandLine, target: &Target) -> Result<Vec<(&'sta
 }
 
 fn arguments(known: &MemcachedOption, value: Option<&str>) -> Vec<String> {
-    match (known.spelling, value) {
+    match (known.syntax, value) {
         (OptionSyntax::Flag { short, .. }, Some(times)) if known.name == "verbose" => {
             vec![format!("-{short}"); times.parse().unwrap()]
         }

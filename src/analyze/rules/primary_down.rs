@@ -9,7 +9,7 @@ rule!("primary-down", group: Health, level: Error, category: "availability");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let NodeState::Sentinel(state) = &node.last.state else { return None };
-    let mut watched = state.watched.iter().flatten();
+    let mut watched = state.monitored.iter().flatten();
     let (name, fields) =
         watched.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;
     let title =

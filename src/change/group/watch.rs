@@ -27,7 +27,7 @@ pub(in crate::change) fn compare(
         let (AnyNode::Sentinel(set, sentinel), NodeState::Sentinel(reported)) = (node, state) else {
             continue;
         };
-        let (Ok(differences), Ok(watched)) = (&mut report.outcome, &reported.watched) else { continue };
+        let (Ok(differences), Ok(watched)) = (&mut report.outcome, &reported.monitored) else { continue };
         for (deployment, primary, watch) in model.watches(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
             let comparison = WatchComparison {
@@ -351,7 +351,7 @@ impl<'s> WatchComparison<'s> {
         for index in missing {
             // If we cannot reach the other sentinel, or it does not watch the deployment, this is reported already.
             let watches = |reported: &SentinelState| {
-                reported.watched.as_ref().is_ok_and(|watched| watched.contains_key(&self.watch.master_name))
+                reported.monitored.as_ref().is_ok_and(|watched| watched.contains_key(&self.watch.master_name))
             };
             let is_expected = match observation(others[index]) {
                 Observation::NotQueried => true,

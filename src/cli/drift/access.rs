@@ -51,7 +51,7 @@ pub(in crate::cli) fn access<'s>(
         without_napi_ids: args.without_napi_ids,
         secrets,
         read: &|path: &Path| read_unconfined(path).ok(),
-        limits: args.timeouts(),
+        timeouts: args.timeouts(),
         concurrency: args.parallel.into(),
     })
 }
@@ -79,7 +79,7 @@ pub(in crate::cli) fn tls(args: &TlsArgs) -> Result<TlsSettings, String> {
         },
     };
     Ok(TlsSettings {
-        authorities: read(&args.cacert)?,
+        ca_certs: read(&args.cacert)?,
         certificate: read(&args.cert)?,
         key: read(&args.key)?,
         name: args.sni.clone(),

@@ -140,7 +140,7 @@ fn pinned_slots(
     })?;
     for other in earlier {
         let Some(other_slots) = &other.slots else { continue };
-        let shared = slots.shared(&other_slots.value);
+        let shared = slots.intersection(&other_slots.value);
         if !shared.0.is_empty() {
             let (pin, other) = (
                 Spanned::new(pin.name.value.clone(), text.span),

@@ -71,7 +71,7 @@ impl Slots {
 
     /// The slots in both.
     #[must_use]
-    pub fn shared(&self, other: &Slots) -> Slots {
+    pub fn intersection(&self, other: &Slots) -> Slots {
         let mut shared = Vec::new();
         for a in &self.0 {
             for b in &other.0 {
@@ -241,7 +241,8 @@ mod tests {
 
     #[test]
     fn shared_slots() {
-        let shared = |a: &str, b: &str| a.parse::<Slots>().unwrap().shared(&b.parse().unwrap()).to_string();
+        let shared =
+            |a: &str, b: &str| a.parse::<Slots>().unwrap().intersection(&b.parse().unwrap()).to_string();
         assert_eq!(shared("0-10,20", "5-30"), "5-10,20");
         assert_eq!(shared("0-10", "11"), "");
     }

@@ -94,8 +94,7 @@ fn list_options(scope: VersionScope, table: &mut TextTable) {
     let is_setting = |facts: &OptionFacts| !matches!(facts.value, OptionValue::Action { .. });
     for (title, extended) in [("options", false), ("after -o", true)] {
         heading(table, title);
-        for option in
-            options().iter().filter(|option| (option.spelling == OptionSyntax::Extended) == extended)
+        for option in options().iter().filter(|option| (option.syntax == OptionSyntax::Extended) == extended)
         {
             if let Some(facts) = option.within(scope.versions).last().filter(|facts| is_setting(facts)) {
                 table.row([

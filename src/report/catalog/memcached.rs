@@ -118,7 +118,7 @@ pub(super) fn long(value: &OptionValue) -> String {
 
 fn argument(option: &MemcachedOption, facts: &OptionFacts) -> String {
     let value = facts.default.filter(|default| !matches!(*default, "on" | "off")).unwrap_or("VALUE");
-    match (option.spelling, facts.takes_value()) {
+    match (option.syntax, facts.takes_value()) {
         (OptionSyntax::Flag { short, .. }, false) => format!("-{short}"),
         (OptionSyntax::Flag { short, .. }, true) => format!("-{short} {value}"),
         (OptionSyntax::Extended, false) => format!("-o {}", option.name),

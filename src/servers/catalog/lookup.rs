@@ -153,7 +153,7 @@ pub(crate) fn similar_names(engines: &[Engine], name: &str) -> Vec<&'static str>
             names.extend(
                 memcached::options()
                     .iter()
-                    .filter(|item| item.spelling == OptionSyntax::Extended || item.name.len() > 1)
+                    .filter(|item| item.syntax == OptionSyntax::Extended || item.name.len() > 1)
                     .map(|item| item.name),
             );
         }

@@ -22,7 +22,7 @@ pub type OptionFacts = Revision<OptionProperties>;
 #[serde(deny_unknown_fields)]
 pub struct OptionDetails {
     #[serde(default, rename = "flag", deserialize_with = "letter")]
-    pub spelling: OptionSyntax,
+    pub syntax: OptionSyntax,
     /// Whether repeated options accumulate (`listen`, `ext_path`); otherwise, the last one wins.
     #[serde(default)]
     pub accumulates: bool,
@@ -266,7 +266,7 @@ fn load() -> Result<(OptionLimits, Vec<MemcachedOption>), Vec<CatalogError>> {
     let limits = reader.take("limits")?;
     let mut options: Vec<MemcachedOption> = reader.entries(&["flag", "accumulates"])?;
     for option in &mut options {
-        if let OptionSyntax::Flag { long, .. } = &mut option.details.spelling {
+        if let OptionSyntax::Flag { long, .. } = &mut option.details.syntax {
             *long = (option.name.len() > 1).then_some(option.name);
         }
     }
@@ -292,7 +292,7 @@ pub fn option(name: &str) -> Option<&'static MemcachedOption> {
 pub(crate) fn flag(letter: char) -> Option<&'static MemcachedOption> {
     options()
         .iter()
-        .find(|option| matches!(option.spelling, OptionSyntax::Flag { short, .. } if short == letter))
+        .find(|option| matches!(option.syntax, OptionSyntax::Flag { short, .. } if short == letter))
 }
 
 /// The option for this row of `stats settings`; if there are several, the one that is not a negation.
@@ -338,7 +338,7 @@ mod tests {
                 "{}",
                 entry.name
             );
-            if let OptionSyntax::Flag { short, .. } = entry.spelling {
+            if let OptionSyntax::Flag { short, .. } = entry.syntax {
                 assert!(letters.insert(short), "-{short} twice");
                 assert_eq!(flag(short).unwrap().name, entry.name);
             }

@@ -23,7 +23,7 @@ pub struct MinorVersion {
     #[serde(deserialize_with = "list")]
     pub verified: &'static [Version],
     #[serde(rename = "unknown-directives")]
-    pub unknown: UnknownDirectives,
+    pub unknown_directives: UnknownDirectives,
     /// The RDB format version that it writes, in snapshots and AOF preambles; 0 for memcached.
     #[serde(default)]
     pub rdb: u8,

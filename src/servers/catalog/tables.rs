@@ -173,10 +173,17 @@ fn add_minor(minors: &mut Vec<MinorVersion>, release: Version) -> Version {
         previous => {
             let range = VersionRange::minor(release.major, release.minor);
             let (unknown, rdb) =
-                previous.map_or((UnknownDirectives::Fatal, 0), |minor| (minor.unknown, minor.rdb));
+                previous.map_or((UnknownDirectives::Fatal, 0), |minor| (minor.unknown_directives, minor.rdb));
             minors.insert(
                 index,
-                MinorVersion { range, last_known: release, measured: &[], verified: &[], unknown, rdb },
+                MinorVersion {
+                    range,
+                    last_known: release,
+                    measured: &[],
+                    verified: &[],
+                    unknown_directives: unknown,
+                    rdb,
+                },
             );
             range.first
         }

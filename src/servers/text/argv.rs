@@ -213,7 +213,7 @@ pub struct SubOption {
 }
 
 impl SubOption {
-    pub fn problem(&self) -> Option<SyntaxErrorKind> {
+    pub fn error(&self) -> Option<SyntaxErrorKind> {
         self.name.value.is_empty().then_some(SyntaxErrorKind::EmptySubOption)
     }
 }
@@ -375,9 +375,9 @@ mod tests {
         assert_eq!(names, ["a", "b", "", "ext_path"]);
         assert_eq!(options[1].value.as_ref().unwrap().value, b"c=d");
         assert_eq!(options[3].value.as_ref().unwrap().span, ByteRange::new(18, 23));
-        assert_eq!(options[2].problem(), Some(SyntaxErrorKind::EmptySubOption));
+        assert_eq!(options[2].error(), Some(SyntaxErrorKind::EmptySubOption));
         assert!(read_sub_options(b"").is_empty());
-        assert_eq!(read_sub_options(b",")[0].problem(), Some(SyntaxErrorKind::EmptySubOption));
+        assert_eq!(read_sub_options(b",")[0].error(), Some(SyntaxErrorKind::EmptySubOption));
     }
 
     #[test]

@@ -45,7 +45,8 @@ impl ServerVersion {
     /// The stage at which a line fails if its name and argument count match no directive.
     pub(super) fn unmatched_stage(self, arg_count: usize) -> FailureStage {
         let minor = minor(self.engine, self.version);
-        let queues_unknown = minor.is_some_and(|minor| minor.unknown == UnknownDirectives::AllAreQueued);
+        let queues_unknown =
+            minor.is_some_and(|minor| minor.unknown_directives == UnknownDirectives::AllAreQueued);
         if queues_unknown && arg_count > 0 { FailureStage::Start } else { FailureStage::Parse }
     }
 

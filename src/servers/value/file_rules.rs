@@ -119,7 +119,7 @@ pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupErr
     if settings.has_user_lines() && settings.is_set("aclfile") {
         errors.push(StartupError::UsersAndAclFile);
     }
-    errors.extend(tls_problem(settings, target));
+    errors.extend(tls_startup_error(settings, target));
     errors.extend(port_errors(settings, cluster, target));
     let no_address = has_no_address(settings, target);
     let no_port = settings.port("port", 6379) == 0 && settings.port("tls-port", 0) == 0;
@@ -133,7 +133,7 @@ pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupErr
 }
 
 /// The first thing that is missing for TLS, in the order of the server's checks. Part of [`file_rules`].
-pub(crate) fn tls_problem(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
+pub(crate) fn tls_startup_error(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
     let peers = settings.is_on("tls-replication") || settings.is_on("tls-cluster");
     if !peers && settings.port("tls-port", 0) == 0 {
         return None;

@@ -59,7 +59,7 @@ fn read(
         (Some(text), false) if facts.value == OptionValue::Counter => text,
         (Some(_), false) => return Err(arity("no value", 1)),
     };
-    let flag = matches!(option.spelling, OptionSyntax::Flag { .. });
+    let flag = matches!(option.syntax, OptionSyntax::Flag { .. });
     let text = if flag && version >= TRIMS_VALUES_SINCE { text.trim_start() } else { text };
     let (canonical, misread) = match facts.value {
         OptionValue::PathAndSize => read_storage(text, version)?,

@@ -48,7 +48,7 @@ pub(crate) use defaults::Defaults;
 pub use error::{FailureStage, ValueError};
 pub(crate) use error::{IntegerError, Misread};
 pub use file_rules::{FileSettings, StartupError, file_rules, runtime_value};
-pub(crate) use file_rules::{FileValues, tls_problem, used_by_file_rules};
+pub(crate) use file_rules::{FileValues, tls_startup_error, used_by_file_rules};
 pub(crate) use integer::convert_to_unit;
 pub use lines::fold_lines;
 pub use memcached::validate_option;

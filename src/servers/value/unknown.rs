@@ -17,7 +17,7 @@ pub enum UnknownDirectiveOutcome {
 pub fn unknown_directive(name: &str, arg_count: usize, target: &Target) -> UnknownDirectiveOutcome {
     let minor = minor(target, target.versions.last);
     let queued = arg_count > 0
-        && match minor.map(|minor| minor.unknown) {
+        && match minor.map(|minor| minor.unknown_directives) {
             Some(UnknownDirectives::AllAreQueued) => true,
             Some(UnknownDirectives::DottedAreQueued) => name.contains('.'),
             Some(UnknownDirectives::Fatal) | None => false,

@@ -42,8 +42,8 @@ fn as_recorded(mut bytes: Vec<u8>) -> ConfDoc {
 fn first_error(verdict: &ConfVerdict) -> Option<(usize, String)> {
     match verdict.first_rejection() {
         Some(line) => Some((line.line, line.problem.as_ref().map(ToString::to_string).unwrap_or_default())),
-        None if verdict.combinations.is_empty() => None,
-        None => Some((0, format!("{:?}", verdict.combinations))),
+        None if verdict.startup_errors.is_empty() => None,
+        None => Some((0, format!("{:?}", verdict.startup_errors))),
     }
 }
 

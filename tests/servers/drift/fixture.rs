@@ -74,7 +74,7 @@ pub(crate) fn drift_with(
         without_napi_ids: options.without_napi_ids,
         secrets: &secrets,
         read: &|path: &Path| std::fs::read(path).ok(),
-        limits: options.limits,
+        timeouts: options.limits,
         concurrency: 16,
     };
     let nodes: Vec<AnyNode<'_>> = AnyNode::all(&site.model).collect();

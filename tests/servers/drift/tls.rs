@@ -63,7 +63,7 @@ fn certificates_are_checked() {
         // certificate.
         let read = |path: String| Some(std::fs::read(path).unwrap());
         let wrong = DriftOptions {
-            tls: TlsSettings { authorities: read(others.ca_cert()), ..TlsSettings::default() },
+            tls: TlsSettings { ca_certs: read(others.ca_cert()), ..TlsSettings::default() },
             ..DriftOptions::default()
         };
         let reported = differences(&site, &wrong);
