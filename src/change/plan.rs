@@ -17,7 +17,7 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeS
         match name.as_str() {
             // A server refuses more clients than its open file limit allows. The unit raises that limit.
             "maxclients" if new_limit && limit_not_lowered(&live, &wanted) => {
-                change.action = Some(Action::Restart)
+                change.action = Some(Action::Restart);
             }
             "appendonly" if restarts && wanted == "yes" => change.note = Some(ENABLE_AOF_FIRST.to_owned()),
             "rename-command" => change.action = Some(Action::restart_after_check(RENAME_COMMAND_RISK)),

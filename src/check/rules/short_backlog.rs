@@ -133,7 +133,7 @@ mod tests {
                  write-rate = \"{rate}\"\n"
             ))
         };
-        let reported = |rate| cluster(rate).iter().any(|name| *name == "short-backlog");
+        let reported = |rate| cluster(rate).contains(&"short-backlog");
         assert!(!reported("512kb"), "10 MB are enough for 170 kB a second");
         assert!(reported("513kb"));
     }

@@ -126,7 +126,7 @@ fn replicas_can_always_log_in_while_their_password_is_rotated() {
         restart_each(&mut testbed, |_, instance| assert_masterauth(instance, OLD));
         testbed.roll_out(&replication_spec("REPLICA_PASSWORD_NEXT", USER_WITH_TWO_PASSWORDS));
         restart_each(&mut testbed, |restarted, instance| {
-            assert_masterauth(instance, if restarted { NEW } else { OLD })
+            assert_masterauth(instance, if restarted { NEW } else { OLD });
         });
         testbed.roll_out(&replication_spec("REPLICA_PASSWORD", ""));
         install_secrets(&testbed, &[("REPLICA_PASSWORD", NEW)]);
