@@ -11,7 +11,7 @@ use crate::spec::literal_secret;
 
 /// Validates the arguments of a `user` line, and returns the first error.
 pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>) -> Option<Diagnostic> {
-    let (_, rules) = args.split_first()?;
+    let (name, rules) = args.split_first()?;
     let word = |rule: &Vec<u8>| Word {
         value: rule.clone(),
         span: crate::servers::text::ByteRange::new(0, rule.len()),
@@ -19,7 +19,8 @@ pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>)
     let words: Vec<Word> = rules.iter().map(word).collect();
     let parsed = read_words(&words);
     let literal = |rule: &AclRule| matches!(rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
-    if parsed.rules.iter().any(|rule| literal(&rule.rule)) {
+    // In `user = ["app on", ">secret"]`, each item is a line, so the password would become a user name.
+    if name.starts_with(b">") || parsed.rules.iter().any(|rule| literal(&rule.rule)) {
         let mut diagnostic =
             literal_secret(Spanned::new("a password of a `user` line", span)).owned_by(context.owner);
         // References to secrets only work for declared users, not in lines.
@@ -39,4 +40,17 @@ pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>)
     let diagnostic = Diagnostic::new(builtin::INVALID_ACL, span, title)
         .help("declare the user under `users`: findings then show the exact rule");
     Some(diagnostic.owned_by(context.owner))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::check_standalone;
+
+    #[test]
+    fn a_password_is_not_taken_for_a_user_name() {
+        assert_eq!(
+            check_standalone("redis", "7.2", r#"config.user = ["app on", ">hunter2"]"#),
+            ["literal-secret"]
+        );
+    }
 }
