@@ -22,7 +22,7 @@ use cachewright::model::hidden_directives;
 use cachewright::servers::catalog::{Build, Engine, Modules, Target};
 
 const SERVERS: u16 = 64;
-/// The number of runs; the median counts.
+/// How often each command runs. The median time is reported.
 const ROUNDS: usize = 9;
 /// The added delay for each direction: half of a round trip.
 const ONE_WAY_DELAY: Duration = Duration::from_millis(10);
@@ -115,7 +115,8 @@ fn cachewright() -> Command {
     Command::new(env!("CARGO_BIN_EXE_cachewright"))
 }
 
-/// Runs both in turn and prints a line. `first_port` is the first port for the baseline.
+/// Alternately times the baseline and `drift`, and prints one row of results. The baseline connects to the ports from
+/// `first_port` on.
 fn report(network: &str, version: &str, first_port: u16, via: &[String], spec: &Path) {
     let (mut baselines, mut drifts, mut cpu) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
@@ -199,7 +200,7 @@ fn proxy_connection(client: TcpStream, server_port: u16) {
     pump(client, server);
 }
 
-/// Forwards bytes after the delay. The delays of parts of a stream do not add up.
+/// Forwards each chunk `ONE_WAY_DELAY` after it was read. Reading continues meanwhile, so the delays do not add up.
 fn pump(mut from: TcpStream, mut to: TcpStream) {
     let (send, receive) = std::sync::mpsc::channel::<(Instant, Vec<u8>)>();
     let sender = thread::spawn(move || {

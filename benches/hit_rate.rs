@@ -33,7 +33,8 @@ const WORKLOADS: [&str; 9] = [
     "loop",
     "cluster",
 ];
-/// Megabytes and policy: those that are predicted, then the one that is analyzed.
+/// The `maxmemory` in MB and the eviction policy of each cache. `analyze` measures the last one and predicts the
+/// others.
 const CACHES: [(u32, &str); 6] = [(6, "lru"), (9, "lru"), (18, "lru"), (24, "lru"), (12, "lfu"), (12, "lru")];
 const KEYS: f64 = 300_000.0;
 const WARM_UP: Duration = Duration::from_mins(4);
@@ -41,7 +42,7 @@ const MEASUREMENT: Duration = Duration::from_mins(5);
 const TICK: Duration = Duration::from_millis(50);
 
 fn main() {
-    // cargo test builds benches and runs them without this.
+    // `cargo test --benches` runs this binary without `--bench`.
     if !std::env::args().any(|arg| arg == "--bench") {
         return;
     }

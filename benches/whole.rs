@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use fleet::Fleet;
 
-/// The number of runs; the median counts.
+/// How often each command runs. The median time is reported.
 const ROUNDS: usize = 9;
 const TMPFS: &str = "/dev/shm";
 
@@ -88,11 +88,11 @@ fn bench_fleet(dir: &Path, name: &str, fleet: Fleet, nodes: usize) {
     timed(&mut render());
     let packed = dir.join("packed");
     let (files, bytes) = pack(&out, &packed);
-    let plain = dir.join("plain");
+    let baseline_out = dir.join("plain");
     let mut times: [Vec<Duration>; 6] = Default::default();
     for _ in 0..ROUNDS {
-        let _ = fs::remove_dir_all(&plain);
-        times[0].push(run_baseline("--floor", &packed, &plain));
+        let _ = fs::remove_dir_all(&baseline_out);
+        times[0].push(run_baseline("--floor", &packed, &baseline_out));
         times[1].push(timed(cachewright().arg("check").arg(&spec)));
         fs::remove_dir_all(&out).unwrap();
         times[2].push(timed(&mut render()));
@@ -148,7 +148,7 @@ fn peak(command: &mut Command) -> String {
     let mut child = command.spawn().unwrap();
     let status = PathBuf::from(format!("/proc/{}/status", child.id()));
     let mut peak_kb = 0u64;
-    // The last value before the end, because memory grows until the manifest is written.
+    // Poll until the process exits, because its memory grows until the manifest is written.
     while child.try_wait().unwrap().is_none() {
         let text = fs::read_to_string(&status).unwrap_or_default();
         let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));

@@ -57,7 +57,7 @@ impl Spec {
         Spec { text, hosts }
     }
 
-    /// A list with this number of hosts, used in turn.
+    /// `count` quoted host names, separated by commas. Starts at index `from`, and wraps around after the last host.
     fn host_list(&self, from: usize, count: usize) -> String {
         let names: Vec<String> =
             (from..from + count).map(|index| format!("\"{}\"", host_name(index % self.hosts))).collect();

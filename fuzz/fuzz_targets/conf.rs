@@ -1,4 +1,4 @@
-//! redis.conf and sentinel.conf, down to their values.
+//! Fuzzes the parser of redis.conf and sentinel.conf, and the validation of their values.
 
 #![no_main]
 

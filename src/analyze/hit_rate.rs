@@ -16,7 +16,7 @@ const DURATION_MARGIN: f64 = 1.5;
 const LFU_ERROR: f64 = 2.0;
 /// Idle times are whole seconds, which is too coarse for keys that live shorter than this.
 const MIN_SURVIVAL_SECONDS: f64 = 20.0;
-/// A larger simulated cache needs this many survival times to fill up.
+/// Keys must be sampled for this multiple of the eviction age, so that a larger simulated cache has time to fill up.
 const MIN_SURVIVAL_TIMES_OBSERVED: f64 = 4.0;
 /// The fraction of `maxmemory` above which a cache counts as full.
 pub(super) const FULL_FRACTION: f64 = 0.9;
@@ -49,9 +49,9 @@ pub struct Prediction {
     pub hit_rate: f64,
     /// The `maxmemory` of all primaries together.
     pub memory: f64,
-    /// How many seconds a key survives without being read.
+    /// How many seconds an unread key stays in the cache before it is evicted.
     pub survival: f64,
-    /// Whether keys were watched for long enough. If not, the estimates for more memory are guesses.
+    /// Whether keys were sampled for long enough to simulate other sizes. If not, the estimates are extrapolated.
     pub observed_long_enough: bool,
     pub estimates: Vec<HitRateEstimate>,
     /// Reads per second.
@@ -68,7 +68,7 @@ impl Prediction {
     fn merge(self, other: Prediction) -> Prediction {
         let reads = self.reads + other.reads;
         let mean = |a: f64, b: f64| (a * self.reads + b * other.reads) / reads;
-        let both = |(a, b): (HitRateEstimate, HitRateEstimate)| HitRateEstimate {
+        let merge_estimates = |(a, b): (HitRateEstimate, HitRateEstimate)| HitRateEstimate {
             hit_rate: mean(a.hit_rate, b.hit_rate),
             uncertainty: mean(a.uncertainty, b.uncertainty),
             ..a
@@ -78,7 +78,7 @@ impl Prediction {
             memory: self.memory + other.memory,
             survival: self.survival.max(other.survival),
             observed_long_enough: self.observed_long_enough && other.observed_long_enough,
-            estimates: self.estimates.into_iter().zip(other.estimates).map(both).collect(),
+            estimates: self.estimates.into_iter().zip(other.estimates).map(merge_estimates).collect(),
             reads,
         }
     }
@@ -96,7 +96,7 @@ pub(super) fn predict(nodes: &[MeasuredNode<'_>]) -> Option<Result<Prediction, S
     Some(Err(if applies_to_all { reason.clone() } else { format!("on some primaries, {reason}") }))
 }
 
-/// How long a key survives without being read: the 90th percentile of idle times.
+/// Estimates how long an unread key stays in the cache before it is evicted, as the 90th percentile of the idle times.
 pub(super) fn survival_seconds(sample: &KeySample) -> f64 {
     by_age(sample).get(sample.keys.len() * 9 / 10).map_or(0.0, |key| key.usage)
 }
@@ -117,7 +117,7 @@ struct LruCache<'s> {
     overhead: f64,
     /// The time between the readings.
     seconds: f64,
-    /// Reads per second. `miss_ratio` and `expired` are fractions of this.
+    /// Keyspace hits plus misses, per second.
     reads: f64,
     miss_ratio: f64,
     expired: f64,
@@ -190,7 +190,8 @@ impl<'s> LruCache<'s> {
             uncertainty: error.hypot(sampling_error),
         };
         let estimates = if observed_long_enough {
-            // Samples miss some reads. The known misses of the real cache correct for that.
+            // Sampling does not see every read. Scale the simulated misses so that they match the measured miss ratio
+            // at the current size.
             let scale = self.miss_ratio / replay(self.samples, 1.0, EvictionPolicy::Lru).max(1.0);
             let miss_ratio =
                 |factor, policy| scale * replay(self.samples, self.capacity_factor(factor), policy);
@@ -236,8 +237,8 @@ impl<'s> LruCache<'s> {
             });
             let age = oldest.map_or(0.0, |key| key.usage);
             let width = (age / 4.0).round().max(2.0);
-            let near = keys.iter().filter(|key| (key.usage - age).abs() <= width).count() as f64;
-            let per_second = near / (2.0 * width + 1.0) * self.keys / keys.len() as f64;
+            let keys_near_age = keys.iter().filter(|key| (key.usage - age).abs() <= width).count() as f64;
+            let per_second = keys_near_age / (2.0 * width + 1.0) * self.keys / keys.len() as f64;
             let miss_ratio = per_second / self.reads + self.expired * factor;
             (miss_ratio - self.miss_ratio) / -self.capacity_factor(factor).ln()
         });
@@ -258,17 +259,17 @@ mod tests {
     /// Five minutes of an exact LRU cache under Zipf's law: its share of misses, and a sample every ten seconds.
     fn simulate(size: f64) -> (f64, Vec<KeySample>) {
         let (mut random, start) = (fastrand::Rng::with_seed(7), Instant::now());
-        let (mut used, mut order) = (BTreeMap::new(), BTreeMap::new());
+        let (mut last_read_by_key, mut keys_by_last_read) = (BTreeMap::new(), BTreeMap::new());
         let (mut misses, mut samples) = (0.0, Vec::new());
         for read in 0..400 * READS {
             let (id, is_warm) = (50_000_f64.powf(random.f64()).floor().to_bits(), read >= 100 * READS);
-            match used.insert(id, read) {
-                Some(before) => drop(order.remove(&before)),
+            match last_read_by_key.insert(id, read) {
+                Some(before) => drop(keys_by_last_read.remove(&before)),
                 None => misses += f64::from(is_warm),
             }
-            order.insert(read, id);
-            if used.len() as f64 > size {
-                used.remove(&order.pop_first().unwrap().1);
+            keys_by_last_read.insert(read, id);
+            if last_read_by_key.len() as f64 > size {
+                last_read_by_key.remove(&keys_by_last_read.pop_first().unwrap().1);
             }
             if is_warm && read % (10 * READS) == 0 {
                 let key = |(at, id): (&u32, &u64)| SampledKey {
@@ -278,7 +279,7 @@ mod tests {
                     ..SampledKey::default()
                 };
                 let at = start + Duration::from_secs((read / READS).into());
-                samples.push(KeySample { taken_at: at, keys: order.iter().map(key).collect(), end: 0 });
+                samples.push(KeySample { taken_at: at, keys: keys_by_last_read.iter().map(key).collect(), end: 0 });
             }
         }
         (misses / f64::from(300 * READS), samples)

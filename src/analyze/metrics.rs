@@ -51,17 +51,18 @@ impl Metrics {
         }
     }
 
-    /// The sum of the nodes that answered. Replicas duplicate their primary's data, so only their clients count.
+    /// Sums the metrics of the nodes that answered. Replicas duplicate their primary's data, so they are left out of
+    /// memory, evictions and expirations, unless only replicas answered.
     pub(super) fn total(nodes: &[NodeAnalysis<'_>]) -> Self {
-        let without = |roles: &[LiveRole]| -> Vec<Metrics> {
+        let metrics_excluding = |roles: &[LiveRole]| -> Vec<Metrics> {
             nodes
                 .iter()
                 .filter(|analysis| !roles.contains(&analysis.node.role()))
                 .map(|analysis| analysis.metrics)
                 .collect()
         };
-        let (all, data) = (without(&[LiveRole::Unknown]), without(&[LiveRole::Unknown, LiveRole::Replica]));
-        let data = if data.is_empty() { &all } else { &data };
+        let (all, data_nodes) = (metrics_excluding(&[LiveRole::Unknown]), metrics_excluding(&[LiveRole::Unknown, LiveRole::Replica]));
+        let data_nodes = if data_nodes.is_empty() { &all } else { &data_nodes };
         let sum = |nodes: &[Metrics], metric: fn(&Metrics) -> Option<f64>| {
             nodes.iter().map(metric).reduce(|a, b| Some(a? + b?)).flatten()
         };
@@ -70,11 +71,11 @@ impl Metrics {
             recent: all.iter().filter_map(|node| node.recent).reduce(add),
             since_start: all.iter().filter_map(|node| node.since_start).reduce(add),
             operations: sum(&all, |node| node.operations),
-            evictions: sum(data, |node| node.evictions),
-            expirations: sum(data, |node| node.expirations),
-            used: sum(data, |node| node.used),
-            peak: sum(data, |node| node.peak),
-            limit: sum(data, |node| node.limit),
+            evictions: sum(data_nodes, |node| node.evictions),
+            expirations: sum(data_nodes, |node| node.expirations),
+            used: sum(data_nodes, |node| node.used),
+            peak: sum(data_nodes, |node| node.peak),
+            limit: sum(data_nodes, |node| node.limit),
             clients: sum(&all, |node| node.clients),
             blocked: sum(&all, |node| node.blocked),
             max_clients: sum(&all, |node| node.max_clients),

@@ -22,7 +22,7 @@ use crate::model::Model;
 use crate::spec::Date;
 use rules::NodeCheck;
 
-/// The results for a deployment, a set of sentinels, or a server without a spec.
+/// The results for a deployment, a sentinel set, or a server without a spec.
 #[derive(Debug)]
 pub struct Analysis<'a> {
     pub name: &'a str,

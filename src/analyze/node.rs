@@ -183,7 +183,7 @@ impl MeasuredNode<'_> {
     }
 
     pub(super) fn max_clients(&self) -> Option<f64> {
-        // INFO has it from 6.2 on.
+        // `INFO` only reports `maxclients` since 6.2, so fall back to `CONFIG GET`.
         let reported = self.number("maxclients").or(self.number("max_connections"));
         reported.or_else(|| self.setting("maxclients")?.parse().ok())
     }

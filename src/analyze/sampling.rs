@@ -7,7 +7,7 @@ use super::{LiveRole, MeasuredNode};
 pub(crate) const MIN_INTERVAL_SECONDS: f64 = 7.0;
 /// Often enough to see each key several times before it is evicted.
 const SAMPLES_PER_SURVIVAL_TIME: f64 = 3.0;
-/// Covers ten survival times; more would not improve the prediction.
+/// This many samples span ten times the eviction age. More would not improve the prediction.
 const MAX_SAMPLES: usize = 30;
 
 /// Every primary with keys is sampled once. A full LRU cache is sampled repeatedly, to predict its hit rate.

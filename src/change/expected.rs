@@ -60,7 +60,7 @@ fn server(
 ) -> ServerState {
     let mut settings = Vec::new();
     for row in readable_config(deployment, node, deployment.target.versions.last) {
-        // Another engine may not have the old one's version numbers.
+        // Use the new engine's directive, because `identity.version` is a version number of that engine.
         let directive = directive(target, row.directive.name).unwrap_or(row.directive);
         let printed = match &row.expected {
             ExpectedValue::Value(value) | ExpectedValue::RuntimeDependent(_, Some(value)) => {
@@ -79,9 +79,9 @@ fn server(
     // Default channel permissions depend on the version. Channel rules were added in 6.2.
     let old = &deployment.target;
     let old = Identity { engine: old.engine, version: old.versions.last, ..identity.clone() };
-    let were_open = old.version < Version::new(6, 2, 0) || channels_open(users.channels, &old);
-    let rule = if were_open { AclRule::AllChannels } else { AclRule::ResetChannels };
-    let channels = (were_open != channels_open(channels, &identity)).then_some(rule);
+    let allowed_all_channels = old.version < Version::new(6, 2, 0) || channels_open(users.channels, &old);
+    let rule = if allowed_all_channels { AclRule::AllChannels } else { AclRule::ResetChannels };
+    let channels = (allowed_all_channels != channels_open(channels, &identity)).then_some(rule);
     ServerState {
         info: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect()),
@@ -119,12 +119,12 @@ fn sentinel(
     secrets: &SecretCache<'_>,
 ) -> SentinelState {
     let version = identity.version;
-    let known =
+    let supported_directives =
         || directives(set.target).iter().filter_map(|directive| Some((directive, directive.at(version)?)));
     let globals = set.globals(sentinel);
     let mut settings: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
     for (directive, facts) in
-        known().filter(|(directive, facts)| directive.scope == SentinelScope::Global && facts.config_set)
+        supported_directives().filter(|(directive, facts)| directive.scope == SentinelScope::Global && facts.config_set)
     {
         let declared = globals.iter().find(|setting| has_name(directive, &setting.name)).copied();
         let secret = declared.and_then(Setting::secret).and_then(|reference| secrets.get(reference));
@@ -133,31 +133,31 @@ fn sentinel(
         settings.insert(facts.name, text);
     }
     settings.extend(loglevel(set, sentinel, version).map(|level| (LOGLEVEL, level.into_bytes())));
-    let mut watched = BTreeMap::new();
-    for (deployment, primary, watch) in model.watches(set) {
+    let mut monitored = BTreeMap::new();
+    for (deployment, primary, monitor) in model.watches(set) {
         let Some(primary) = deployment.nodes.get(primary) else { continue };
         let (host, port) = roles::monitored_address(model, deployment, primary);
         let mut fields = BTreeMap::from([
             ("ip".to_owned(), host),
             ("port".to_owned(), port.to_string()),
             ("flags".to_owned(), "master".to_owned()),
-            ("quorum".to_owned(), watch.quorum.value.to_string()),
+            ("quorum".to_owned(), monitor.quorum.value.to_string()),
         ]);
         for (directive, facts) in
-            known().filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
+            supported_directives().filter(|(directive, facts)| directive.scope == SentinelScope::Primary && facts.shown)
         {
-            let declared = watch.settings.list().find(|setting| has_name(directive, &setting.name));
+            let declared = monitor.settings.list().find(|setting| has_name(directive, &setting.name));
             fields
                 .entry(facts.name.to_owned())
                 .or_insert_with(|| value_or_default(declared, facts).to_owned());
         }
-        watched.insert(watch.master_name.clone(), fields);
+        monitored.insert(monitor.master_name.clone(), fields);
     }
     let has_users = behaviour(set.target, version).is_some_and(|features| features.users);
     let users = DeclaredUsers::for_sentinel(set, sentinel, set.target.engine);
     SentinelState {
         info: BTreeMap::new(),
-        monitored: Ok(watched),
+        monitored: Ok(monitored),
         peers: BTreeMap::new(),
         settings: Ok(settings.into_iter().collect::<LiveSettings>()),
         users: Ok(if has_users { acl_list(&users, version, None, secrets) } else { Sensitive(Vec::new()) }),

@@ -1,5 +1,7 @@
-//! Finds out from copies of the hosts' files where a difference comes from: the rendered file is old (not rolled out),
-//! the working file is old (a restart is due), or only the running server differs (lost at the next restart).
+//! Uses copies of the hosts' files to find out where a difference comes from. The rendered file is the one that is
+//! deployed; the working file is the copy that `start.sh` makes of it, which the server reads and may rewrite. Either
+//! the rendered file is old (not rolled out), the working file is old (a restart is due), or only the running server
+//! differs (lost at the next restart).
 
 use std::collections::BTreeMap;
 
@@ -192,7 +194,7 @@ impl FileComparison<'_> {
         (live != working).then(|| (DriftSource::RunningOnly, to_text(&working)))
     }
 
-    /// The same for a secret, which only the working file contains.
+    /// Like [`Self::drift_source`], for a secret. Secrets are only in the working file, not in the rendered one.
     fn secret_drift_source(&self, row: &ConfigRow<'_>, live: &[u8]) -> Option<(DriftSource, ComparedValue)> {
         let working = self.files.working.as_ref()?;
         let in_file = match working.0.get(row.facts.name) {

@@ -48,7 +48,8 @@ fn to_non_empty(_: &str, wanted: &str) -> bool {
     !wanted.is_empty()
 }
 
-/// 0 means no limit. Percentages cannot be compared with sizes.
+/// Whether the wanted limit is at least the live one, where 0 means unlimited. If either is not a plain number, such as
+/// `5%`, this is only true if the limit is removed.
 pub(super) fn limit_not_lowered(live: &str, wanted: &str) -> bool {
     let limit = |text: &str| text.parse().ok().map(|limit: u64| if limit == 0 { u64::MAX } else { limit });
     match (limit(live), limit(wanted)) {
@@ -57,8 +58,8 @@ pub(super) fn limit_not_lowered(live: &str, wanted: &str) -> bool {
     }
 }
 
-/// Whether the open file limit allows this many clients, even if it was rendered for fewer. Servers do not report
-/// the limit.
+/// Whether this many clients fit into the lowest open file limit that a rendered unit sets. Servers do not report their
+/// actual limit.
 fn fits_min_file_limit(clients: &str) -> bool {
     clients.parse().is_ok_and(|clients: u64| clients + Service::RESERVED_FILES <= Service::MIN_OPEN_FILES)
 }

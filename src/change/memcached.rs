@@ -16,7 +16,8 @@ use super::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Su
 const STATS_FALLBACK: [(&str, &str); 3] =
     [("limit_maxbytes", "maxbytes"), ("max_connections", "maxconns"), ("threads", "num_threads")];
 
-/// Also changes other defaults (`NO_MODERN` in memcached.c).
+/// This option changes the defaults of other options (`NO_MODERN` in memcached.c), so defaults are not compared with
+/// it.
 const NO_MODERN: &str = "no_modern";
 
 /// If not set, these depend on the size of the storage (`storage_check_config` in storage.c).
@@ -161,7 +162,7 @@ impl MemcachedComparison<'_> {
         if let (false, Some("no")) = (has(NO_MODERN) || has("no_lru_maintainer"), row("lru_segmented")) {
             found.push(("lru_segmented", "yes", "no", "lru mode segmented"));
         }
-        // `-D` turns them on.
+        // `-D` turns on statistics by key prefix.
         if !has("D") && row("detail_enabled") == Some("yes") {
             found.push(("detail_enabled", "no", "yes", "stats detail off"));
         }

@@ -158,8 +158,8 @@ fn certificates(
         let (Some(served), Some(spec)) = (state.certificate(), node.tls()) else { continue };
         let Ok(differences) = &mut report.outcome else { continue };
         let host = &model.host(node.host()).name.value;
-        let has_config = matches!(node, AnyNode::Server(..));
+        let supports_config_set = matches!(node, AnyNode::Server(..));
         let copy = |path: &str| context.copies.and_then(|copies| copies(host, path));
-        differences.extend(certificate::compare(spec, served, copy, has_config, context.now));
+        differences.extend(certificate::compare(spec, served, copy, supports_config_set, context.now));
     }
 }

@@ -68,7 +68,7 @@ pub(crate) fn file_changes<'c>(
     changes
 }
 
-/// Custom artifacts count, because their format is unknown.
+/// Whether the old or the new file may contain secrets. Custom artifacts always may, because their format is unknown.
 fn may_contain_secrets(old: &ExistingFile, new: &Artifact, model: &Model) -> bool {
     old.has_secrets
         || is_private(old.mode)

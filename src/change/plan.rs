@@ -8,7 +8,7 @@ use crate::model::AnyNode;
 /// Puts the changes of a server into an order in which each can be made. `state` is the server as it runs now.
 pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeState) {
     let restarts = changes.iter().any(Change::needs_restart);
-    let new_limit = changes.iter().any(|change| {
+    let file_limit_changes = changes.iter().any(|change| {
         matches!((&change.subject, &change.wanted), (Subject::File(_), ComparedValue::Text(lines)) if lines.contains("LimitNOFILE"))
     });
     for change in &mut *changes {
@@ -16,7 +16,7 @@ pub(super) fn order(changes: &mut Vec<Change>, node: &AnyNode<'_>, state: &NodeS
         let (live, wanted) = (change.live.to_string(), change.wanted.to_string());
         match name.as_str() {
             // A server refuses more clients than its open file limit allows. The unit raises that limit.
-            "maxclients" if new_limit && limit_not_lowered(&live, &wanted) => {
+            "maxclients" if file_limit_changes && limit_not_lowered(&live, &wanted) => {
                 change.action = Some(Action::Restart);
             }
             "appendonly" if restarts && wanted == "yes" => change.note = Some(ENABLE_AOF_FIRST.to_owned()),

@@ -16,7 +16,7 @@ use super::users::{self, quote_arg};
 /// The only server directive that `SENTINEL CONFIG GET` reports.
 pub(super) const LOGLEVEL: &str = "loglevel";
 
-/// All differences of a sentinel, except for those of the deployments that it should watch.
+/// All differences of a sentinel, except for those of the deployments that it should monitor.
 pub(super) fn compare(
     model: &Model,
     set: &SentinelSet,
@@ -44,16 +44,16 @@ fn unknown_primaries(
     reported: &SentinelState,
     differences: &mut Vec<Change>,
 ) {
-    let watched = match &reported.monitored {
-        Ok(watched) => watched,
+    let monitored = match &reported.monitored {
+        Ok(monitored) => monitored,
         Err(error) => {
             let subject = Subject::Watch("*".to_owned());
             differences.push(Change::unreadable(subject, format!("SENTINEL MASTERS: {error}")));
             return;
         }
     };
-    for (name, fields) in watched {
-        if model.watches(set).any(|(_, _, watch)| watch.master_name == *name) {
+    for (name, fields) in monitored {
+        if model.watches(set).any(|(_, _, monitor)| monitor.master_name == *name) {
             continue;
         }
         let field = |name: &str| fields.get(name).map_or("?", String::as_str);
@@ -83,8 +83,8 @@ impl SentinelComparison<'_> {
         if !features.is_some_and(|features| features.config_command) {
             return;
         }
-        let printed = match &reported.settings {
-            Ok(printed) => printed,
+        let live_settings = match &reported.settings {
+            Ok(live_settings) => live_settings,
             Err(error) => {
                 let subject = Subject::Setting("*".to_owned());
                 differences.push(Change::unreadable(subject, format!("SENTINEL CONFIG GET: {error}")));
@@ -98,9 +98,9 @@ impl SentinelComparison<'_> {
                 continue;
             }
             let setting = declared.iter().find(|setting| has_name(directive, &setting.name)).copied();
-            differences.extend(self.global_directive(directive, facts, setting, printed));
+            differences.extend(self.global_directive(directive, facts, setting, live_settings));
         }
-        differences.extend(self.loglevel(printed));
+        differences.extend(self.loglevel(live_settings));
     }
 
     /// Compares one of Sentinel's own directives.
@@ -109,9 +109,9 @@ impl SentinelComparison<'_> {
         directive: &SentinelDirective,
         facts: &SentinelFacts,
         setting: Option<&Setting>,
-        printed: &LiveSettings,
+        live_settings: &LiveSettings,
     ) -> Option<Change> {
-        let live = printed.get(facts.name)?;
+        let live = live_settings.get(facts.name)?;
         let span = setting.and_then(|setting| setting.origin.span());
         if let Some(reference) = setting.and_then(Setting::secret) {
             let Some(wanted) = self.secrets.get(reference) else {
@@ -144,8 +144,8 @@ impl SentinelComparison<'_> {
         })
     }
 
-    fn loglevel(&self, printed: &LiveSettings) -> Option<Change> {
-        let live = printed.get(LOGLEVEL)?;
+    fn loglevel(&self, live_settings: &LiveSettings) -> Option<Change> {
+        let live = live_settings.get(LOGLEVEL)?;
         let setting = self.set.setting(self.sentinel, LOGLEVEL);
         let wanted = loglevel(self.set, self.sentinel, self.identity.version)?;
         let span = setting.and_then(|setting| setting.value_span.or_else(|| setting.origin.span()));

@@ -53,10 +53,10 @@ pub(super) fn compare(
 
 /// Compares the engine and the version with the declared ones. `span` is where the version is declared.
 pub(super) fn version(identity: &Identity, target: &Target, span: Span) -> Option<Change> {
-    let declared = identity.engine == target.engine
+    let matches_spec = identity.engine == target.engine
         && identity.fork.is_none()
         && target.versions.contains(identity.version);
-    if declared {
+    if matches_spec {
         return None;
     }
     let wanted = ComparedValue::Text(format!("{} {}", target.engine, target.versions));

@@ -32,15 +32,15 @@ pub(crate) fn refused_writes(reported: &ServerState) -> Vec<(&'static str, Strin
         let value = reported.settings.as_ref().ok().and_then(|settings| settings.get(name));
         String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
     };
-    let disk = || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
+    let disk_advice = || format!("check its log, and whether `{}` has free space and is writable", setting("dir"));
     let mut errors = Vec::new();
     let stops_writes = setting("stop-writes-on-bgsave-error") == "yes" && !setting("save").is_empty();
     if stops_writes && field_is("rdb_last_bgsave_status", "err") {
-        let fix = format!("{}; writes are accepted again after a successful `BGSAVE`", disk());
+        let fix = format!("{}; writes are accepted again after a successful `BGSAVE`", disk_advice());
         errors.push(("MISCONF", "its last snapshot failed".to_owned(), fix));
     }
     if field_is("aof_enabled", "1") && field_is("aof_last_write_status", "err") {
-        errors.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk()));
+        errors.push(("MISCONF", "it cannot write its append-only file".to_owned(), disk_advice()));
     }
     let replicas = (number(info, "min_slaves_good_slaves"), setting("min-replicas-to-write").parse().ok());
     if let (Some(linked), Some(wanted)) = replicas

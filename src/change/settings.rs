@@ -38,7 +38,7 @@ impl SettingsComparison<'_> {
             return;
         }
         for row in readable_config(self.deployment, self.node, self.identity.version) {
-            // `roles` compares these.
+            // Settings that depend on the replication role are covered by `group/roles.rs`.
             if matches!(row.expected, ExpectedValue::RuntimeDependent(RuntimeFactor::Role, _)) {
                 continue;
             }
@@ -59,15 +59,15 @@ impl SettingsComparison<'_> {
             })
         };
         match &row.expected {
-            // Without a reference, a secret can only be unset.
+            // The spec names no secret for this directive, so it should be unset on the server.
             ExpectedValue::Value(value) if row.directive.secret => {
                 let differs = !self.equals(row, value, live);
                 let actual = if live.is_empty() { ComparedValue::Absent } else { ComparedValue::Secret };
                 differs.then(|| {
                     // CONFIG SET would remove all passwords of the default user, and let everyone in.
-                    let users = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
+                    let resets_acl_passwords = row.directive.name == "requirepass" && !self.deployment.users.is_empty();
                     let action =
-                        if users { Action::Restart } else { action(row, live, value, self.identity.version) };
+                        if resets_acl_passwords { Action::Restart } else { action(row, live, value, self.identity.version) };
                     setting_change(row, ComparedValue::Absent, actual, action)
                 })
             }

@@ -23,7 +23,7 @@ pub enum Subject {
     Slots(String),
     /// A node of the cluster that is not in the spec, by its address.
     UnknownNode(String),
-    /// What a sentinel watches: the name of the primary, followed by the option or other part that differs.
+    /// What a sentinel monitors: the name of the primary, followed by the option or other part that differs.
     Watch(String),
     /// The certificate that it uses.
     Certificate,
@@ -217,7 +217,7 @@ pub enum Action {
     Restart,
     /// Instructions for a person.
     Manual(String),
-    /// An edit of the input, which has this syntax.
+    /// A suggested edit of the input file, and the syntax in which to print it.
     Edit(Help, Syntax),
 }
 
@@ -239,9 +239,10 @@ pub struct ServerCommand {
     pub words: Vec<String>,
     /// A password, which is the last argument.
     pub password: Option<PasswordArgument>,
-    /// Passwords that it removes and that later commands add again. It must not run if one of them is missing.
+    /// Passwords that this command removes and later commands add again. It must not run unless all of these secrets
+    /// are available.
     pub required_secrets: Vec<SecretRef>,
-    /// Whether the server has no password yet, and would refuse one.
+    /// Whether to send the command without `AUTH`, which the server would reject because it has no password yet.
     pub without_login: bool,
 }
 

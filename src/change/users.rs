@@ -50,7 +50,7 @@ pub(super) struct DeclaredUsers<'d> {
     pub(super) requirepass: Option<&'d Setting>,
     /// `acl-pubsub-default`.
     pub(super) channels: Option<&'d Setting>,
-    /// Where the deployment or set is declared.
+    /// Where the deployment or sentinel set is declared.
     pub(super) span: Span,
     /// The catalog for the server's engine.
     pub(super) catalog: Catalog,
@@ -88,7 +88,7 @@ pub(super) fn compare(
     requirepass_differs: bool,
     differences: &mut Vec<Change>,
 ) {
-    let server = AclComparison {
+    let comparison = AclComparison {
         catalog: declared.catalog,
         version: identity.version,
         channels_open: channels_open(declared.channels, identity),
@@ -102,7 +102,7 @@ pub(super) fn compare(
             (_, Err(reason)) => differences.push(Change::unreadable(subject, reason)),
             (Some(user), Ok(live)) => {
                 let skip_passwords = requirepass_differs && name == DEFAULT_USER;
-                differences.extend(server.difference(subject, &user, &live, skip_passwords));
+                differences.extend(comparison.difference(subject, &user, &live, skip_passwords));
             }
             (None, Ok(live)) => {
                 let action = Action::AfterCheck {
@@ -157,21 +157,21 @@ impl AclComparison {
         let same_passwords = wanted.hashes == actual.hashes;
         let permission_notes = differences(&wanted, &actual, skip_passwords);
         let name = subject.name().unwrap_or_default().to_owned();
-        let unknown = declared
+        let unreadable_password = declared
             .missing
             .as_ref()
             .filter(|_| !skip_passwords)
             .map(|reason| Change::unreadable(subject.clone(), reason.clone()).with_span(declared.span));
         if !permission_notes.is_empty() {
             let mut notes = permission_notes;
-            let differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
-            notes.extend(differ.then(|| "its passwords differ".to_owned()));
+            let passwords_differ = !skip_passwords && declared.missing.is_none() && !same_passwords;
+            notes.extend(passwords_differ.then(|| "its passwords differ".to_owned()));
             let allows_anonymous_access = name == DEFAULT_USER && is_open(&actual) && !is_open(&wanted);
             notes.extend(allows_anonymous_access.then(|| ANONYMOUS_ACCESS.to_owned()));
             let action = self.action(&name, declared, &wanted, &actual);
             // If the user has `nopass`, adding a password would make everyone need one.
             let add_separately =
-                differ && !actual.permissions.nopass && matches!(action, Action::AfterCheck { .. });
+                passwords_differ && !actual.permissions.nopass && matches!(action, Action::AfterCheck { .. });
             let missing =
                 add_separately.then(|| missing_passwords(&subject, declared, &wanted, &actual)).flatten();
             let [wanted_rules, live_rules] =
@@ -181,10 +181,10 @@ impl AclComparison {
                 .with_span(declared.span)
                 .note(notes.join("; "));
             let difference = Change { allows_anonymous_access, ..difference };
-            return std::iter::once(difference).chain(missing).chain(unknown).collect();
+            return std::iter::once(difference).chain(missing).chain(unreadable_password).collect();
         }
         if declared.missing.is_some() || skip_passwords || same_passwords {
-            return unknown.into_iter().collect();
+            return unreadable_password.into_iter().collect();
         }
         let missing = missing_passwords(&subject, declared, &wanted, &actual);
         missing.into_iter().chain(other_passwords(&subject, declared, &wanted, &actual)).collect()
@@ -488,8 +488,8 @@ fn parse_acl_list(lines: &[Vec<u8>]) -> (Vec<(String, Result<Vec<AclRule>, Strin
 }
 
 /// Whether new users may use all channels.
-pub(super) fn channels_open(set: Option<&Setting>, identity: &Identity) -> bool {
-    if let Some(SettingValue::Value(Value::Word(word))) = set.map(|setting| &setting.value) {
+pub(super) fn channels_open(acl_pubsub_default: Option<&Setting>, identity: &Identity) -> bool {
+    if let Some(SettingValue::Value(Value::Word(word))) = acl_pubsub_default.map(|setting| &setting.value) {
         return *word == "allchannels";
     }
     acl::behaviour(identity.engine, identity.version).is_some_and(|behaviour| behaviour.channels_open)

@@ -31,11 +31,11 @@ pub(crate) fn version_warnings(
             by_version.entry((identity.engine, identity.version)).or_default().push(entry);
         }
     }
-    let is_allowed =
+    let is_silenced =
         |node: &AnyNode<'_>| lint_level(model, today, exposed_version::RULE, node.owner()).is_none();
     let mut warnings = Vec::new();
     for ((engine, version), states) in by_version {
-        let reported: Vec<_> = states.iter().copied().filter(|(node, _)| !is_allowed(node)).collect();
+        let reported: Vec<_> = states.iter().copied().filter(|(node, _)| !is_silenced(node)).collect();
         warnings.extend(
             vulnerability_warning(engine, version, &reported)
                 .map(|title| warning(exposed_version::RULE, &reported[0].0, title)),

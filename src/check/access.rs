@@ -206,7 +206,7 @@ pub(super) fn format_acl_rule(rule: &AclRule) -> String {
     match rule {
         AclRule::AddPassword(_) | AclRule::RemovePassword(_) => "a password".to_owned(),
         AclRule::AddHash(_) | AclRule::RemoveHash(_) => "a password's hash".to_owned(),
-        // Use the familiar form.
+        // Print `~*`, which is better known than its alias `allkeys`.
         AclRule::AllKeys => "~*".to_owned(),
         other => {
             write_rule(other).map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default()

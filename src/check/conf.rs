@@ -104,7 +104,7 @@ pub struct ConfVerdict {
     pub settings: FileSettings,
     /// Combinations with which the server does not start.
     pub startup_errors: Vec<StartupError>,
-    /// The rejected line that the server reports: the first in reading order.
+    /// The index in `lines` of the error that the server reports: the first in the order in which it processes lines.
     first: Option<usize>,
 }
 
@@ -216,8 +216,8 @@ impl<'d> Validator<'d> {
             return (Some(LineError::User(error.kind)), error.span);
         }
         let newest = self.target.versions.last;
-        let open = acl::behaviour(self.target, newest).is_some_and(|behaviour| behaviour.channels_open);
-        match users::validate_rules(&user.rules.rules, self.target, newest, open).into_iter().next() {
+        let all_channels_by_default = acl::behaviour(self.target, newest).is_some_and(|behaviour| behaviour.channels_open);
+        match users::validate_rules(&user.rules.rules, self.target, newest, all_channels_by_default).into_iter().next() {
             Some(invalid) => (Some(LineError::Rule(invalid.problem)), invalid.span),
             None => (None, line.span()),
         }

@@ -80,7 +80,8 @@ pub(super) fn replication_groups(deployment: &Deployment) -> Vec<(usize, Vec<usi
     }
 }
 
-/// The groups of a deployment by the hosts that their nodes are on: a failure only affects a few groups.
+/// Indexes a deployment's replication groups (a primary and its replicas) by host, to find those that a failure
+/// affects.
 pub(super) struct GroupsByHost<'m> {
     deployment: &'m Deployment,
     groups: Vec<(usize, Vec<usize>)>,
@@ -161,7 +162,7 @@ pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)>
 /// How many replicas a node needs to accept writes; `None` if it needs none.
 pub(super) fn replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
     let required = server.configured_integer("min-replicas-to-write").filter(|number| *number > 0)?;
-    // A lag of 0 also turns the rule off (refreshGoodSlavesCount in replication.c).
+    // `min-replicas-max-lag 0` also disables the requirement (`refreshGoodSlavesCount` in replication.c).
     (server.configured_integer("min-replicas-max-lag") != Some(0)).then_some(required)
 }
 
@@ -199,7 +200,7 @@ pub(super) fn sentinel_count(set: &SentinelSet) -> usize {
     set.spec.hosts.as_ref().map_or(0, |hosts| hosts.value.len()).max(set.nodes.len())
 }
 
-/// A deployment, how it is watched, and its sentinels, if all nodes and sentinels could be resolved.
+/// Each Sentinel deployment with its monitor settings and its sentinel set. Skips those with unresolved sentinels.
 pub(super) fn monitored_deployments(
     model: &Model,
 ) -> impl Iterator<Item = (&Deployment, &Watch, &SentinelSet)> {
@@ -217,8 +218,8 @@ pub(super) fn sentinel_hosts_span(set: &SentinelSet) -> Span {
 
 /// A numeric Sentinel setting for a deployment, with its span. `None` if it is not set or not a number; values such
 /// as `30s` are already reported.
-pub(super) fn sentinel_number(deployment: &Deployment, watch: &Watch, name: &str) -> Option<(i64, Span)> {
-    let setting = watch.settings.get(name)?;
+pub(super) fn sentinel_number(deployment: &Deployment, monitor: &Watch, name: &str) -> Option<(i64, Span)> {
+    let setting = monitor.settings.get(name)?;
     let number = setting.text()?.parse().ok()?;
     let span = setting.origin.span()?;
     let written = &deployment.spec.sentinel.as_ref()?.settings.entries;
@@ -231,6 +232,6 @@ pub(super) fn sentinel_number(deployment: &Deployment, watch: &Watch, name: &str
 }
 
 /// Suggests a Sentinel setting for a monitored primary.
-pub(super) fn sentinel_suggestion(watch: &Watch, name: &str, value: i128) -> Suggestion {
-    Suggestion::SetSentinel { primary: watch.master_name.clone(), name: name.to_owned(), value }
+pub(super) fn sentinel_suggestion(monitor: &Watch, name: &str, value: i128) -> Suggestion {
+    Suggestion::SetSentinel { primary: monitor.master_name.clone(), name: name.to_owned(), value }
 }

@@ -54,7 +54,7 @@ pub(super) enum MemoryUse {
     Allocator,
     /// Pages that are copied while a child saves or sends the data, with a declared write rate.
     CopyOnWrite,
-    /// The same without a declared write rate.
+    /// A fixed estimate of the copy-on-write pages, used if the spec declares no write rate.
     AssumedCopyOnWrite,
     /// Data that replicas have not read yet, beyond the backlog.
     ReplicaBuffers,
@@ -95,7 +95,7 @@ impl MemoryUse {
 /// One use of memory, for one or several servers of a deployment that use the same amount.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FootprintItem<'m> {
-    /// The deployment or set of sentinels.
+    /// The deployment or sentinel set.
     pub(super) owner: &'m str,
     pub(super) kind: MemoryUse,
     pub(super) bytes_per_server: u64,
@@ -240,11 +240,11 @@ fn add_memcached<'m>(model: &'m Model, deployment: &'m Memcached, machines: &mut
 
 /// The megabytes of a memcached's `memory-limit`, and where they are set.
 fn memory_limit(deployment: &Memcached, node: &Node) -> Option<(u64, Option<Span>)> {
-    if let Some(set) = node.overrides.get("memory-limit") {
-        return Some((set.text()?.parse().ok()?, set.origin.span()));
+    if let Some(setting) = node.overrides.get("memory-limit") {
+        return Some((setting.text()?.parse().ok()?, setting.origin.span()));
     }
-    let default = option("memory-limit")?.at(deployment.target.versions.last)?.default?;
-    Some((default.parse().ok()?, None))
+    let default_limit = option("memory-limit")?.at(deployment.target.versions.last)?.default?;
+    Some((default_limit.parse().ok()?, None))
 }
 
 /// Adds the servers of one deployment to the footprints.
@@ -300,18 +300,18 @@ impl<'m> Estimator<'m> {
         for node in shard {
             let address = self.model.machine(node.host);
             let Some(footprint) = machines.get_mut(address) else { continue };
-            let Some((data, span)) = self.dataset_limit(shard, node) else { continue };
-            if data == 0 {
+            let Some((dataset_bytes, span)) = self.dataset_limit(shard, node) else { continue };
+            if dataset_bytes == 0 {
                 footprint.unlimited.insert(self.owner());
                 continue;
             }
-            self.add_server(footprint, node, data, span, shard.len() > 1);
+            self.add_server(footprint, node, dataset_bytes, span, shard.len() > 1);
             // Any of them can be the primary, but only one at a time.
             if shard.len() > 1
                 && can_be_primary(self.deployment, node)
                 && machines_with_primary.insert(address)
             {
-                self.add_primary(footprint, node, data, shard.len() - 1);
+                self.add_primary(footprint, node, dataset_bytes, shard.len() - 1);
             }
         }
     }
@@ -320,7 +320,7 @@ impl<'m> Estimator<'m> {
     /// and stores whatever its primary sends.
     fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
         let limit = |node: &'m Node| {
-            let span = self.servers.config_for(node).setting("maxmemory").and_then(|set| set.origin.span());
+            let span = self.servers.config_for(node).setting("maxmemory").and_then(|setting| setting.origin.span());
             Some((self.servers.config_for(node).bytes("maxmemory")?, span))
         };
         let configured = limit(node)?;
@@ -338,20 +338,20 @@ impl<'m> Estimator<'m> {
         &self,
         footprint: &mut Footprint<'m>,
         node: &'m Node,
-        data: u64,
+        dataset_bytes: u64,
         span: Option<Span>,
         is_replicated: bool,
     ) {
         let owner = self.owner();
-        footprint.add(owner, MemoryUse::Maxmemory, data, span);
+        footprint.add(owner, MemoryUse::Maxmemory, dataset_bytes, span);
         footprint.add(owner, MemoryUse::Process, PROCESS_BYTES, None);
-        footprint.add(owner, MemoryUse::Allocator, data / ALLOCATOR_OVERHEAD_DIVISOR, None);
-        let swaps =
+        footprint.add(owner, MemoryUse::Allocator, dataset_bytes / ALLOCATOR_OVERHEAD_DIVISOR, None);
+        let uses_swapdb =
             is_replicated && self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
-        if swaps {
-            footprint.add(owner, MemoryUse::OldData, data, None);
+        if uses_swapdb {
+            footprint.add(owner, MemoryUse::OldData, dataset_bytes, None);
         } else if self.saves(node) {
-            self.add_copy_on_write(footprint, data);
+            self.add_copy_on_write(footprint, dataset_bytes);
         }
         if is_replicated && self.uses_dual_channel_sync(node) {
             let configured = self
@@ -368,15 +368,15 @@ impl<'m> Estimator<'m> {
         }
         let aof_enabled = self.servers.config_for(node).boolean("appendonly") == Some(true);
         if let Some(rate) = self.write_rate.filter(|_| aof_enabled && !self.shares_buffers()) {
-            footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, data), None);
+            footprint.add(owner, MemoryUse::RewriteBuffer, written_during_save(rate, dataset_bytes), None);
         }
     }
 
     /// Adds the memory of a primary with replicas.
-    fn add_primary(&self, footprint: &mut Footprint<'m>, node: &'m Node, data: u64, replicas: usize) {
-        let swaps = self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
-        if !self.saves(node) && !swaps {
-            self.add_copy_on_write(footprint, data);
+    fn add_primary(&self, footprint: &mut Footprint<'m>, node: &'m Node, dataset_bytes: u64, replicas: usize) {
+        let uses_swapdb = self.servers.config_for(node).enum_value("repl-diskless-load") == Some("swapdb");
+        if !self.saves(node) && !uses_swapdb {
+            self.add_copy_on_write(footprint, dataset_bytes);
         }
         let (Some(hard), Some(backlog)) =
             (self.hard_limit(node), self.servers.config_for(node).bytes("repl-backlog-size"))
@@ -392,12 +392,12 @@ impl<'m> Estimator<'m> {
         footprint.add(self.owner(), MemoryUse::ReplicaBuffers, buffers, None);
     }
 
-    fn add_copy_on_write(&self, footprint: &mut Footprint<'m>, data: u64) {
+    fn add_copy_on_write(&self, footprint: &mut Footprint<'m>, dataset_bytes: u64) {
         let (kind, bytes) = match self.write_rate {
             Some(rate) => {
-                (MemoryUse::CopyOnWrite, copy_on_write_bytes(written_during_save(rate, data), data))
+                (MemoryUse::CopyOnWrite, copy_on_write_bytes(written_during_save(rate, dataset_bytes), dataset_bytes))
             }
-            None => (MemoryUse::AssumedCopyOnWrite, data / COPY_ON_WRITE_DIVISOR),
+            None => (MemoryUse::AssumedCopyOnWrite, dataset_bytes / COPY_ON_WRITE_DIVISOR),
         };
         footprint.add(self.owner(), kind, bytes, None);
     }
@@ -425,16 +425,16 @@ pub(super) fn uses_dual_channel_sync<'m>(servers: &NodeGroup<'m>, node: &'m Node
 }
 
 /// How many bytes are written while a data set is saved.
-pub(super) fn written_during_save(rate: u64, data: u64) -> u64 {
-    let bytes = u128::from(rate) * u128::from(data) / u128::from(SAVE_BYTES_PER_SECOND);
+pub(super) fn written_during_save(rate: u64, dataset_bytes: u64) -> u64 {
+    let bytes = u128::from(rate) * u128::from(dataset_bytes) / u128::from(SAVE_BYTES_PER_SECOND);
     u64::try_from(bytes).unwrap_or(u64::MAX)
 }
 
 /// How many bytes are copied if `written` bytes are written during a save. Pages that are written again are only
 /// copied once.
-fn copy_on_write_bytes(written: u64, data: u64) -> u64 {
+fn copy_on_write_bytes(written: u64, dataset_bytes: u64) -> u64 {
     let dirtied = u128::from(written) * u128::from(COPY_ON_WRITE_AMPLIFICATION);
-    let bytes = (dirtied * u128::from(data)).checked_div(dirtied + u128::from(data)).unwrap_or(0);
+    let bytes = (dirtied * u128::from(dataset_bytes)).checked_div(dirtied + u128::from(dataset_bytes)).unwrap_or(0);
     u64::try_from(bytes).unwrap_or(u64::MAX)
 }
 
@@ -478,9 +478,9 @@ mod tests {
             (MemoryUse::Allocator, 50),
             (MemoryUse::AssumedCopyOnWrite, 250),
         ];
-        let with = |buffers: u64| [&base[..], &[(MemoryUse::ReplicaBuffers, buffers)]].concat();
-        assert_eq!(node("6.2", NO_PERSISTENCE), with(512));
-        assert_eq!(node("7.0", NO_PERSISTENCE), with(255));
+        let with_replica_buffers = |buffers: u64| [&base[..], &[(MemoryUse::ReplicaBuffers, buffers)]].concat();
+        assert_eq!(node("6.2", NO_PERSISTENCE), with_replica_buffers(512));
+        assert_eq!(node("7.0", NO_PERSISTENCE), with_replica_buffers(255));
         let large = "config = { maxmemory = \"1000mb\", save = [], repl-backlog-size = \"512mb\" }\n";
         assert_eq!(node("7.0", large), base);
         let unlimited = "config = { maxmemory = \"1000mb\", save = [], client-output-buffer-limit = \"replica 0 0 0\" }\n";
@@ -511,8 +511,8 @@ mod tests {
 
     #[test]
     fn replicas_may_keep_old_data_or_buffer_new_writes() {
-        let swaps = "config = { maxmemory = \"1000mb\", repl-diskless-load = \"swapdb\" }\n";
-        let items = node("7.2", swaps);
+        let uses_swapdb = "config = { maxmemory = \"1000mb\", repl-diskless-load = \"swapdb\" }\n";
+        let items = node("7.2", uses_swapdb);
         assert!(items.contains(&(MemoryUse::OldData, 1000)));
         assert!(
             items.iter().all(|(kind, _)| *kind != MemoryUse::AssumedCopyOnWrite),

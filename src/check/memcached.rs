@@ -89,7 +89,7 @@ impl<'m> MemcachedServer<'m> {
     /// Whether clients need a login or a certificate.
     pub(super) fn requires_authentication(&self) -> bool {
         let logins = ["enable-sasl", "auth-file"].iter().any(|name| self.option(name).is_some());
-        // 0 needs no certificate, and with 1 it is optional.
+        // With `ssl_verify_mode` 0, no client certificate is requested, and with 1 it is optional.
         let verified = self.explicit_number("ssl_verify_mode").is_some_and(|(mode, _)| mode > 1);
         logins || (self.option("enable-ssl").is_some() && verified && !self.is_reachable_without_tls())
     }

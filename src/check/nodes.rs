@@ -123,7 +123,7 @@ pub(super) fn kernel_setting<'m>(model: &'m Model, host: HostId, name: &str) -> 
     sysctl.value.0.iter().rev().find(|(key, _)| dotted(&key.value) == name).map(|(_, value)| value)
 }
 
-/// Sorted, without duplicates.
+/// The names of the deployments or sentinel sets that the nodes belong to, sorted and without duplicates.
 pub(super) fn deployment_names<'r, 'm: 'r>(
     nodes: impl Iterator<Item = &'r EffectiveConfig<'m>>,
 ) -> Vec<&'m str> {
@@ -138,7 +138,7 @@ pub(super) fn filesystem_id(model: &Model, host: HostId) -> &str {
     if model.host(host).is_loopback() { "localhost" } else { model.machine(host) }
 }
 
-/// The set of sentinels that watches a deployment, if all of its sentinels could be resolved.
+/// The sentinel set that monitors a deployment, if all of its sentinels could be resolved.
 pub(super) fn sentinel_set<'m>(model: &'m Model, name: &str) -> Option<&'m SentinelSet> {
     let index = model.sentinels.binary_search_by(|set| set.name.value.as_str().cmp(name)).ok()?;
     let set = model.sentinels.get(index)?;

@@ -8,9 +8,9 @@ pub(super) struct Threshold {
     pub(super) rule: &'static Rule,
     pub(super) setting: &'static str,
     pub(super) fails_if: Condition,
-    /// Gets the affected servers as a phrase, and the setting's value.
+    /// Builds the diagnostic's title from a description of the affected servers and the setting's value.
     pub(super) title: fn(&str, &str) -> String,
-    /// Introduces `suggested`.
+    /// The help text that is printed before the suggested value.
     pub(super) help: &'static str,
     pub(super) suggested: Literal,
     pub(super) note: Option<&'static str>,
@@ -30,7 +30,8 @@ impl Threshold {
         self.check_where(model, diagnostics, |server| server.group.deployment.is_some());
     }
 
-    /// Checks the servers and sentinels that `applies` selects. A bad default is reported at the deployment's name.
+    /// Checks the servers and sentinels for which `applies` returns true. If the failing value is the server's default,
+    /// there is no line to point at, so it is reported at the name of the deployment or sentinel set.
     pub(super) fn check_where(
         &self,
         model: &Model,

@@ -118,7 +118,7 @@ pub(super) fn run_on(args: &AnalyzeArgs, spec: Option<&CheckedSpec>, output: &mu
             output.clear();
         }
         match args.format {
-            // `print` would neutralize the workflow commands.
+            // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
             LiveFormat::Github => output.print_verbatim(text),
             _ => output.print(text),
         }

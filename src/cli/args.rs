@@ -190,12 +190,12 @@ pub(super) struct ConnectionArgs {
     pub(super) retries: u32,
 }
 
-/// Other addresses for nodes.
+/// A `--via` argument, which overrides the address at which nodes are reached.
 #[derive(Debug, Clone)]
 pub(super) enum Via {
     /// For one node: its address in the spec, and the one to use.
     Pair(Box<(Address, Address)>),
-    /// A file with a line for each.
+    /// A file with one `ADDRESS=ADDRESS` line per node.
     File(PathBuf),
 }
 

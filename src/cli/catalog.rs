@@ -79,12 +79,12 @@ fn scopes(engine: Option<Engine>, version: Option<VersionRange>) -> Result<Vec<V
 
 /// Formats as `redis 6.0, 6.2, ...; valkey ...`.
 fn supported_versions(engines: &[Engine]) -> String {
-    let each = engines.iter().map(|engine| {
+    let per_engine = engines.iter().map(|engine| {
         let minors: Vec<String> =
             supported_minors(*engine).iter().map(|minor| minor.range.to_string()).collect();
         format!("{engine} {}", minors.join(", "))
     });
-    each.collect::<Vec<_>>().join("; ")
+    per_engine.collect::<Vec<_>>().join("; ")
 }
 
 fn list(
@@ -183,7 +183,7 @@ fn matches(part: &str, scopes: &[VersionScope]) -> Vec<SearchMatch> {
     found
 }
 
-/// Names that start with this one and a hyphen.
+/// A comma-separated list of the names that start with `name` and a hyphen, such as `maxmemory-policy` for `maxmemory`.
 fn related(name: &str, scopes: &[VersionScope]) -> Option<String> {
     let prefix = format!("{}-", name.to_ascii_lowercase());
     let mut names: Vec<String> = matches(&prefix, scopes)

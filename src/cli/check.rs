@@ -129,7 +129,7 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
             output.print(report::json::render_all(&reports, &fixed));
         }
         CheckFormat::Junit => output.print(render_ci(CiFormat::Junit)),
-        // `print` would neutralize the workflow commands.
+        // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         CheckFormat::Github => output.print_verbatim(render_ci(CiFormat::Github)),
         CheckFormat::Sarif => output.print(render_ci(CiFormat::Sarif)),
     }
@@ -197,7 +197,7 @@ fn clean_line(name: &str, compiled: &Compiled) -> String {
     let Some(model) = &compiled.model else { return String::new() };
     let deployments = model.deployments.len() + model.memcached.len();
     let nodes = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum::<usize>()
-        + model.sentinels.iter().map(|set| set.nodes.len()).sum::<usize>()
+        + model.sentinels.iter().map(|sentinel_set| sentinel_set.nodes.len()).sum::<usize>()
         + model.memcached.iter().map(|deployment| deployment.nodes.len()).sum::<usize>();
     report::human::clean_line(name, deployments, nodes)
 }

@@ -70,7 +70,7 @@ pub(super) fn print_diff(
     let report = DiffReport { diff, model: &new.model, sources: &new.sources };
     let text = report::diff::emit(&report, args.format, output.color_out());
     match args.format {
-        // `print` would neutralize the workflow commands.
+        // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         DiffFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }

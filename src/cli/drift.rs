@@ -78,7 +78,7 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
 /// A spec without errors, and its source files.
 pub(super) type CheckedSpec = (Checked<Model>, Sources);
 
-/// Compiles a spec, or prints its errors. Lints do not count, and are not repeated here.
+/// Compiles a spec, or prints its errors. Lint findings alone do not make it fail, and nothing is printed on success.
 pub(super) fn compile_checked(
     path: &Path,
     file_access: &FileAccessArgs,
@@ -150,7 +150,7 @@ fn compare(
     }
     let text = report::drift::emit(&report, args.format, options);
     match args.format {
-        // `print` would neutralize the workflow commands.
+        // `print` would escape the GitHub Actions commands (`::error`) that this format consists of.
         LiveFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }

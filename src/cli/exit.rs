@@ -1,6 +1,6 @@
 //! Exit codes.
 
-/// Higher codes take precedence.
+/// The exit code of a command. When several apply, the highest one is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Exit {
     /// Nothing was found.

@@ -31,7 +31,7 @@ pub(super) fn run(args: &ManArgs, output: &mut Output) -> Exit {
     }
 }
 
-/// `build` fills in the full names of subcommands.
+/// The top-level clap command, after `Command::build` has filled in the full names of its subcommands.
 fn root_command() -> Command {
     let mut command = Cli::command().disable_help_subcommand(true);
     command.build();

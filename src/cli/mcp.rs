@@ -109,7 +109,8 @@ impl Tool {
         rmcp::model::Tool::new(name.to_owned(), self.about.clone(), schema).with_annotations(hints)
     }
 
-    /// The command for a call. No value can become an option.
+    /// Converts a tool call into a CLI command. Values are passed as `--NAME=VALUE` or after `--`, so that they cannot
+    /// inject options.
     fn command(&self, name: &str, values: &JsonObject) -> Result<CliCommand, String> {
         let mut options = vec!["cachewright".to_owned(), name.to_owned()];
         options.extend(

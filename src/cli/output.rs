@@ -1,5 +1,6 @@
-//! The only place that prints. Results go to standard output, everything else to standard error. Colours are only for
-//! terminals, unless they are turned off. Text from specs and servers never reaches a terminal or a CI log as a command.
+//! The only module that prints. Results go to standard output, everything else to standard error. By default, colours
+//! are used only on terminals. Text from specs and servers is sanitized, so that it cannot inject terminal escape
+//! sequences or CI runner commands.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "all output goes through this module")]
 
 use std::io::{self, IsTerminal, Write};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// Shorter work shows no bar.
+/// The bar only appears if the work takes longer than this.
 const SHOW_AFTER: Duration = Duration::from_millis(700);
 
 /// A bar on standard error.

@@ -1,5 +1,5 @@
-//! `cachewright upgrade`: the diff between a spec and the same spec with another version. For configuration files, that is
-//! the spec that `import` writes.
+//! `cachewright upgrade`: the diff between a spec and the same spec with another version. A configuration file is first
+//! converted to a spec, as `import` would do.
 
 use std::path::PathBuf;
 

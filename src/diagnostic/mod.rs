@@ -86,14 +86,14 @@ pub struct Diagnostic {
     /// More information, such as what the server would do.
     pub notes: Vec<String>,
     pub fix: Option<Fix>,
-    /// The deployment or set that it belongs to, or `None` if it concerns the whole spec.
+    /// The deployment or sentinel set that it belongs to, or `None` if it concerns the whole spec.
     pub owner: Option<Owner<String>>,
     /// The rule and span of an error that causes it. As long as that error exists, this finding is not reported.
     pub cause: Option<(&'static Rule, Span)>,
 }
 
 impl Diagnostic {
-    /// Starts with the rule's default level.
+    /// Creates a diagnostic at `span`, with the rule's default level.
     pub fn new(rule: &'static Rule, span: Span, title: impl Into<String>) -> Self {
         Diagnostic::at(rule, Location::Span(span), title)
     }
@@ -181,7 +181,7 @@ impl Diagnostic {
         self.fix_by_edits(vec![Edit::Replace { span, text: replacement.into() }])
     }
 
-    /// Adds a safe fix that removes the entry with this key, or this item.
+    /// Adds a safe fix that removes the table entry whose key is at `span`, or the list item at `span`.
     #[must_use]
     pub(crate) fn fix_by_removing(self, span: Span) -> Self {
         self.fix_by_edits(vec![Edit::Remove { span }])
@@ -213,7 +213,7 @@ impl Diagnostic {
         }
     }
 
-    /// Sets the deployment or set that it belongs to. A plain name is that of a deployment.
+    /// Sets the deployment or sentinel set that it belongs to. A string converts to `Owner::Deployment`.
     #[must_use]
     pub fn owned_by<'n>(mut self, owner: impl Into<Owner<&'n str>>) -> Self {
         self.owner = Some(owner.into().map(str::to_owned));

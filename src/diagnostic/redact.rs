@@ -85,7 +85,7 @@ impl Redaction {
         out
     }
 
-    /// Stores a secret as written, with its escapes decoded, and line by line.
+    /// Stores every form in which a message could quote a secret: as written, unescaped, and each line separately.
     fn add_secret(&mut self, literal: &str) {
         let inner = &literal[without_quotes(literal, 0..literal.len())];
         let decoded = decoded(literal);

@@ -97,7 +97,7 @@ impl fmt::Debug for Rule {
     }
 }
 
-/// When a rule is on.
+/// Whether a rule is enabled by default, and whether `[lints]` can change that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Enabled {
     /// `[lints]` cannot change it: the spec does not compile, a server would not start, or it is the result of a
@@ -109,7 +109,7 @@ pub enum Enabled {
     OptIn,
 }
 
-/// What a rule needs to know. It only reports on inputs that provide this.
+/// The information that an input must provide for a rule to apply to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Needs {
     /// The settings and users of one server, as in a redis.conf.

@@ -95,7 +95,7 @@ pub struct Source {
 }
 
 impl fmt::Debug for Source {
-    /// Without the text: it may contain a secret.
+    /// Omits the file's text, because it may contain a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Source({:?}, {} bytes)", self.name, self.text.len())
     }

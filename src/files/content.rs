@@ -62,7 +62,7 @@ fn is_majority(recognized: impl Iterator<Item = bool>) -> bool {
         .is_none_or(|balance: i64| balance > 0)
 }
 
-/// Misspelled keys count, so that their diagnostics are not lost.
+/// Whether `key` is a top-level key of a spec or facts file. Typos match too, so that they can be reported later.
 fn is_spec_key(key: &str) -> bool {
     let fields = Spec::RECORD.fields.iter().chain(FactsSpec::RECORD.fields).map(|field| field.key);
     closest_match(key, fields.chain([EXTENDS.key, UNSET.key, "$schema"])).is_some()

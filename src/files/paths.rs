@@ -37,7 +37,8 @@ pub(super) fn resolve(
     Err(FileError::SymlinkLoop)
 }
 
-/// The nearest ancestor with a `.git`, which is a file in worktrees and submodules. Git does not check out that name.
+/// The nearest ancestor with a `.git`, which is a file in worktrees and submodules. A commit cannot fake it, because
+/// git refuses to check out a path named `.git`.
 pub(super) fn repository_root(dir: &Path) -> Option<&Path> {
     dir.ancestors().find(|dir| dir.join(".git").exists())
 }
@@ -49,7 +50,7 @@ struct CheckoutSymlink {
 }
 
 /// The first symlink in a path that is inside a repository. Checkouts from archives have no `.git`, so for a relative
-/// path the current directory counts as one. Other symlinks, such as `/tmp` on macOS, belong to the user.
+/// path the current directory is treated as a repository. Other symlinks, such as `/tmp` on macOS, belong to the user.
 fn first_checkout_symlink(path: &Path, current_dir: &Path) -> Option<CheckoutSymlink> {
     let mut first = None;
     // A loop is reported when the path is opened.
@@ -72,8 +73,8 @@ pub(crate) fn reject_checkout_symlinks(path: &Path) -> Result<(), FileError> {
     }
 }
 
-/// The directory that an input is confined to: its repository, or else its own directory. A symlinked directory in a
-/// checkout does not move it.
+/// The directory that an input is confined to: its repository, or else its own directory. If the path goes through a
+/// symlinked directory in a checkout, the root is that checkout, wherever the link points.
 pub(super) fn input_root(input: &Path, current_dir: &Path) -> PathBuf {
     let dir = input.parent().unwrap_or(input);
     if let Some(link) = first_checkout_symlink(dir, current_dir) {

@@ -31,7 +31,7 @@ struct Blob {
 }
 
 impl GitTree {
-    /// Lists a revision of the repository that contains `dir`. An empty revision is the index.
+    /// Lists a revision of the repository that contains `dir`. An empty `revision` selects the staging area.
     pub(super) fn open(revision: &str, dir: &Path) -> Result<Self, FileError> {
         let unknown = |reason: &str| FileError::Git(format!("there is no revision `{revision}`: {reason}"));
         let root = repository_root(dir).ok_or_else(|| unknown("not in a git repository"))?;

@@ -157,7 +157,7 @@ impl SkeletonBuilder<'_, '_> {
         if base_port != 6379 {
             set("port", RawValue::Integer(base_port.into()));
         }
-        // Without files, the replicas are those that Sentinel found.
+        // If no server file was imported for the group, take its replicas from Sentinel's `known-replica` lines.
         let monitored = instances
             .iter()
             .flat_map(|instance| &instance.monitored)

@@ -86,8 +86,8 @@ pub(super) fn group_servers(instances: &[ImportedInstance<'_>]) -> Vec<ServerGro
     }
     // Monitored primaries for which no server file was imported.
     for (name, monitored) in instances.iter().flat_map(|instance| &instance.monitored) {
-        let known = groups.iter().any(|group| group.master_name.as_ref() == Some(name));
-        if let Some((address, port)) = monitored.primary.as_ref().filter(|_| !known) {
+        let has_group = groups.iter().any(|group| group.master_name.as_ref() == Some(name));
+        if let Some((address, port)) = monitored.primary.as_ref().filter(|_| !has_group) {
             groups.push(ServerGroup {
                 name: name.clone(),
                 members: Vec::new(),

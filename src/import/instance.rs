@@ -143,7 +143,7 @@ impl<'f> ImportedInstance<'f> {
     }
 
     pub(super) fn has_address(&self, host: &str, port: u16) -> bool {
-        let same = match &self.address {
+        let is_same_host = match &self.address {
             Some(address) => same_host(address, host),
             None => {
                 let mut parts = self.files.path().ancestors();
@@ -151,7 +151,7 @@ impl<'f> ImportedInstance<'f> {
                     || parts.any(|part| part.file_name().is_some_and(|name| name == host))
             }
         };
-        same && self.port == port
+        is_same_host && self.port == port
     }
 }
 

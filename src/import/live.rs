@@ -162,7 +162,7 @@ fn server_conf(state: &ServerState) -> Result<String, String> {
 }
 
 fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, String> {
-    let watched = state.monitored.as_ref().map_err(|error| format!("SENTINEL MASTERS: {error}"))?;
+    let monitored = state.monitored.as_ref().map_err(|error| format!("SENTINEL MASTERS: {error}"))?;
     let identity = &state.identity;
     let target = identity.target();
     let mut text = format!("port {}\n", address.port);
@@ -170,7 +170,7 @@ fn sentinel_conf(address: &Address, state: &SentinelState) -> Result<String, Str
         let args: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
         push_directive(&mut text, "sentinel", &args);
     };
-    for (name, fields) in watched {
+    for (name, fields) in monitored {
         let field = |name: &str| fields.get(name).map(String::as_str);
         let (Some(host), Some(port), Some(quorum)) = (field("ip"), field("port"), field("quorum")) else {
             continue;

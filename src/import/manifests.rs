@@ -252,7 +252,7 @@ pub(super) fn build_server(
         text.extend(write_directive("include", &[file]).map(|line| line + "\n"));
     }
     let dashes = if is_memcached { "-" } else { "--" };
-    // Every option is a line. memcached keeps its dashes.
+    // Each command-line option becomes a configuration line. Only memcached options keep their leading dashes.
     let mut options: Vec<Vec<&str>> = Vec::new();
     for word in command.iter().filter(|word| *word != "--sentinel") {
         match word.strip_prefix(dashes) {

@@ -25,7 +25,7 @@ impl ImportedSecrets {
     /// A reference to a password: `{ env = "NAME" }`. The first use of a password names its variable.
     pub(super) fn reference(&mut self, password: &[u8], name: &str, span: Span) -> RawNode {
         self.spans.push(span);
-        // A placeholder is a reference already.
+        // A placeholder such as `${NAME}` already names a variable, so keep that name.
         let placeholder = placeholder_name(password);
         let name = placeholder.unwrap_or(name);
         let taken =

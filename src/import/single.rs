@@ -58,7 +58,7 @@ pub(crate) fn single_server_spec(
     match files.kind {
         ConfigKind::Server | ConfigKind::Acl => {
             let ServerTables { config, users } = read_server(files, target, secrets);
-            // Since 8.8, an ACL file can have comments (8.6.2 refuses them, 8.10.2 does not).
+            // Assume that ACL files can have comments since Redis 8.8 (8.6.2 refuses them, 8.10.2 does not).
             let allows_comments =
                 target.engine == Engine::Redis && target.versions.first >= Version::new(8, 8, 0);
             errors.extend(files.acl_file.iter().flat_map(|(source, file)| {

@@ -10,7 +10,7 @@ use crate::servers::catalog::{FactChanges, LearnedFacts, minor};
 /// Identifies a generated file, which is safe to overwrite.
 pub(crate) const FACTS_FILE_HEADER: &str = "# Written by `cachewright learn`.";
 
-/// Has one line for each setting and command that differs from the built-in catalog.
+/// Renders the facts file, with one line for each setting and command that differs from the built-in catalog.
 pub fn facts_file(learned: &LearnedFacts) -> String {
     let LearnedFacts { engine, version, settings, commands } = learned;
     let baseline = minor(*engine, *version).map(|minor| minor.range.to_string()).unwrap_or_default();

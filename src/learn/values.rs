@@ -83,7 +83,8 @@ impl ValueDomain {
                 (10, vec![u64::MAX.to_string(), "0".to_owned()])
             }
         };
-        // If no extreme is rejected, the field is a u64. With percentages, which are stored negated, it is an i64.
+        // If the server accepts all extreme values, assume that it stores the setting as a `u64`. A setting that
+        // accepts percentages is an `i64`, because the server stores those as negative numbers.
         let percent = matches!(number, NumberFormat::MemoryOrPercent(_));
         let mut highest = if percent { i64::MAX.into() } else { u64::MAX.into() };
         for extreme in extremes {

@@ -54,7 +54,7 @@ fn parse_line(line: &str) -> Option<ClusterNode> {
     let (host, port) = address.split('@').next()?.rsplit_once(':')?;
     let flags: Vec<String> = words.next()?.split(',').map(str::to_owned).collect();
     let primary_id = words.next()?;
-    // Ping, pong, epoch and state of the link.
+    // Skip the `ping-sent`, `pong-recv`, `config-epoch` and `link-state` columns.
     for _ in 0..4 {
         words.next()?;
     }

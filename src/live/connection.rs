@@ -179,7 +179,7 @@ impl Connection {
 
 /// Tries each address of the host, giving each an equal share of the remaining time.
 async fn connect(address: &Address, deadline: Instant) -> io::Result<TcpStream> {
-    let timed_out = |what: &str| io::Error::other(what.to_owned());
+    let timed_out = |message: &str| io::Error::other(message.to_owned());
     let lookup = timeout_at(deadline, lookup_host((address.host.as_str(), address.port))).await;
     let addresses: Vec<SocketAddr> = lookup.map_err(|_| timed_out("the DNS lookup timed out"))??.collect();
     let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");

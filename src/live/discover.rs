@@ -44,8 +44,8 @@ pub(super) async fn observe_unknown_sentinel(
     server: &ConnectOptions,
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
-    let watched = observe_sentinel(server, &[], timeouts).await?.monitored.unwrap_or_default();
-    let names: Vec<String> = watched.into_keys().collect();
+    let monitored = observe_sentinel(server, &[], timeouts).await?.monitored.unwrap_or_default();
+    let names: Vec<String> = monitored.into_keys().collect();
     Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
 }
 
@@ -111,8 +111,8 @@ pub(crate) fn reported_peers(state: &NodeState) -> Vec<(Address, bool)> {
                     }
                 }
             };
-            let watched = state.monitored.as_ref().map(|watched| watched.values().cloned().collect());
-            add_all(&watched.map_err(Clone::clone), false);
+            let monitored = state.monitored.as_ref().map(|monitored| monitored.values().cloned().collect());
+            add_all(&monitored.map_err(Clone::clone), false);
             for peers in state.peers.values() {
                 add_all(&peers.replicas, false);
                 add_all(&peers.sentinels, true);

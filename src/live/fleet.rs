@@ -161,9 +161,9 @@ async fn observe_node(
                 observe_server(server, &hidden_directives(&deployment.target), in_cluster, timeouts).await?;
             Ok(NodeState::Server(Box::new(state)))
         }
-        AnyNode::Sentinel(set, _) => {
+        AnyNode::Sentinel(sentinel_set, _) => {
             let names: Vec<String> =
-                model.watches(set).map(|(_, _, watch)| watch.master_name.clone()).collect();
+                model.watches(sentinel_set).map(|(_, _, monitor)| monitor.master_name.clone()).collect();
             Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, timeouts).await?)))
         }
         AnyNode::Memcached(..) => {

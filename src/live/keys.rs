@@ -32,7 +32,7 @@ pub struct SampledKey {
     pub name: String,
     /// From `MEMORY USAGE`.
     pub bytes: f64,
-    /// Seconds since its last use; under an LFU policy, its logarithmic counter.
+    /// `OBJECT IDLETIME` in seconds, or under an LFU eviction policy, the logarithmic `OBJECT FREQ` counter.
     pub usage: f64,
     /// Seconds until it expires.
     pub ttl: Option<f64>,

@@ -56,12 +56,12 @@ impl LoginSource {
 pub(super) fn login(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Option<LoginSource> {
     match node {
         AnyNode::Server(deployment, node) => Some(server_login(deployment, node, access)),
-        AnyNode::Sentinel(set, node) => sentinel_login(set, node, access),
+        AnyNode::Sentinel(sentinel_set, node) => sentinel_login(sentinel_set, node, access),
         AnyNode::Memcached(..) => None,
     }
 }
 
-/// Prefers the command line, then the observer, then the default user.
+/// Uses the credentials from the command line, else the spec's `observer` user, else the default user.
 fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) -> LoginSource {
     let from_cli = access.login.as_ref();
     let user = from_cli.and_then(|from_cli| from_cli.user.clone());
@@ -79,21 +79,21 @@ fn server_login(deployment: &Deployment, node: &Node, access: &FleetAccess<'_>) 
 
 /// Like [`server_login`], but uses `REDISCLI_AUTH` only if it is meant for sentinels. Otherwise `--user` can only
 /// choose between the observer and the default user.
-fn sentinel_login(set: &SentinelSet, sentinel: &Sentinel, access: &FleetAccess<'_>) -> Option<LoginSource> {
+fn sentinel_login(sentinel_set: &SentinelSet, sentinel: &Sentinel, access: &FleetAccess<'_>) -> Option<LoginSource> {
     let from_cli = access.login.as_ref();
     if let Some(from_cli) = from_cli.filter(|from_cli| from_cli.for_sentinels && from_cli.password.is_some())
     {
         // Sentinels of 6.0 have a password, but no users.
-        let target = &set.target;
+        let target = &sentinel_set.target;
         let users = behaviour(target, target.versions.first).is_some_and(|behaviour| behaviour.users);
         let user = from_cli.user.clone().filter(|_| users);
         return Some(LoginSource { user, password: PasswordSource::Override });
     }
-    let as_default = from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
-    if let Some(observer) = set.observer.as_ref().filter(|_| !as_default) {
+    let use_default_user = from_cli.is_some_and(|from_cli| from_cli.user.as_deref() == Some(DEFAULT_USER));
+    if let Some(observer) = sentinel_set.observer.as_ref().filter(|_| !use_default_user) {
         return Some(LoginSource::from_observer(observer, access));
     }
-    let reference = secret(set.setting(sentinel, "requirepass"))?;
+    let reference = secret(sentinel_set.setting(sentinel, "requirepass"))?;
     Some(LoginSource::from_spec(None, reference, access))
 }
 

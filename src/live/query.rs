@@ -107,7 +107,7 @@ pub(super) async fn log_in_and_query(
     let mut next = || classify_reply(replies.next().unwrap_or(Err(Error::Timeout))?, connection);
     if login.is_some() {
         match next()? {
-            // Not an error: the comparison of users reports that the server is open.
+            // The server requires no password. Continue: `drift` reports this when it compares the ACL users.
             Err(RequestError::ErrorReply(message)) if message.contains("without any password configured") => {
             }
             Err(error) => return Err(Error::WrongLogin(error.to_string())),

@@ -1,4 +1,4 @@
-//! How a node is reached.
+//! The address, login and TLS options that are used to connect to a node.
 
 use super::Address;
 use super::fleet::{FleetAccess, declared_address, tls_options};

@@ -31,12 +31,12 @@ pub(crate) fn nodes_with_sentinels<'m>(
     model: &'m Model,
     selectors: &[String],
 ) -> Result<Vec<AnyNode<'m>>, String> {
-    let sets = model
+    let sentinel_sets = model
         .sentinels
         .iter()
-        .filter(|set| model.watches(set).any(|(deployment, ..)| selectors.contains(&deployment.name)));
+        .filter(|sentinel_set| model.watches(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name)));
     let selectors: Vec<String> =
-        sets.map(|set| SentinelSet::dir_name(&set.name)).chain(selectors.to_vec()).collect();
+        sentinel_sets.map(|sentinel_set| SentinelSet::dir_name(&sentinel_set.name)).chain(selectors.to_vec()).collect();
     nodes(model, &selectors)
 }
 

@@ -10,7 +10,7 @@ use super::tls::PeerCertificate;
 use super::{Error, Identity};
 use crate::servers::text::acl::Sensitive;
 
-/// What a Sentinel reports about itself and the primaries it watches.
+/// What a Sentinel reports about itself and the primaries it monitors.
 #[derive(Debug, Clone)]
 pub struct SentinelState {
     pub identity: Identity,
@@ -53,9 +53,9 @@ pub(crate) async fn observe_sentinel(
     }
     let mut replies = query(server, &requests, timeouts).await?;
     let (identity, info) = identify(replies.fields())?;
-    let watched = replies.next::<Vec<InfoFields>>();
+    let monitored = replies.next::<Vec<InfoFields>>();
     let by_name = |fields: InfoFields| Some((fields.get("name")?.clone(), fields));
-    let watched = watched.map(|list| list.into_iter().filter_map(by_name).collect());
+    let monitored = monitored.map(|list| list.into_iter().filter_map(by_name).collect());
     let settings = replies.next().map(LiveSettings);
     let users = replies.next().map(Sensitive);
     let peers = names
@@ -69,7 +69,7 @@ pub(crate) async fn observe_sentinel(
     Ok(SentinelState {
         identity,
         info,
-        monitored: watched,
+        monitored,
         peers,
         settings,
         users,

@@ -117,12 +117,12 @@ fn roots(authorities: Option<&[u8]>) -> Result<RootCertStore, String> {
     Ok(roots)
 }
 
-fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+fn certificates(pem: &[u8], description: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match read {
-        Ok(list) if list.is_empty() => Err(format!("{what}: the file has no certificate in PEM format")),
+        Ok(list) if list.is_empty() => Err(format!("{description}: the file has no certificate in PEM format")),
         Ok(list) => Ok(list),
-        Err(error) => Err(format!("{what}: could not read the file: {error}")),
+        Err(error) => Err(format!("{description}: could not read the file: {error}")),
     }
 }
 

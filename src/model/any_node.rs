@@ -70,7 +70,7 @@ impl<'m> AnyNode<'m> {
     /// The deployment or sentinel set whose `lints` apply to it.
     pub fn owner(&self) -> Owner<&str> {
         match self {
-            AnyNode::Sentinel(set, _) => Owner::Sentinels(&set.name.value),
+            AnyNode::Sentinel(sentinel_set, _) => Owner::Sentinels(&sentinel_set.name.value),
             _ => Owner::Deployment(&self.group_name().value),
         }
     }
@@ -78,7 +78,7 @@ impl<'m> AnyNode<'m> {
     pub fn target(&self) -> &'m Target {
         match self {
             AnyNode::Server(deployment, _) => &deployment.target,
-            AnyNode::Sentinel(set, _) => &set.target,
+            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.target,
             AnyNode::Memcached(deployment, _) => &deployment.target,
         }
     }
@@ -87,7 +87,7 @@ impl<'m> AnyNode<'m> {
     pub(crate) fn group_dir(&self) -> String {
         match self {
             AnyNode::Server(deployment, _) => deployment.name.value.clone(),
-            AnyNode::Sentinel(set, _) => SentinelSet::dir_name(&set.name.value),
+            AnyNode::Sentinel(sentinel_set, _) => SentinelSet::dir_name(&sentinel_set.name.value),
             AnyNode::Memcached(deployment, _) => deployment.name.value.clone(),
         }
     }
@@ -98,7 +98,7 @@ impl<'m> AnyNode<'m> {
         }
     }
 
-    /// The name within its deployment or set.
+    /// The name within its deployment or sentinel set.
     pub fn id(&self) -> &'m NodeId {
         &self.node().id
     }
@@ -116,7 +116,7 @@ impl<'m> AnyNode<'m> {
     pub(crate) fn group_name(&self) -> &'m Spanned<String> {
         match self {
             AnyNode::Server(deployment, _) => &deployment.name,
-            AnyNode::Sentinel(set, _) => &set.name,
+            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.name,
             AnyNode::Memcached(deployment, _) => &deployment.name,
         }
     }
@@ -125,7 +125,7 @@ impl<'m> AnyNode<'m> {
     pub fn setting(&self, name: &str) -> Option<&'m Setting> {
         match *self {
             AnyNode::Server(deployment, node) => deployment.setting(node, name),
-            AnyNode::Sentinel(set, node) => set.setting(node, name),
+            AnyNode::Sentinel(sentinel_set, node) => sentinel_set.setting(node, name),
             AnyNode::Memcached(..) => None,
         }
     }
@@ -135,11 +135,11 @@ impl<'m> AnyNode<'m> {
         self.tls().and(self.setting("tls-port")).and_then(Setting::port).unwrap_or(self.node().port)
     }
 
-    /// The TLS table of its deployment or set, if it uses TLS.
+    /// The TLS table of its deployment or sentinel set, if it uses TLS.
     pub fn tls(&self) -> Option<&'m Spanned<TlsSpec>> {
         match self {
             AnyNode::Server(deployment, _) => deployment.tls.and(deployment.spec.tls.as_ref()),
-            AnyNode::Sentinel(set, _) => set.tls.and(set.spec.tls.as_ref()),
+            AnyNode::Sentinel(sentinel_set, _) => sentinel_set.tls.and(sentinel_set.spec.tls.as_ref()),
             AnyNode::Memcached(..) => None,
         }
     }

@@ -119,7 +119,7 @@ impl<'m> NodeGroup<'m> {
     }
 }
 
-/// The name of a deployment or a set for messages: `sessions`, or the sentinels `main`.
+/// The name of a deployment or a sentinel set for messages: `sessions`, or the sentinels `main`.
 impl std::fmt::Display for NodeGroup<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let prefix = if self.deployment.is_none() { "the sentinels " } else { "" };
@@ -199,7 +199,7 @@ impl<'m> EffectiveConfig<'m> {
         self.value(name)?.as_bool()
     }
 
-    /// The limits of output buffers. A line sets those of its class; the others keep their defaults.
+    /// The effective `client-output-buffer-limit`. Client classes that the spec does not set keep their defaults.
     pub(crate) fn output_limits(&self) -> Option<OutputLimits> {
         let limits = |value: &Value| match value {
             Value::OutputLimits(limits) => Some(**limits),
@@ -245,7 +245,7 @@ impl<'m> EffectiveConfig<'m> {
         }
     }
 
-    /// Whether the value is this word, or has it among its flags.
+    /// Whether an enum directive equals `word`, or a directive with several flags includes it.
     pub(crate) fn has_flag(&self, name: &str, word: &str) -> bool {
         match self.value(name) {
             Some(Value::Word(value)) => *value == word,

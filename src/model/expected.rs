@@ -40,7 +40,7 @@ pub enum ExpectedValue {
 /// Why a value depends on more than the spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RuntimeFactor {
-    /// `dir` is reported with symbolic links resolved (`getcwd` in config.c).
+    /// `CONFIG GET dir` returns the canonical path (`getcwd` in config.c).
     ResolvedDir,
     /// `maxclients` is lowered if the limit of open files is too low (`adjustOpenFilesLimit`, server.c).
     OpenFiles,
@@ -88,7 +88,7 @@ pub fn hidden_directives(target: &Target) -> Vec<&'static str> {
     directives(target).iter().filter_map(hidden).collect()
 }
 
-/// Whether the directive has a row at all.
+/// Whether `CONFIG GET` can return the directive on this build.
 fn is_shown(facts: &DirectiveFacts, target: &Target) -> bool {
     let lacks_feature = facts.needs.is_some_and(|feature| !target.build.has(feature));
     let known = !lacks_feature || facts.without_feature != WithoutFeature::Unknown;
@@ -138,7 +138,7 @@ impl StartedServer {
     fn expected(&self, directive: &Directive, setting: Option<&Setting>) -> ExpectedValue {
         let value = match setting.map(|setting| &setting.value) {
             Some(SettingValue::Secret(secret)) => return ExpectedValue::Secret(secret.clone()),
-            // Roles are not rendered, so a new server has the default.
+            // Directives that the server manages, such as `replicaof`, are never rendered, so the default applies.
             _ if directive.owner == SettingOwner::Server => self.defaults.get(directive).cloned(),
             Some(SettingValue::Value(value)) => Some(self.after_start(directive, value)),
             // Repeatable directives such as `rename-command` have no row.
@@ -152,7 +152,7 @@ impl StartedServer {
         }
     }
 
-    /// The value after the effects of other directives.
+    /// The value after the adjustments that the server makes at startup, for example in cluster mode.
     fn after_start(&self, directive: &Directive, value: &Value) -> Value {
         runtime_value(directive.name, value, self.in_cluster, &self.target)
     }

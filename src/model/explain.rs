@@ -44,9 +44,9 @@ pub(crate) enum SettingSource<'m> {
         primary: Spanned<(&'m str, u16)>,
         quorum: Spanned<i64>,
     },
-    /// `sentinel auth-user`, derived from the set's `auth`.
+    /// `sentinel auth-user`, derived from the sentinel set's `auth`.
     AuthUser(&'m Spanned<String>),
-    /// `sentinel auth-pass`, derived from the set's `auth`.
+    /// `sentinel auth-pass`, derived from the sentinel set's `auth`.
     AuthPass(&'m Spanned<SecretRef>),
 }
 
@@ -75,13 +75,13 @@ impl<'m> Explainer<'m> {
         match self.node {
             AnyNode::Server(deployment, node) => deployment.settings(node).map(explain).collect(),
             AnyNode::Memcached(_, node) => node.overrides.list().map(explain).collect(),
-            AnyNode::Sentinel(set, node) => {
+            AnyNode::Sentinel(sentinel_set, node) => {
                 let globals =
-                    set.globals(node).into_iter().map(|setting| explain_sentinel_setting(setting, None));
-                let per_primary = self.model.watches(set).flat_map(|(_, _, watch)| {
-                    watch.settings.list().map(move |setting| explain_sentinel_setting(setting, Some(watch)))
+                    sentinel_set.globals(node).into_iter().map(|setting| explain_sentinel_setting(setting, None));
+                let per_primary = self.model.watches(sentinel_set).flat_map(|(_, _, monitor)| {
+                    monitor.settings.list().map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
                 });
-                set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
+                sentinel_set.settings(node).map(explain).chain(globals).chain(per_primary).collect()
             }
         }
     }
@@ -92,8 +92,8 @@ impl<'m> Explainer<'m> {
     /// # Errors
     /// If the node's version has no such setting.
     pub(crate) fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
-        if let AnyNode::Sentinel(set, node) = self.node
-            && let Some(explanations) = self.sentinel_directive(set, node, name)
+        if let AnyNode::Sentinel(sentinel_set, node) = self.node
+            && let Some(explanations) = self.sentinel_directive(sentinel_set, node, name)
         {
             return Ok(explanations);
         }
@@ -145,20 +145,20 @@ impl<'m> Explainer<'m> {
     /// Returns `None` if `name` is not a `sentinel …` directive.
     fn sentinel_directive(
         &self,
-        set: &'m SentinelSet,
+        sentinel_set: &'m SentinelSet,
         node: &Node,
         name: &str,
     ) -> Option<Vec<Explanation<'m>>> {
-        let target = &set.target;
+        let target = &sentinel_set.target;
         let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
         let facts = directive.within(target.versions).last()?;
         let mut explanations: Vec<_> = if directive.scope == SentinelScope::Primary {
-            let watches = self.model.watches(set);
-            watches
-                .filter_map(|(deployment, _, watch)| self.per_primary(facts, set, deployment, watch))
+            let monitors = self.model.watches(sentinel_set);
+            monitors
+                .filter_map(|(deployment, _, monitor)| self.per_primary(facts, sentinel_set, deployment, monitor))
                 .collect()
         } else {
-            let globals = set.globals(node).into_iter().filter(|setting| setting.name == facts.name);
+            let globals = sentinel_set.globals(node).into_iter().filter(|setting| setting.name == facts.name);
             globals.map(|setting| explain_sentinel_setting(setting, None)).collect()
         };
         if explanations.is_empty() {
@@ -171,27 +171,27 @@ impl<'m> Explainer<'m> {
     fn per_primary(
         &self,
         facts: &'static SentinelFacts,
-        set: &'m SentinelSet,
+        sentinel_set: &'m SentinelSet,
         deployment: &'m Deployment,
-        watch: &'m Watch,
+        monitor: &'m Watch,
     ) -> Option<Explanation<'m>> {
         let name = facts.name;
-        if let Some(setting) = watch.settings.get(name) {
-            return Some(explain_sentinel_setting(setting, Some(watch)));
+        if let Some(setting) = monitor.settings.get(name) {
+            return Some(explain_sentinel_setting(setting, Some(monitor)));
         }
-        let source = match (name, &set.auth) {
+        let source = match (name, &sentinel_set.auth) {
             _ if deployment.invalid.contains(name) => self.invalid(&deployment.name, name),
             ("monitor", _) => {
                 let node = initial_primary(deployment)?;
                 let primary = Spanned::new(self.replication_address(deployment, node), node.span);
-                SettingSource::Monitor { primary, quorum: watch.quorum }
+                SettingSource::Monitor { primary, quorum: monitor.quorum }
             }
             ("auth-user", Some(login)) => SettingSource::AuthUser(login.user.as_ref()?),
             ("auth-pass", Some(login)) => SettingSource::AuthPass(&login.password),
             _ => SettingSource::Unset { default: Some(facts.default?) },
         };
         Some(Explanation {
-            key: ExplainedKey::SentinelPrimary { name, master_name: &watch.master_name },
+            key: ExplainedKey::SentinelPrimary { name, master_name: &monitor.master_name },
             source,
         })
     }
@@ -212,7 +212,7 @@ impl<'m> Explainer<'m> {
     fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
         let invalid = match self.node {
             AnyNode::Server(deployment, _) => &deployment.invalid,
-            AnyNode::Sentinel(set, _) => &set.invalid,
+            AnyNode::Sentinel(sentinel_set, _) => &sentinel_set.invalid,
             AnyNode::Memcached(deployment, _) => &deployment.invalid,
         };
         if invalid.contains(name) {
@@ -236,9 +236,9 @@ impl<'m> Explainer<'m> {
     }
 }
 
-fn explain_sentinel_setting<'m>(setting: &'m Setting, watch: Option<&'m Watch>) -> Explanation<'m> {
-    let key = match watch {
-        Some(watch) => ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &watch.master_name },
+fn explain_sentinel_setting<'m>(setting: &'m Setting, monitor: Option<&'m Watch>) -> Explanation<'m> {
+    let key = match monitor {
+        Some(monitor) => ExplainedKey::SentinelPrimary { name: &setting.name, master_name: &monitor.master_name },
         None => ExplainedKey::SentinelGlobal(&setting.name),
     };
     Explanation { key, source: SettingSource::Set { setting, default: None } }

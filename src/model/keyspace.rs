@@ -70,7 +70,7 @@ impl Keyspace {
 /// version.
 pub(crate) fn estimate_memory(key: &KeyTemplate, entries: u64, value: u64, is_cached: bool) -> (u64, String) {
     let key = key.example().len() as u64;
-    // Allocators round up to one of four sizes between two powers of two.
+    // `value / 8` approximates allocator padding: there are four size classes per power of two.
     let overhead = KEY_OVERHEAD + value / 8 + if is_cached { key + KEY_OVERHEAD + VERSION_BYTES } else { 0 };
     let bytes = entries.saturating_mul(value.saturating_add(key + overhead));
     (bytes, format!("{entries} × ({key} key + {value} value + {overhead} overhead) bytes"))

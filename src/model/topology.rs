@@ -39,7 +39,7 @@ pub struct Model {
     pub mcp: Option<McpSpec>,
     /// Lint levels for the whole spec.
     pub lints: Named<Lint>,
-    /// The span of the whole spec, for findings about everything.
+    /// The span of the whole spec, for diagnostics that have no more specific location.
     pub span: Span,
 }
 
@@ -130,7 +130,7 @@ pub struct Deployment {
     pub users: Vec<User>,
     /// The user that replicas log in as.
     pub replication: Option<Login>,
-    /// The user that drift logs in as.
+    /// The user that the `drift` command logs in as.
     pub observer: Option<Login>,
     pub tls: Option<Tls>,
     pub service: Service,
@@ -163,10 +163,10 @@ impl Deployment {
         })
     }
 
-    /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the first version.
+    /// Whether new users can use all channels: from `acl-pubsub-default`, or the default of the oldest target version.
     pub(crate) fn allows_all_channels_by_default(&self) -> bool {
-        let set = self.shared.get("acl-pubsub-default").map(|setting| &setting.value);
-        if let Some(SettingValue::Value(Value::Word(word))) = set {
+        let configured = self.shared.get("acl-pubsub-default").map(|setting| &setting.value);
+        if let Some(SettingValue::Value(Value::Word(word))) = configured {
             return *word == "allchannels";
         }
         let known = acl::behaviour(self.target, self.target.versions.first);
@@ -259,7 +259,7 @@ pub enum Topology {
     Sentinel {
         /// The initial primary.
         primary: usize,
-        /// The sentinels that watch it.
+        /// The sentinels that monitor it.
         watch: Watch,
     },
     Cluster {
@@ -288,12 +288,12 @@ impl Topology {
     }
 }
 
-/// How a set of sentinels watches a deployment.
+/// How a sentinel set monitors a deployment.
 #[derive(Debug, Clone)]
 pub struct Watch {
-    /// The set's name.
+    /// The name of the sentinel set.
     pub set: Spanned<String>,
-    /// How many sentinels must agree.
+    /// How many sentinels must agree that the primary is down.
     pub quorum: Spanned<i64>,
     /// The name of the deployment in Sentinel and its clients.
     pub master_name: String,
@@ -402,7 +402,7 @@ pub struct Login {
     pub password: Spanned<SecretRef>,
 }
 
-/// TLS of a deployment or a set of sentinels.
+/// TLS of a deployment or a sentinel set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tls {
     /// Whether a plain port stays open too.
@@ -426,9 +426,9 @@ pub struct SentinelSet {
     /// Per-node overrides of `global`.
     pub global_overrides: BTreeMap<NodeId, Settings>,
     pub nodes: Vec<Sentinel>,
-    /// The user that they log in as on the servers that they watch.
+    /// The credentials that the sentinels use on the servers that they monitor.
     pub auth: Option<Login>,
-    /// The user that drift logs in as on the sentinels.
+    /// The user that the `drift` command logs in as on the sentinels.
     pub observer: Option<Login>,
     /// Their ACL users by name, including `default`; empty without an observer.
     pub users: Vec<User>,

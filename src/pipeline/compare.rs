@@ -55,9 +55,9 @@ impl RenderedSpec {
 pub(crate) struct UpgradeRequest<'a> {
     /// The current release, for configuration files that do not state it.
     pub(crate) from: Option<Release>,
-    /// Without an engine, each deployment keeps its own.
+    /// The engine and version to upgrade to. Without an engine, each deployment keeps its own.
     pub(crate) to: (Option<Engine>, VersionRange),
-    /// Empty for all deployments.
+    /// The deployments to upgrade. Empty means all of them.
     pub(crate) deployments: &'a [String],
 }
 

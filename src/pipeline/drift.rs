@@ -27,7 +27,7 @@ pub(crate) struct Drift<'m> {
     pub(crate) baseline_warnings: Vec<Diagnostic>,
 }
 
-/// Calls `on_done` as each node finishes.
+/// Queries the selected nodes and compares them with the model. Calls `on_done` as each node finishes.
 pub(crate) fn detect<'m>(
     model: &'m Checked<Model>,
     selected: &[AnyNode<'m>],

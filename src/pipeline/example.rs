@@ -12,7 +12,7 @@ const SPEC: &str = "shop.toml";
 /// A fixed date, so that lint levels in examples never expire.
 pub(crate) const EXAMPLE_DAY: Date = Date { year: 2026, month: 1, day: 1 };
 
-/// Compiles `spec` as `shop.toml`, with its layers by path, on a fixed date.
+/// Compiles `spec` as `shop.toml`, on a fixed date. `layers` holds the files that it refers to, as `(path, text)`.
 pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {
     let files = MemoryFiles::new(&[layers, &[(SPEC, spec)]].concat());
     let mut compiled = compile(Path::new(SPEC), &files, EXAMPLE_DAY);

@@ -9,8 +9,8 @@ use crate::servers::catalog::{Build, Engine, Modules, Release, Target, Version, 
 use crate::servers::value::StartupError;
 use crate::spec::{Date, Layers};
 
-/// Checks the files of one server, for a version or for the newest one that accepts them. If none does, the one with
-/// the fewest errors is used.
+/// Checks the files of one server, against the requested or detected release, or else against the newest one that
+/// accepts them. If none does, the one with the fewest errors is used.
 pub fn check_existing(files: &ServerFiles, requested: Option<Release>, today: Date) -> Compiled {
     if let Some(release) = requested.or(files.release) {
         return Compiled {
@@ -119,11 +119,11 @@ fn report_rejected_lines(files: &ServerFiles, target: &Target, diagnostics: &mut
         let spans = errors.filter_map(Diagnostic::span);
         let reported: Vec<Span> = spans.filter(|span| span.source == *id).collect();
         let validation = validate_conf(doc, target, mode);
-        let is_new = |line: &&LineVerdict| {
+        let is_unreported = |line: &&LineVerdict| {
             let content = doc.lines()[line.line - 1].content;
             !reported.iter().any(|other| content.start <= other.start && other.start < content.end)
         };
-        let rejected = validation.lines.iter().filter(is_new);
+        let rejected = validation.lines.iter().filter(is_unreported);
         let rejected: Vec<Diagnostic> = rejected.filter_map(|line| diagnose_line(*id, line, files)).collect();
         diagnostics.extend(rejected);
         if validation.startup_errors.contains(&StartupError::UsersAndAclFile) {
@@ -172,9 +172,9 @@ fn restrict_to_file(mut diagnostic: Diagnostic, files: &ServerFiles) -> Option<D
         return None;
     }
     // Generated keys have empty spans.
-    let is_real = |span: Span| span.start < span.end;
-    diagnostic.related.retain(|related| is_real(related.span));
-    if !diagnostic.span().is_some_and(is_real) {
+    let is_in_file = |span: Span| span.start < span.end;
+    diagnostic.related.retain(|related| is_in_file(related.span));
+    if !diagnostic.span().is_some_and(is_in_file) {
         diagnostic.location = Location::Named(files.sources.get(files.start_span().source).name.clone());
         diagnostic.label = None;
     }

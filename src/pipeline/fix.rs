@@ -75,7 +75,8 @@ pub(crate) struct EditedSpec {
     pub without_unsupported: Option<Compiled>,
 }
 
-/// Returns `None` if an edit cannot be applied.
+/// Applies `edits` to a spec in memory, then the safe fixes for the diagnostics that they cause. Returns `None` if an
+/// edit cannot be applied.
 pub(crate) fn edit_and_fix(
     spec: &Path,
     compiled: Compiled,
@@ -300,7 +301,8 @@ fn has_no_side_effects(before: &FixOutcome, after: &FixOutcome, fixes: &[Pending
     count_by_key(remaining_or_fixed).iter().all(|(key, count)| Some(count) <= before.get(key))
 }
 
-/// The number of syntax errors, errors and diagnostics. Every round lowers it, so two fixes cannot undo each other forever.
+/// The number of syntax errors, errors and diagnostics. Every round must lower this tuple, so two fixes cannot undo
+/// each other forever.
 fn problem_counts(outcome: &FixOutcome) -> (usize, usize, usize) {
     (
         outcome.diagnostics().filter(|diagnostic| diagnostic.rule == builtin::SYNTAX).count(),
@@ -436,12 +438,12 @@ mod tests {
     fn an_ineffective_setting_is_only_removed_if_it_has_no_replacement() {
         let head =
             format!("{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n");
-        let with =
+        let files_with_config =
             |config: &str| MemoryFiles::new(&[("x.toml", &format!("{head}[redis.s.config]\n{config}"))]);
-        let mut files = with("cluster-node-timeout = 5000 # once a cluster\nhz = 20\n");
+        let mut files = files_with_config("cluster-node-timeout = 5000 # once a cluster\nhz = 20\n");
         assert_eq!(remaining_rules(&run(&["x.toml"], &mut files)), [""; 0]);
-        assert_eq!(files.0, with("hz = 20\n").0);
-        let mut files = with("cluster-replica-no-failover = true\n");
+        assert_eq!(files.0, files_with_config("hz = 20\n").0);
+        let mut files = files_with_config("cluster-replica-no-failover = true\n");
         assert!(
             run(&["x.toml"], &mut files).files.is_empty(),
             "it was meant to keep a node from becoming the primary"

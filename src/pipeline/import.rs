@@ -1,5 +1,5 @@
-//! Generates a spec from existing servers. Their settings are compared with what a skeleton spec would render, and only
-//! the differences are written.
+//! Generates a spec from existing servers. Their settings are compared with what a skeleton spec (hosts and topology,
+//! but no `config`) would render, and only the differences are written.
 
 mod format;
 mod lines;
@@ -299,7 +299,8 @@ fn as_override(value: spec::raw::RawNode) -> RawValue {
 fn non_server_settings(instance: &ImportedInstance<'_>) -> RawTable {
     let mut settings = instance.config.clone();
     settings.entries.retain(|key, _| !LAYOUT_DIRECTIVES.contains(&key.as_str()));
-    // The spec derives it; a running sentinel may announce nothing.
+    // The spec would derive `announce-ip` from the host. Keep the running sentinel's value, which may be empty, as an
+    // override.
     if instance.files.live.is_some()
         && let Some(entry) = settings.entries.get_mut("announce-ip")
     {
@@ -333,12 +334,12 @@ fn keep_wildcard_bind(instance: &ImportedInstance<'_>, settings: &mut RawTable) 
     let has = |name: &str| {
         instance.config.get(name).is_some_and(|node| node.value != RawValue::Text(String::new()))
     };
-    let is_off =
+    let protected_mode_off =
         instance.config.get("protected-mode").is_some_and(|node| node.value == RawValue::Bool(false));
     let has_password = has("requirepass") || !instance.users.entries.is_empty();
     let is_protected = instance.files.kind == ConfigKind::Server
         && version < BIND_KEEPS_PROTECTED_MODE
-        && !is_off
+        && !protected_mode_off
         && !has_password;
     if !has(name) && !is_protected {
         let value = spec::raw::RawNode { value: RawValue::Text(wildcard.to_owned()), span: Span::default() };
@@ -383,16 +384,16 @@ fn differing_settings(
             }
             continue;
         }
-        // A server that only listens on a socket.
+        // A server that only listens on a Unix socket.
         let has_no_port =
             name == "port" && matches!(entry.value.value, RawValue::Integer(0)) && deployment.tls.is_none();
-        // A running server may announce nothing, though the spec knows its address.
-        let announces = instance.files.live.is_some() && name.ends_with("-announce-ip");
+        // Keep a running server's `*-announce-ip`: it may be empty, whereas the spec would derive it from the host.
+        let is_live_announce_ip = instance.files.live.is_some() && name.ends_with("-announce-ip");
         // Keep references to files that we could not read.
         let is_unread = (name == "aclfile" && instance.files.acl_file.is_none())
             || (name == "include" && !instance.files.unreadable_includes.is_empty());
         let is_layout =
-            LAYOUT_DIRECTIVES.contains(&name) && name != "bind" && !has_no_port && !announces && !is_unread;
+            LAYOUT_DIRECTIVES.contains(&name) && name != "bind" && !has_no_port && !is_live_announce_ip && !is_unread;
         let (is_needed, derived) = match rendered.get(directive.name) {
             Some((expected, derived)) => (original.get(directive.name) != Some(expected), *derived),
             None => (true, false),

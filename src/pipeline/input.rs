@@ -64,7 +64,7 @@ impl Input {
                 }),
             );
             self.has_skipped_files = reader.has_skipped_files();
-            // Missing includes have their own rule.
+            // An include that is merely missing is reported by the `unseen-include` rule instead.
             if self.has_skipped_files {
                 self.unread_files = reader.take_failures();
             }
@@ -90,7 +90,7 @@ impl Input {
         Ok(())
     }
 
-    /// A spec imported without a skipped file could lack its password or listen address.
+    /// Fails if a file was skipped, because a spec imported without it could lack its password or listen address.
     fn require_all_files(&self) -> Result<(), String> {
         if self.has_skipped_files { Err(self.unread_files.join("\n")) } else { Ok(()) }
     }

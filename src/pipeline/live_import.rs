@@ -33,8 +33,8 @@ impl LiveImport<'_> {
     /// Appends the configuration of each running server to `servers`.
     pub(crate) fn read_into(&self, servers: &mut Vec<ServerFiles>) -> LiveImportSummary {
         let mut summary = LiveImportSummary::default();
-        let (mut known, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
-        let unique = self.addresses.iter().filter(|address| known.insert(address.to_string()));
+        let (mut seen_addresses, mut run_ids) = (BTreeSet::new(), BTreeSet::new());
+        let unique = self.addresses.iter().filter(|address| seen_addresses.insert(address.to_string()));
         let mut queue: VecDeque<_> = unique.map(|address| (address.clone(), true)).collect();
         while let Some((address, use_login)) = queue.pop_front() {
             let server = ConnectOptions {
@@ -61,10 +61,10 @@ impl LiveImport<'_> {
             let sentinels = if find_sentinels { discover_sentinels(&server) } else { Vec::new() };
             let sentinels = sentinels.into_iter().map(|sentinel| (sentinel, false));
             for (peer, same_kind) in reported_peers(&state).into_iter().chain(sentinels) {
-                if !known.insert(peer.to_string()) {
+                if !seen_addresses.insert(peer.to_string()) {
                     continue;
                 }
-                if self.follow_peers && known.len() <= MAX_SERVERS {
+                if self.follow_peers && seen_addresses.len() <= MAX_SERVERS {
                     // Servers and sentinels must not receive each other's password.
                     queue.push_back((peer, use_login && same_kind));
                 } else {

@@ -78,7 +78,8 @@ pub(crate) fn measure<'m>(
     }
     let start = Instant::now();
     while let Some(remaining) = options.duration.checked_sub(start.elapsed()) {
-        // A short measurement is sampled afterwards, so that its rates are undisturbed.
+        // If little time remains, keys are only sampled after the last reading, so that the sampling commands do not
+        // distort the measured rates.
         if options.sample_keys && remaining.as_secs_f64() > sampling::MIN_INTERVAL_SECONDS {
             measurement.sample();
         }

@@ -54,7 +54,8 @@ impl Compiled {
         Checked::new(self.model.take()?, &self.diagnostics)
     }
 
-    /// Whether it is incomplete in a way that suggests that it is only a layer.
+    /// Whether the file looks like a layer for other specs to extend: it has no deployments, lacks required keys, or
+    /// uses undefined names.
     pub(crate) fn is_incomplete(&self) -> bool {
         let missing = [
             builtin::MISSING_KEY,

@@ -11,7 +11,7 @@ use crate::pipeline::fix::{FixOutcome, diagnostic_key, is_template};
 use crate::servers::catalog::{Engine, Target, VersionRange, supported_minors};
 use crate::spec::parse::{is_json, root_key_occurrences};
 
-/// A deployment or a set of sentinels.
+/// A deployment or a sentinel set.
 struct VersionedGroup<'m> {
     /// Its name in reports.
     name: String,
@@ -73,12 +73,12 @@ pub(crate) fn upgrade_edits(
         edits.push(Edit::Replace { span: group.span, text: format!("\"{versions}\"") });
     }
     let Some(engine) = engine else { return Ok(edits) };
-    let is_coupled = |group: &&VersionedGroup<'_>| {
+    let must_switch_together = |group: &&VersionedGroup<'_>| {
         group.engine != engine && (group.is_sentinels || has_sentinels(model, group.key))
     };
     let is_selected = |group: &VersionedGroup<'_>| selected.iter().any(|other| other.name == group.name);
     let (included, excluded): (Vec<&VersionedGroup<'_>>, Vec<&VersionedGroup<'_>>) =
-        all.iter().filter(is_coupled).partition(|group| is_selected(group));
+        all.iter().filter(must_switch_together).partition(|group| is_selected(group));
     if !included.is_empty() && !excluded.is_empty() {
         let names: Vec<&str> = included.iter().chain(&excluded).map(|group| group.name.as_str()).collect();
         return Err(format!(

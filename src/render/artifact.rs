@@ -42,7 +42,7 @@ pub(super) const SCRIPT_MODE: u32 = 0o755;
 pub enum InstallPolicy {
     /// Overwrite it.
     Replace,
-    /// Keep it.
+    /// Keep it: the rendered file is only installed if there is none yet.
     Seed,
     /// Overwrite it, but keep the state that the server has saved in it.
     Merge,

@@ -42,7 +42,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, is_selected: impl Fn(&str) -> bo
     }
 }
 
-/// Every deployment and set of sentinels, with the kind of its servers.
+/// Every deployment and sentinel set, with the kind of its servers.
 pub(super) fn servers(model: &Model) -> Vec<(ArtifactEngine, &str)> {
     let redis = model.deployments.iter().map(|d| (super::data::artifact_engine(d), d.name.value.as_str()));
     let memcached = model.memcached.iter().map(|d| (ArtifactEngine::Memcached, d.name.value.as_str()));

@@ -22,7 +22,7 @@ pub(super) fn find(
     for file in files {
         *counts.entry(&file.path).or_default() += 1;
     }
-    // These errors point into the spec, so they are preferred.
+    // Conflicts of custom artifacts are reported first, because they can point at a declaration in the spec.
     let mut errors = custom_conflicts(declared, &counts);
     if !errors.is_empty() {
         return errors;

@@ -40,8 +40,8 @@ pub(crate) struct MeetAddress {
     pub(crate) bus: Option<u16>,
 }
 
-/// Announced addresses and ports take precedence. If the bus uses TLS, its default port is based on the TLS port
-/// (`clusterInit` in cluster.c).
+/// The address at which other cluster nodes reach `node`. The `cluster-announce-*` settings take precedence. If the bus
+/// uses TLS, its default port is based on the TLS port (`clusterInit` in cluster.c).
 pub(crate) fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
     let setting = |name| port_setting(deployment, node, name);
     let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);

@@ -49,8 +49,8 @@ fn service_type_depends_on_supervised_and_daemonize() {
     let notify = ["Type=notify", "TimeoutStartSec=infinity"];
     assert_eq!(unit("config.supervised = \"systemd\"\n", &keys), notify);
     assert_eq!(unit("config.supervised = \"auto\"\nconfig.daemonize = true\n", &keys), notify);
-    let without = "config.supervised = \"auto\"\nbuild = { systemd = false }\n";
-    assert_eq!(unit(without, &keys), ["Type=exec"]);
+    let without_systemd = "config.supervised = \"auto\"\nbuild = { systemd = false }\n";
+    assert_eq!(unit(without_systemd, &keys), ["Type=exec"]);
     assert_eq!(unit("config.daemonize = true\n", &keys), ["Type=forking", "TimeoutStartSec=infinity"]);
     let pidfile = "config.daemonize = true\nconfig.pidfile = \"/var/run/redis/s.pid\"\n";
     let forking = ["Type=forking", "TimeoutStartSec=infinity", "PIDFile=/run/redis/s.pid"];

@@ -47,7 +47,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>) {
     }
 }
 
-/// A node for `file_sd_configs`. The rules and the dashboard rely on its labels.
+/// A node's entry for Prometheus's `file_sd_configs`. The alerting rules and the dashboard rely on its labels.
 fn target(model: &Model, node: &AnyNode<'_>) -> Value {
     let scheme = match node {
         AnyNode::Memcached(..) => "",

@@ -13,7 +13,7 @@ use super::bytes::sha256_hex;
 /// The version of the manifest's own format. Adding fields does not change it.
 pub(super) const FORMAT: u32 = 1;
 
-/// Engine and version of each deployment and set of sentinels, by the directory of its files.
+/// Engine and version of each deployment and sentinel set, by the directory of its files.
 pub(super) type Versions = BTreeMap<String, String>;
 
 pub(super) fn versions(model: &Model) -> Versions {

@@ -133,7 +133,7 @@ fn flag(long: &str, value: Option<&str>) -> Result<String, RenderErrorKind> {
     write_option(long, value).map_err(|cause| RenderErrorKind::unrepresentable(long, cause))
 }
 
-/// Debian's file, one option per line.
+/// The options as Debian's memcached.conf has them, one option per line.
 fn debian_lines(args: &[String]) -> Result<String, RenderErrorKind> {
     let mut text = String::new();
     for arg in args {

@@ -57,37 +57,37 @@ pub(super) fn render_unit(
         start.push(' ');
         start.push_str(&quote_exec(arg).map_err(unrepresentable(arg))?);
     }
-    // It refuses to run as root without this option.
+    // memcached refuses to run as root without this option.
     if matches!(deployment.service.user.as_str(), "root" | "0") && value(node, "user").is_none() {
         start.push_str(" --user=root");
     }
     let pid_file = value(node, "pidfile").map(|path| escape_value(&normalize("/", path)));
     let connections =
         value(node, "conn-limit").and_then(|limit| limit.parse().ok()).unwrap_or(DEFAULT_CONN_LIMIT);
-    let has = |name: &str| node.overrides.get(name).is_some();
-    let read =
+    let has_option = |name: &str| node.overrides.get(name).is_some();
+    let read_paths =
         node.overrides.arguments().filter_map(|(_, value)| value).filter(|value| value.starts_with('/'));
-    let read = read.map(str::to_owned);
-    let read = read.chain([deployment.service.binary.clone()]);
+    let read_paths = read_paths.map(str::to_owned);
+    let read_paths = read_paths.chain([deployment.service.binary.clone()]);
     let description = format!("memcached {} on port {}", one_line(&deployment.name), node.port);
     let unit = file_name(deployment, node);
     let (spec, name) = (one_line(&renderer.model.name), one_line(&deployment.name));
     let description = escape_value(&description).map_err(unrepresentable("the description"))?;
     let pid_file = pid_file.transpose().map_err(unrepresentable("pidfile"))?;
-    let dirs = UnitDirs::new(None, written_dirs(node), read).map_err(unrepresentable("a path"))?;
+    let dirs = UnitDirs::new(None, written_dirs(node), read_paths).map_err(unrepresentable("a path"))?;
     let data = MemcachedUnit {
         file: &unit,
         spec: &spec,
         node: &one_line(&node.id.0),
         deployment: &name,
         description: &description,
-        daemon: has("daemon"),
+        daemon: has_option("daemon"),
         pid_file,
         user: &deployment.service.user,
         group: deployment.service.group.as_deref(),
         start: &start,
         files: connections.max(Service::MIN_OPEN_FILES),
-        lock_memory: has("lock-memory"),
+        lock_memory: has_option("lock-memory"),
         dirs,
         privileges: Privileges {
             low_port: (1..FIRST_UNPRIVILEGED_PORT).contains(&u64::from(node.port)),
@@ -97,7 +97,7 @@ pub(super) fn render_unit(
     renderer.templates.render("memcached.service.j2", data)
 }
 
-/// Directories that it writes to. In `ext_path`, the size and more follow the path, each after a `:`.
+/// Directories that memcached writes to. `ext_path` has the form `PATH:SIZE[:…]`.
 fn written_dirs(node: &Node) -> Vec<String> {
     let files = node.overrides.arguments().filter_map(|(name, value)| match name {
         "pidfile" | "unix-socket" | "memory-file" => value,

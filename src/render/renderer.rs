@@ -32,7 +32,7 @@ struct NodeHosts<'a>(BTreeMap<(String, &'a NodeId), &'a str>);
 /// The parts of a file's output path.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct FileLocation<'a> {
-    /// The directory of the deployment or set of sentinels.
+    /// The directory of the deployment or sentinel set.
     pub(super) dir: &'a str,
     /// The node, for files of one node.
     pub(super) node: Option<&'a NodeId>,
@@ -71,7 +71,7 @@ impl<'a> Renderer<'a> {
         self.hosts.as_ref()?.get(location.dir, location.node?)
     }
 
-    /// Adds a file. If it contains a secret, it is private whatever `mode` is.
+    /// Adds a file. If it contains a secret, it gets mode 0600 instead of `mode`.
     pub(super) fn add(
         &mut self,
         location: FileLocation<'_>,

@@ -24,7 +24,7 @@ pub trait SecretSource: Sync {
     fn get(&self, reference: &SecretRef) -> Option<Secret>;
 }
 
-/// Without a source, files are rendered without secrets.
+/// Looks up secrets during rendering. Without a source, files are rendered without secrets.
 #[derive(Clone, Copy)]
 pub(super) struct SecretResolver<'a>(pub(super) Option<&'a dyn SecretSource>);
 

@@ -20,11 +20,11 @@ struct SentinelConf<'a> {
     spec: &'a str,
     set: &'a str,
     node: &'a str,
-    /// The plain directives, in sections, newline-terminated.
+    /// The redis.conf directives, in sections, newline-terminated.
     directives: String,
     /// The global `sentinel` directives.
     global: String,
-    /// The watched deployments, by name.
+    /// The monitored deployments, by name.
     watches: &'a [MonitorSection],
 }
 
@@ -36,7 +36,7 @@ struct MonitorSection {
     directives: String,
 }
 
-/// The directory of a set of sentinels.
+/// The directory of a sentinel set.
 pub(super) fn dir_name(set: &SentinelSet) -> String {
     SentinelSet::dir_name(&set.name)
 }
@@ -51,14 +51,14 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
     for error in errors {
         renderer.fail_all(all_nodes, error);
     }
-    let (mut watches, mut watch_secrets) = (Vec::new(), Vec::new());
+    let (mut watches, mut monitor_secrets) = (Vec::new(), Vec::new());
     let mut deployments: Vec<_> = renderer.model.deployments.iter().collect();
     deployments.sort_by_key(|deployment| &deployment.name.value);
-    for (deployment, primary, watch) in deployments.into_iter().filter_map(|d| watched_by(d, set)) {
-        match monitor_section(renderer, set, deployment, primary, watch) {
+    for (deployment, primary, monitor) in deployments.into_iter().filter_map(|d| watched_by(d, set)) {
+        match monitor_section(renderer, set, deployment, primary, monitor) {
             Ok((section, secrets)) => {
                 watches.push(section);
-                watch_secrets.extend(secrets);
+                monitor_secrets.extend(secrets);
             }
             Err(error) => renderer.fail_all(all_nodes, error),
         }
@@ -79,7 +79,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a SentinelSet) {
             }
         };
         secrets.extend(global.secrets);
-        secrets.extend(watch_secrets.iter().cloned());
+        secrets.extend(monitor_secrets.iter().cloned());
         start_script::emit_sentinel(renderer, location, set, sentinel, &secrets);
         let node = one_line(&sentinel.id.0);
         let data = SentinelConf {
@@ -128,21 +128,21 @@ fn monitor_section(
     set: &SentinelSet,
     deployment: &Deployment,
     primary: usize,
-    watch: &Watch,
+    monitor: &Watch,
 ) -> Result<(MonitorSection, Vec<SecretSlot>), RenderErrorKind> {
-    let name = watch.master_name.as_str();
+    let name = monitor.master_name.as_str();
     let mut lines = SentinelLines::default();
     // `monitor` comes first, because Redis 6.0 rejects options for a name that it does not monitor yet.
     if let Some(node) = deployment.nodes.get(primary) {
         let address = renderer.model.host(node.host).address.value.as_str();
-        let (port, quorum) = (deployment.replication_port(node).to_string(), watch.quorum.value.to_string());
+        let (port, quorum) = (deployment.replication_port(node).to_string(), monitor.quorum.value.to_string());
         lines.words(&["monitor", name, address, &port, &quorum])?;
     }
-    for setting in watch.settings.list() {
+    for setting in monitor.settings.list() {
         lines.setting(renderer.resolver, setting, Some(name))?;
     }
-    // Settings of the deployment override the credentials of the set.
-    let is_overridden = |option: &str| watch.settings.get(option).is_some();
+    // Settings of the deployment override the credentials of the sentinel set.
+    let is_overridden = |option: &str| monitor.settings.get(option).is_some();
     if let Some(login) = &set.auth {
         if let Some(user) = login.user.as_ref().filter(|_| !is_overridden("auth-user")) {
             lines.words(&["auth-user", name, &user.value])?;

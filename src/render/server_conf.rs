@@ -127,7 +127,8 @@ fn section(setting: &Setting) -> ConfSection {
     setting.directive.map_or(ConfSection::ModuleSettings, |directive| ConfSection::Known(directive.group))
 }
 
-/// Roles are not rendered: `replicaof` would make a promoted primary replicate from the failed one again.
+/// Whether the server maintains this setting itself, in which case it is not rendered. A fixed `replicaof`, for
+/// example, would make a promoted primary replicate from the failed one again.
 pub(super) fn is_server_managed(setting: &Setting) -> bool {
     setting.directive.is_some_and(|directive| directive.owner == SettingOwner::Server)
 }

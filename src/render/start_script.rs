@@ -103,7 +103,7 @@ fn initial_primary(deployment: &Deployment) -> Option<&Node> {
     }
 }
 
-/// Where a node's replicas reach it.
+/// The `host port` that replicas connect to when this node is their primary.
 fn link_address(renderer: &Renderer<'_>, deployment: &Deployment, node: &Node) -> String {
     format!("{} {}", renderer.model.host(node.host).address.value, deployment.replication_port(node))
 }
@@ -245,10 +245,10 @@ fn sentinel_script(
     let path =
         |name| set.setting(sentinel, name).and_then(|setting| text(&setting.value)).unwrap_or_default();
     let (data, users) = (path("dir"), path("aclfile"));
-    let watched = renderer.model.deployments.iter().filter(|deployment| {
+    let monitored = renderer.model.deployments.iter().filter(|deployment| {
         matches!(&deployment.topology, Topology::Sentinel { watch, .. } if watch.set.value == set.name.value)
     });
-    let moves = port_changes(renderer, watched).into_iter();
+    let moves = port_changes(renderer, monitored).into_iter();
     let moves: Vec<String> =
         moves.map(|change| format!("{} {} {}", change.address, change.old, change.new)).collect();
     let moves = moves.join(" ");

@@ -22,16 +22,16 @@ pub(super) struct StartSecrets {
     from_file: bool,
     /// Moves secrets from the environment to variables that are not exported.
     taken: String,
-    /// The arms of the `case` over the secrets.
+    /// The arms of the shell `case` that reads a secret, given its number, from a variable or a file.
     sources: String,
-    /// A call for each secret of a configuration file.
+    /// One call of the shell function `line` for each secret directive of the configuration file.
     lines: String,
-    /// The arms of the `case` over the users.
+    /// The arms of the shell `case` that adds the password hashes of an ACL user, given its name.
     passwords: String,
 }
 
 impl StartSecrets {
-    /// Ignores slots that are already filled.
+    /// Builds the shell code for the secrets in `slots`, except those whose values are already in the rendered files.
     pub(super) fn new(slots: &[SecretSlot], rewrite: RewriteQuoting) -> Result<Self, RenderErrorKind> {
         let mut numbered: Vec<&SecretRef> = Vec::new();
         let mut users: Vec<(&str, Vec<String>)> = Vec::new();
@@ -92,7 +92,7 @@ impl StartSecrets {
     }
 }
 
-/// The number of a secret, counted from 1.
+/// The 1-based position of `secret` in `numbered`, by which the script refers to it. Appends it if it is new.
 fn secret_number<'s>(numbered: &mut Vec<&'s SecretRef>, secret: &'s SecretRef) -> usize {
     let index = numbered.iter().position(|known| *known == secret).unwrap_or_else(|| {
         numbered.push(secret);

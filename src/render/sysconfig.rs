@@ -29,7 +29,7 @@ struct Sysconfig<'a> {
     variables: &'a str,
 }
 
-/// The file of one server, started with these arguments.
+/// Renders the sysconfig file of one memcached node. `args` are its command line arguments.
 pub(super) fn text(
     renderer: &Renderer<'_>,
     deployment: &Memcached,

@@ -99,7 +99,7 @@ impl<'m> SysctlFiles<'m> {
         SysctlFiles { model, needs }
     }
 
-    /// `wanted` selects deployments and Sentinel sets by their directory.
+    /// Adds a sysctl.conf for each node of the deployments and sentinel sets whose directory name `wanted` accepts.
     pub(super) fn emit(&self, renderer: &mut Renderer<'_>, wanted: impl Fn(&str) -> bool) {
         let model = self.model;
         for deployment in model.deployments.iter().filter(|deployment| wanted(&deployment.name)) {

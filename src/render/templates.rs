@@ -16,7 +16,7 @@ mod uses;
 pub(super) use custom::{CustomRenderer, check};
 pub use filters::FILTERS;
 
-/// Names and sources. Some are only included by others.
+/// The name and source text of each built-in template. Some are only included by other templates.
 const BUILT_IN: &[(&str, &str)] = &[
     ("redis.conf.j2", include_str!("../../templates/redis.conf.j2")),
     ("sentinel.conf.j2", include_str!("../../templates/sentinel.conf.j2")),
@@ -77,7 +77,7 @@ impl BuiltInTemplates {
     }
 }
 
-/// The engine's message, without the excerpt of the data that its long form prints.
+/// Converts a minijinja error using its short message, because the long form prints the template's variables.
 fn engine_error(error: &minijinja::Error) -> RenderErrorKind {
     RenderErrorKind::Template { message: error.to_string() }
 }

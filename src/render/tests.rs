@@ -123,7 +123,7 @@ fn slots(first: u16, last: u16) -> SlotRange {
     SlotRange { first, last }
 }
 
-/// The four servers of `catalog` as two shards.
+/// Turns the four standalone servers of the `catalog` deployment into a cluster with two shards.
 fn make_cluster(deployment: &mut Deployment) {
     let shard = |id, primary, replica, slots| Shard {
         id: ShardId(id),
@@ -241,7 +241,7 @@ fn memcached(spec: &Spec) -> model::Memcached {
     }
 }
 
-/// Every kind of deployment, with what lowering would add.
+/// A model with every kind of deployment: `SHOP`, with its users, shards, sentinels and memcached filled in by hand.
 fn shop() -> Model {
     let (spec, mut model) = lowered(SHOP);
     for deployment in &mut model.deployments {
@@ -514,7 +514,7 @@ fn redis_6_0_rejects_a_password_that_needs_quotes() {
 }
 
 #[test]
-fn deployment_credentials_override_those_of_the_set() {
+fn deployment_credentials_override_those_of_the_sentinel_set() {
     let mut model = shop();
     let sessions = model.deployments.iter_mut().find(|d| d.name.value == "sessions").unwrap();
     let Topology::Sentinel { watch, .. } = &mut sessions.topology else { panic!() };

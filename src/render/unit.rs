@@ -111,7 +111,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     }
 }
 
-/// Adds the unit of every sentinel of a set.
+/// Adds the systemd unit of every sentinel in a sentinel set.
 pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
     let dir = sentinel_conf::dir_name(set);
     for sentinel in &set.nodes {
@@ -255,11 +255,11 @@ fn written_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
 
 /// The passwords that a sentinel accepts or logs in with.
 fn sentinel_secrets<'m>(model: &'m Model, set: &'m SentinelSet, sentinel: &Sentinel) -> Vec<&'m SecretRef> {
-    let watched = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
+    let monitored = model.deployments.iter().filter_map(|deployment| match &deployment.topology {
         Topology::Sentinel { watch, .. } if watch.set.value == set.name.value => Some(watch.settings.list()),
         _ => None,
     });
-    let settings = set.globals(sentinel).into_iter().chain(watched.flatten()).filter_map(Setting::secret);
+    let settings = set.globals(sentinel).into_iter().chain(monitored.flatten()).filter_map(Setting::secret);
     let passwords = set.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
     let login = set.auth.as_ref().map(|login| &login.password.value);
     settings.chain(login).chain(passwords).collect()

@@ -15,7 +15,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
     add(renderer, &deployment.name, &deployment.users, nodes);
 }
 
-/// Adds the same file for every sentinel, if the set has users.
+/// Adds the same users.acl for every sentinel, if the sentinel set declares users.
 pub(super) fn emit_sentinels(renderer: &mut Renderer<'_>, set: &SentinelSet) {
     add(renderer, &SentinelSet::dir_name(&set.name), &set.users, set.nodes.iter().map(|node| &node.id));
 }
@@ -46,7 +46,8 @@ fn add<'m>(renderer: &mut Renderer<'_>, dir: &str, users: &[User], nodes: impl I
     }
 }
 
-/// Without secrets, the line has no passwords, so no one can log in as this user.
+/// Builds the ACL line of a user. When rendering without secret values, the line has no password hashes, so no one can
+/// log in with a password until start.sh adds them.
 fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<SecretSlot>), RenderErrorKind> {
     let (mut slots, mut hashes) = (Vec::new(), Vec::new());
     for password in &user.passwords {

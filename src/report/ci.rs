@@ -28,7 +28,7 @@ impl Suite {
         Suite { name: name.to_owned(), nodes: Vec::new(), messages: messages::resolve(report) }
     }
 
-    /// For diagnostics that contain no secrets.
+    /// Builds a suite without any secret spans to redact, so the diagnostics must not contain secrets.
     pub(super) fn new(
         name: &str,
         diagnostics: impl IntoIterator<Item = Diagnostic>,

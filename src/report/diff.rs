@@ -129,7 +129,7 @@ fn upgrade_messages(diff: &Diff<'_>) -> Vec<(String, UpgradeMessage)> {
     all
 }
 
-/// What it takes to make a change, in a word or two.
+/// How a change is applied, such as `live` or `restart`, or the instructions if it is a manual step.
 fn cost(change: &Change) -> String {
     match (&change.subject, &change.action) {
         (Subject::Server, Some(Action::AfterCheck { .. })) => "check first".to_owned(),

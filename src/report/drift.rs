@@ -106,7 +106,7 @@ fn wanted(difference: &Change) -> String {
     }
 }
 
-/// The live value, marked if it is the one after the next start.
+/// The server's value, with "(at the next start)" appended if it only takes effect after a restart.
 fn live(difference: &Change) -> String {
     let after_restart = difference.class == ChangeClass::AtRestart
         || (difference.class == ChangeClass::Expected && difference.source == Some(DriftSource::Pending));

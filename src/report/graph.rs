@@ -49,13 +49,13 @@ struct GraphNode {
     shard: Option<u16>,
     port: u16,
     role: LiveRole,
-    /// Its slots, or what it watches.
+    /// The hash slots of a cluster primary, or the deployments that a sentinel monitors.
     detail: String,
     /// `healthy`, `warning`, `critical`, or empty if it was not queried.
     health: &'static str,
     /// The name of its worst problem.
     problem: &'static str,
-    /// The indexes of its primary, and of the primaries that it watches.
+    /// For a replica, the index of its primary. For a sentinel, `watches` has the indexes of the primaries it monitors.
     follows: Option<usize>,
     watches: Vec<usize>,
     column: usize,
@@ -96,9 +96,9 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     for (index, node) in all.iter().enumerate() {
         let AnyNode::Sentinel(set, _) = node else { continue };
         let names: Vec<&str> = model.watches(set).map(|(deployment, ..)| deployment.name.as_str()).collect();
-        let is_watched =
+        let is_monitored =
             |node: &GraphNode| node.role == LiveRole::Primary && names.contains(&node.deployment.as_str());
-        nodes[index].watches = (0..nodes.len()).filter(|other| is_watched(&nodes[*other])).collect();
+        nodes[index].watches = (0..nodes.len()).filter(|other| is_monitored(&nodes[*other])).collect();
         nodes[index].detail = format!("watches {}", names.join(", "));
     }
     let mut rows = 0;

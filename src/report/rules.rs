@@ -11,7 +11,7 @@ pub fn example_output(example: &Example) -> String {
     let secrets = compiled.secrets();
     let options = PrintOptions { color: false, redact: &secrets };
     let text = human::render(&compiled.diagnostics, &compiled.sources, &options);
-    // The last line refers to the rule's page, where the reader is already.
+    // Drop the summary: it tells the reader to run `cachewright explain`, and this output is shown on that very page.
     let end = text.rfind("\n\n").unwrap_or(text.len());
     format!("{}\n", text[..end].trim_end()).trim_start_matches('\n').to_owned()
 }

@@ -10,7 +10,7 @@ pub(crate) const PAGES: &[(&str, &str)] = pages! {
     "OOM" "READONLY" "TRYAGAIN" "WRONGPASS" "max-clients"
 };
 
-/// The error with this name, or the one in a message from a server or a log.
+/// Returns the name and page of an error. `text` is either its name or a server or log message that contains it.
 pub(crate) fn find(text: &str) -> Option<(&'static str, &'static str)> {
     let text = if text.contains("max number of clients") { "max-clients" } else { text };
     let has = |name: &str| text.split(|c: char| !c.is_ascii_alphabetic()).any(|word| word == name);

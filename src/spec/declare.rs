@@ -1,19 +1,20 @@
 //! [`record!`] declares a record once: its fields, their types, which are required, their bounds and their
 //! documentation. Decoding, "did you mean", the JSON Schema and the reference follow from it. [`choice!`] does the
-//! same for a field that takes one of a list of words.
+//! same for a field that takes one of a fixed list of keywords.
 
 /// Declares a record of the spec language: plain fields first, then `maps` with user-chosen keys.
 ///
-/// The types are written out because the derive macro of `validator` looks for `Option` by name.
+/// `$expecting` names the record in messages ("a host"), and `$presence` is `required` or `optional`. Fields are
+/// declared as `Option<…>` without a type alias, because the derive macro of `validator` looks for that name.
 macro_rules! record {
     (
         $(#[doc = $doc:literal])+
-        $what:literal
+        $expecting:literal
         pub struct $name:ident {
             $(
                 $(#[doc = $field_doc:literal])+
-                $(#[validate(range(min = $min:literal, max = $max:literal, message = $expected:literal))])?
-                $field:ident: $mode:ident $ty:ty,
+                $(#[validate(range(min = $min:literal, max = $max:literal, message = $range_message:literal))])?
+                $field:ident: $presence:ident $ty:ty,
             )*
         }
         $(maps {
@@ -26,7 +27,7 @@ macro_rules! record {
         pub struct $name {
             $(
                 $(#[doc = $field_doc])+
-                $(#[validate(range(min = $min, max = $max, message = $expected))])?
+                $(#[validate(range(min = $min, max = $max, message = $range_message))])?
                 pub $field: Option<$crate::diagnostic::Spanned<$ty>>,
             )*
             $($(
@@ -36,16 +37,16 @@ macro_rules! record {
         }
 
         impl $name {
-            /// The fields of the record, as data.
+            /// Describes the record's fields, for the decoder, the JSON Schema and the language reference.
             #[allow(unreachable_pub)]
             pub const RECORD: &'static $crate::spec::shape::Record = &$crate::spec::shape::Record {
-                what: $what,
+                what: $expecting,
                 doc: concat!($($doc, "\n"),+),
                 fields: &[
                     $($crate::spec::shape::Field {
                         key: $crate::spec::declare::kebab!($field),
                         doc: concat!($($field_doc, "\n"),+),
-                        presence: $crate::spec::shape::Presence::$mode(),
+                        presence: $crate::spec::shape::Presence::$presence(),
                         bounds: $crate::spec::declare::bounds!($($min, $max)?),
                         shape: <$ty as $crate::spec::shape::Describe>::shape,
                     },)*
@@ -71,17 +72,17 @@ macro_rules! record {
         }
 
         impl $crate::spec::decode::Decode for $name {
-            const EXPECTED: &'static str = $what;
+            const EXPECTED: &'static str = $expecting;
 
             fn decode(
                 node: &$crate::spec::raw::RawNode,
                 decoder: &mut $crate::spec::decode::Decoder<'_>,
             ) -> Option<Self> {
-                // Only required fields mutate it.
+                // `mut` is only needed if the record has a required field.
                 #[allow(unused_mut)]
                 let mut fields = $crate::spec::decode::RecordDecoder::open(node, Self::RECORD, Self::NAMES, decoder)?;
                 let record = $name {
-                    $($field: fields.$mode($crate::spec::declare::kebab!($field), decoder),)*
+                    $($field: fields.$presence($crate::spec::declare::kebab!($field), decoder),)*
                     $($($map: fields.map($crate::spec::declare::kebab!($map), decoder),)*)?
                 };
                 fields.report_missing(decoder);
@@ -127,22 +128,22 @@ pub(super) const fn kebab_bytes<const N: usize>(name: &[u8]) -> [u8; N] {
     out
 }
 
-/// Declares a field type that takes one of a list of words.
+/// Declares a field type that takes one of a fixed list of keywords.
 macro_rules! choice {
     (
         $(#[doc = $doc:literal])+
-        $what:literal
-        pub enum $name:ident { $($(#[doc = $word_doc:literal])+ $variant:ident = $keyword:literal,)+ }
+        $expecting:literal
+        pub enum $name:ident { $($(#[doc = $keyword_doc:literal])+ $variant:ident = $keyword:literal,)+ }
     ) => {
         $(#[doc = $doc])+
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum $name { $($(#[doc = $word_doc])+ $variant,)+ }
+        pub enum $name { $($(#[doc = $keyword_doc])+ $variant,)+ }
 
         impl $name {
-            /// The words, in reading order.
+            /// The keywords, in declaration order.
             pub const WORDS: &'static [&'static str] = &[$($keyword,)+];
 
-            /// The word as written in specs.
+            /// The keyword as written in specs.
             pub const fn name(self) -> &'static str {
                 match self { $($name::$variant => $keyword,)+ }
             }
@@ -151,22 +152,22 @@ macro_rules! choice {
         impl $crate::spec::shape::Describe for $name {
             fn shape() -> $crate::spec::shape::Shape {
                 const WORDS: &$crate::spec::shape::Words = &$crate::spec::shape::Words {
-                    what: $what,
+                    what: $expecting,
                     doc: concat!($($doc, "\n"),+),
-                    words: &[$(($keyword, concat!($($word_doc, "\n"),+)),)+],
+                    words: &[$(($keyword, concat!($($keyword_doc, "\n"),+)),)+],
                 };
                 $crate::spec::shape::Shape::Words(WORDS)
             }
         }
 
         impl $crate::spec::decode::Decode for $name {
-            const EXPECTED: &'static str = $what;
+            const EXPECTED: &'static str = $expecting;
 
             fn decode(
                 node: &$crate::spec::raw::RawNode,
                 decoder: &mut $crate::spec::decode::Decoder<'_>,
             ) -> Option<Self> {
-                match $crate::spec::decode::decode_choice(node, $what, Self::WORDS, decoder)? {
+                match $crate::spec::decode::decode_choice(node, $expecting, Self::WORDS, decoder)? {
                     $($keyword => Some($name::$variant),)+
                     _ => None,
                 }

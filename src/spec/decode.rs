@@ -300,7 +300,7 @@ fn not_a_table<T>(node: &RawNode, record: &Record, decoder: &mut Decoder<'_>) ->
     let (RawValue::Text(text), [field]) = (&node.value, &required[..]) else {
         return wrong_type(node, record.what, decoder);
     };
-    // Secrets must not be shown.
+    // The help quotes the string, so it is only offered for scalar fields: any other field may be a secret.
     let Shape::Scalar(_) = (field.shape)() else { return wrong_type(node, record.what, decoder) };
     let title = format!("expected {}, found {}", record.what, node.value.type_name());
     decoder.diagnostics.push(Diagnostic::new(builtin::WRONG_TYPE, node.span, title).help(format!(
@@ -390,7 +390,7 @@ fn is_server_setting(key: &str) -> bool {
     }) || catalog::memcached::option(key).is_some()
 }
 
-/// Decodes one of a list of words, or reports the list.
+/// Decodes one of the keywords in `words`. For any other value, suggests the closest keyword or lists them all.
 pub(super) fn decode_choice(
     node: &RawNode,
     description: &str,

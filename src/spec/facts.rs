@@ -17,7 +17,7 @@ pub(crate) fn read_facts(
     for name in spec.facts.iter().flat_map(|names| &names.value) {
         let layer = Path::new(&layers.sources.get(name.span.source).name).parent().unwrap_or(Path::new(""));
         let path = normalize(&layer.join(&name.value));
-        let before = diagnostics.len();
+        let diagnostics_before = diagnostics.len();
         match load::read(&path, reader, &mut layers.sources) {
             Err(reason) => {
                 let title = format!("cannot read the facts `{}`: {reason}", name.value.escape_debug());
@@ -31,6 +31,6 @@ pub(crate) fn read_facts(
                 layers.facts.extend(decode_file::<FactsSpec>(id, &layers.sources.get(id).text, diagnostics));
             }
         }
-        layers.has_invalid_facts |= diagnostics.len() > before;
+        layers.has_invalid_facts |= diagnostics.len() > diagnostics_before;
     }
 }

@@ -92,7 +92,7 @@ impl KeyTemplate {
             let Some(c) = [left_class.example(), right_class.example()].into_iter().find(fits) else {
                 continue;
             };
-            // A parameter can take more characters.
+            // A parameter matches one or more characters, so the search may stay on it or advance past it.
             let next = |index: usize, class: &CharClass| {
                 index + usize::from(matches!(class, CharClass::Fixed(_)))..=index + 1
             };

@@ -44,7 +44,7 @@ pub trait ReadText {
         Err(format!("there are no folders here, and {} would be one", dir.display()))
     }
 
-    /// What to do if a spec is not allowed to read a path; `None` if that is not the reason.
+    /// Help text for a path that the spec is not allowed to read; `None` if the read failed for another reason.
     fn access_help(&self, _: &Path) -> Option<String> {
         None
     }

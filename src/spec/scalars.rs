@@ -393,9 +393,9 @@ fn is_reserved_variable(name: &str) -> bool {
 }
 
 /// The diagnostic for a secret written into the spec.
-pub(crate) fn literal_secret(what: Spanned<&str>) -> Diagnostic {
-    let title = format!("{} is written in the spec", what.value);
-    Diagnostic::new(builtin::LITERAL_SECRET, what.span, title)
+pub(crate) fn literal_secret(description: Spanned<&str>) -> Diagnostic {
+    let title = format!("{} is written in the spec", description.value);
+    Diagnostic::new(builtin::LITERAL_SECRET, description.span, title)
         .help("name its source: `{ env = \"NAME\" }` or `{ file = \"/path\" }`")
         .note("specs are checked in and shown in reviews; change the password, it is no longer secret")
 }

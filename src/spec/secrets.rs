@@ -69,7 +69,7 @@ pub(crate) fn may_take_secret(directive: &catalog::Directive) -> bool {
     directive.secret || matches!(directive.name, "user" | "sentinel" | "loadmodule" | "rename-command")
 }
 
-/// Whether a template or comment names a secret or has an ACL password. If so, it is never quoted.
+/// Whether a template or comment names a secret or has an ACL password. If so, diagnostics never show it.
 pub(crate) fn mentions_secret(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     SECRET_WORDS.iter().any(|word| text.contains(word))
@@ -149,7 +149,7 @@ impl SecretFinder<'_> {
         let line = &self.text[range.clone()];
         let name = line.split(is_separator).find(|word| !matches!(*word, "" | "sentinel"));
         self.add_text_after(range.clone(), |word, tail| {
-            // `~auth:*` is a key pattern.
+            // A word before `=` or `:` names a setting, unless it is part of an ACL pattern such as `~auth:*`.
             let is_key = name == Some(word)
                 || (tail.trim_start().starts_with(['=', ':']) && !word.contains(['~', '&']));
             is_secret_directive(word) || (is_key && mentions_secret(word))

@@ -5,7 +5,7 @@
 pub trait Describe {
     fn shape() -> Shape;
 
-    /// The syntax of a table of such values by name.
+    /// The syntax of a table that maps user-chosen names to values of this type.
     fn named() -> Shape {
         Shape::Names(Box::new(Self::shape()))
     }
@@ -15,13 +15,13 @@ pub trait Describe {
 #[derive(Debug, Clone)]
 pub enum Shape {
     Scalar(&'static Scalar),
-    /// One of a list of words.
+    /// One of a list of keywords.
     Words(&'static Words),
     /// A table with the keys of a record.
     Record(&'static Record),
     /// A table with exactly one of the keys of a record.
     OneKey(&'static Record),
-    /// A table with the keys of a record and Sentinel's settings for one watched primary.
+    /// A table with the keys of a record and Sentinel's settings for one monitored primary.
     WithSentinelSettings(&'static Record),
     List(Box<Shape>),
     /// A table whose keys are names that the user chose.
@@ -57,13 +57,13 @@ pub enum Form {
     Date,
 }
 
-/// A list of words to choose from.
+/// A list of keywords to choose from.
 #[derive(Debug)]
 pub struct Words {
     /// Its name in messages, with an article: `a topology`.
     pub what: &'static str,
     pub doc: &'static str,
-    /// Each word with its documentation.
+    /// Each keyword with its documentation.
     pub words: &'static [(&'static str, &'static str)],
 }
 
@@ -73,7 +73,7 @@ pub struct Record {
     /// Its name in messages, with an article: `a deployment`.
     pub what: &'static str,
     pub doc: &'static str,
-    /// Its keys, in reading order.
+    /// Its keys, in declaration order.
     pub fields: &'static [Field],
 }
 
@@ -82,7 +82,7 @@ pub struct Record {
 pub struct Field {
     /// The key as written in specs.
     pub key: &'static str,
-    /// Markdown.
+    /// The key's documentation, in Markdown.
     pub doc: &'static str,
     /// Whether one of the spec's layers must have it.
     pub presence: Presence,

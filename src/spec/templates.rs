@@ -106,7 +106,7 @@ impl TemplateDir {
     }
 }
 
-/// Editors and version control leave such files behind.
+/// Whether any path component starts with a dot, as in files that editors and version control leave behind.
 fn is_hidden(name: &str) -> bool {
     name.split('/').any(|part| part.starts_with('.'))
 }

@@ -135,7 +135,7 @@ fn output_is_complete_or_not_written() {
     assert_eq!(refused.code, Some(1));
     assert!(!out.exists() && refused.out.is_empty());
 
-    // A directory that cannot be created because there is a file with its name; root can write anywhere else.
+    // A file has the name of the output directory. Unlike missing permissions, this also fails for root.
     let (temp, valid) = spec_dir(VALID);
     let out = temp.path().join("out");
     std::fs::write(&out, "in the way").unwrap();
@@ -270,15 +270,16 @@ fn colour_can_be_chosen() {
     assert!(!colored(&["--color", "auto"], Some("1")));
 }
 
-/// No text contains commands for a terminal or GitHub's runner, except those that `--format github` writes.
+/// Asserts that the output has no terminal control sequences, and no GitHub Actions workflow commands other than the
+/// annotations of `--format github`.
 #[track_caller]
-fn assert_no_control_sequences(run: &Run, what: &str) {
+fn assert_no_control_sequences(run: &Run, description: &str) {
     for line in run.all().lines() {
         let hidden = |c: char| c.is_control() || ('\u{202a}'..='\u{202e}').contains(&c);
-        assert!(!line.contains(hidden), "{what}: {line:?}");
-        let ours = what.contains("github") && line.starts_with("::error file=");
-        assert!(ours || !line.trim_start().starts_with("::error"), "{what}: {line}");
-        assert!(ours || !line.contains("##["), "{what}: {line}");
+        assert!(!line.contains(hidden), "{description}: {line:?}");
+        let ours = description.contains("github") && line.starts_with("::error file=");
+        assert!(ours || !line.trim_start().starts_with("::error"), "{description}: {line}");
+        assert!(ours || !line.contains("##["), "{description}: {line}");
     }
 }
 
@@ -321,36 +322,36 @@ fn control_sequences_from_specs_and_servers_are_escaped() {
     }
 }
 
-/// A spec only reads its own repository and directories from arguments, even through links and `..`.
+/// A spec can only read files in its own repository or under `--allow-path`. Symlinks and `..` cannot escape them.
 #[test]
 fn specs_only_read_allowed_files() {
     let dir = tempfile::tempdir().unwrap();
-    let at = |path: &str| dir.path().join(path);
+    let path_of = |path: &str| dir.path().join(path);
     let write = |path: &str, text: &str| {
-        std::fs::create_dir_all(at(path).parent().unwrap()).unwrap();
-        std::fs::write(at(path), text).unwrap();
+        std::fs::create_dir_all(path_of(path).parent().unwrap()).unwrap();
+        std::fs::write(path_of(path), text).unwrap();
     };
     let extends = |layer: &str| format!("extends = [\"{layer}\"]\n");
     write("private/base.toml", VALID);
     write("private/a.j2", "a");
-    // As in a work tree or a submodule.
+    // `.git` is a file here, as in a git worktree or submodule.
     write("repo/.git", "gitdir: elsewhere\n");
     write("repo/base.toml", VALID);
     write("repo/prod/inside.toml", &extends("../base.toml"));
     write("repo/prod/outside.toml", &extends("../../private/base.toml"));
-    write("repo/prod/absolute.toml", &extends(at("private/base.toml").to_str().unwrap()));
+    write("repo/prod/absolute.toml", &extends(path_of("private/base.toml").to_str().unwrap()));
     write("repo/prod/linked.toml", &extends("link.toml"));
     write("repo/prod/templates.toml", &format!("templates = \"../../private\"\n{VALID}"));
     write("repo/prod/template.toml", &format!("templates = \"own\"\n{VALID}"));
     write("repo/prod/own/x", "");
-    let link = |to: &str, from: &str| std::os::unix::fs::symlink(to, at(from)).unwrap();
+    let link = |to: &str, from: &str| std::os::unix::fs::symlink(to, path_of(from)).unwrap();
     link("../../private/base.toml", "repo/prod/link.toml");
     link("../../../private/a.j2", "repo/prod/own/a.j2");
     write("alone/base.toml", VALID);
     write("alone/inside.toml", &extends("base.toml"));
     write("alone/prod/outside.toml", &extends("../base.toml"));
 
-    let allow = at("private");
+    let allow = path_of("private");
     for (spec, refused) in [
         ("repo/prod/inside.toml", false),
         ("repo/prod/outside.toml", true),
@@ -361,13 +362,13 @@ fn specs_only_read_allowed_files() {
         ("repo/prod/template.toml", true),
         ("alone/inside.toml", false),
     ] {
-        let run = capture(cachewright().arg("check").arg(at(spec)));
+        let run = capture(cachewright().arg("check").arg(path_of(spec)));
         assert_eq!(run.all().contains("it is outside"), refused, "{spec}: {}", run.all());
         assert_eq!(run.out.contains("`--allow-path DIR`"), refused, "{spec}: {}", run.out);
-        let allowed = capture(cachewright().arg("check").arg(at(spec)).arg("--allow-path").arg(&allow));
+        let allowed = capture(cachewright().arg("check").arg(path_of(spec)).arg("--allow-path").arg(&allow));
         assert_eq!(allowed.code, Some(0), "{spec}: {}", allowed.all());
     }
-    let run = capture(cachewright().arg("check").arg("prod/outside.toml").current_dir(at("alone")));
+    let run = capture(cachewright().arg("check").arg("prod/outside.toml").current_dir(path_of("alone")));
     assert!(run.out.contains("--allow-path"), "{}", run.out);
 }
 
@@ -463,7 +464,7 @@ fn secrets_from_the_environment_are_not_rendered() {
     );
 }
 
-/// Sentinel's own settings: set, derived and default.
+/// `why` explains Sentinel settings that are set explicitly, derived, or left at their default.
 #[test]
 fn why_explains_sentinel_settings() {
     let starter = repo_path("templates/init/sentinel.toml");
@@ -568,22 +569,22 @@ fn common_mistakes_get_help() {
 
 #[test]
 fn secret_files_need_an_absolute_path() {
-    let with = |file: &str| {
+    let check_with_secret_file = |file: &str| {
         let (_dir, path) =
             spec_dir(&format!("{VALID}config = {{ requirepass = {{ file = \"{file}\" }} }}\n"));
         capture(cachewright().arg("check").arg(&path))
     };
     for file in ["pw.txt", "~/pw.txt", "../pw"] {
-        let run = with(file);
+        let run = check_with_secret_file(file);
         assert_eq!(run.code, Some(1), "{file}");
         assert!(run.out.contains("[invalid-field]") && run.out.contains("must be absolute"), "{}", run.out);
     }
-    let run = with(CANARY);
+    let run = check_with_secret_file(CANARY);
     assert!(run.out.contains("[literal-secret]") && !run.out.contains(CANARY), "{}", run.out);
-    assert_eq!(with("/run/secrets/pw").code, Some(0));
+    assert_eq!(check_with_secret_file("/run/secrets/pw").code, Some(0));
 }
 
-/// The shard of each slot, from pins written by `place --write`, and the nodes.
+/// Parses the file that `place --write` wrote. Returns the owner of each hash slot, and the list of nodes.
 fn pinned(pins: &Path) -> (Vec<String>, Vec<String>) {
     let mut owners = vec![String::new(); 16_384];
     let mut nodes = Vec::new();

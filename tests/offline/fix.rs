@@ -125,7 +125,8 @@ fn standard_input_and_lists_of_rules_are_rejected() {
     assert_eq!(fix(dir.path(), &["--list-rules"]).status.code(), Some(2));
 }
 
-/// The binary, run by a user with limited permissions, and the ID of that user. Root switches to nobody.
+/// Returns a command that runs the binary as an unprivileged user (`nobody` if the tests run as root), and that user's
+/// ID.
 fn unprivileged_command(dir: &TempDir) -> (Command, u32) {
     let uid = std::fs::metadata("/proc/self").unwrap().uid();
     let mut command = unprivileged(dir.path());
@@ -214,7 +215,7 @@ fn concurrently_modified_files_are_not_overwritten() {
             std::fs::write(&file, &save).unwrap();
             let _ = std::io::Write::write_all(&mut spec, b"format = 1\n");
             drop(spec);
-            // Give the reader time to see the end before the pipe is opened again.
+            // Give the reader time to see EOF before the pipe is opened again.
             std::thread::sleep(std::time::Duration::from_millis(20));
         }
     });

@@ -22,7 +22,7 @@ const SERVERS: [&str; 9] = [
     "valkey-9.1.2",
 ];
 
-/// Results that depended on the machine of the measurement, and why.
+/// Cases that are skipped because their recorded result depended on the machine, each with the reason.
 const HOST_DEPENDENT: [(&str, &str); 7] = [
     ("dir .", "the current folder"),
     ("dir ..", "the current folder"),

@@ -265,9 +265,9 @@ fn secrets_are_not_shown() {
     let id = case.sources.add("shop.toml", text);
     case.redact =
         vec![case.span_of(id, "\"hunter2-geheim\""), case.span_of(id, "'''\nfirst-part\nsecond-part'''")];
-    let (one, many) = (case.redact[0], case.redact[1]);
+    let (single_line_secret, multiline_secret) = (case.redact[0], case.redact[1]);
     case.diagnostics.push(
-        Diagnostic::new(builtin::LITERAL_SECRET, one, "a password stands in the spec").label("this one"),
+        Diagnostic::new(builtin::LITERAL_SECRET, single_line_secret, "a password stands in the spec").label("this one"),
     );
     case.diagnostics.push(Diagnostic::new(
         builtin::UNKNOWN_KEY,
@@ -283,21 +283,21 @@ fn secrets_are_not_shown() {
         .label("not first-part")
         .help("not second-part")
         .note("not hunter2-geheim")
-        .fix(one, "hunter2-geheim + 1"),
+        .fix(single_line_secret, "hunter2-geheim + 1"),
     );
     case.diagnostics.push(Diagnostic::new(
         builtin::UNKNOWN_KEY,
-        Sources::span(id, one.range().start + 3..one.range().end - 3),
+        Sources::span(id, single_line_secret.range().start + 3..single_line_secret.range().end - 3),
         "within it",
     ));
     case.diagnostics
-        .push(Diagnostic::new(builtin::LITERAL_SECRET, many, "on several lines").label("all of it"));
+        .push(Diagnostic::new(builtin::LITERAL_SECRET, multiline_secret, "on several lines").label("all of it"));
     case.diagnostics.push(
         Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "# end"), "behind the last line")
-            .fix(many, "x"),
+            .fix(multiline_secret, "x"),
     );
     case.diagnostics.push(
-        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "rules = "), "the line below").fix(one, "y"),
+        Diagnostic::new(builtin::UNKNOWN_KEY, case.span_of(id, "rules = "), "the line below").fix(single_line_secret, "y"),
     );
 
     let json = report::json::render(&case.diagnostics, &case.sources, &case.options());

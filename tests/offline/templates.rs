@@ -108,7 +108,7 @@ fn built_in_template_names_are_rejected() {
     }
 }
 
-/// They would overflow the stack of the template engine.
+/// Deeply nested expressions would overflow the stack of the template engine.
 #[test]
 fn deeply_nested_expressions_are_rejected() {
     for text in [
@@ -177,10 +177,10 @@ fn runtime_errors_in_templates() {
 
 #[test]
 fn artifacts_are_where_they_are_declared() {
-    let each =
+    let node_template =
         "{{ node.name }} {{ node.kind }} {{ node.role or '-' }} {{ node.host.address }}:{{ node.port }}\n";
-    let with = |per, path| spec_dir(&with_artifact(per, path), &[("templates/a.j2", each)]);
-    let nodes = with("node", "etc/a.txt");
+    let dir_with_artifact = |per, path| spec_dir(&with_artifact(per, path), &[("templates/a.j2", node_template)]);
+    let nodes = dir_with_artifact("node", "etc/a.txt");
     assert_eq!(
         rendered(nodes.path(), "sessions/cache-b/etc/a.txt"),
         "cache-b redis replica 10.0.2.11:6379\n"
@@ -295,7 +295,7 @@ fn conflicting_artifact_paths_in_host_layout() {
         (render.code, printed.contains("error[artifact-clash]"), dir.path().join("out").exists())
     };
     let (refused, accepted) = ((Some(1), true, false), (Some(0), false, true));
-    // A file of a node, and the directory of a host, are in the way in one layout only.
+    // These paths collide with a node's file or a directory only with `--layout host`.
     for path in ["cache-b/carts/cache-b/valkey.conf", "cache-b", "cache-b/carts/cache-b"] {
         assert_eq!(clash("architecture", path, "host"), refused, "{path}");
         assert_eq!(clash("architecture", path, "deployment"), accepted, "{path}");

@@ -9,7 +9,7 @@ fn page() -> PathBuf {
     repo_path("docs/templates.md")
 }
 
-/// The fenced blocks of a section with a file name, and that name.
+/// Returns the file name and content of each fenced code block in `section` that has a `file=` attribute.
 fn files(section: &str) -> Vec<(&str, &str)> {
     let blocks = section.split("\n```").skip(1).step_by(2);
     let named = blocks.filter_map(|block| {

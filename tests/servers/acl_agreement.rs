@@ -270,7 +270,7 @@ fn case(rules: String, target: (catalog::Engine, catalog::Version), all_channels
                 .map(|error| format!("{:?}", error.problem)),
         );
     }
-    // 6.x does not know `%RW~a`, but it is written as `~a`.
+    // 6.x does not support `%RW~a`, but cachewright renders it as `~a`, so test the rendered form.
     let mut rules = rules;
     if target.1 < catalog::Version::new(7, 0, 0) && rules.contains('%') && reason.is_empty() {
         for (_, user) in file.users() {
@@ -434,7 +434,7 @@ fn compare(
     (cases.len() + unclosed_cases.len().min(3), strict, mismatches)
 }
 
-/// The server starts with a file with all lines that we accept.
+/// Starts the server with an ACL file of all the lines that we accept. Returns the error if it does not start.
 fn start_error(server: &Server, setting: Option<bool>, cases: &[Case]) -> Option<String> {
     let accepted = cases.iter().filter(|case| case.ours.is_ok());
     let text: String =

@@ -35,7 +35,7 @@ const RULES: &[&str] = &[
 /// Commands that are always allowed, even without a login (`CMD_NO_AUTH`).
 const NO_AUTH_COMMANDS: [&str; 4] = ["auth", "hello", "quit", "reset"];
 
-/// A command or subcommand with the number of arguments that the server needs.
+/// Maps each command or subcommand to an invocation with a valid number of arguments.
 type Calls = BTreeMap<&'static str, Vec<String>>;
 
 fn dry_run(instance: &RunningServer, user: &str, calls: &[&Vec<String>]) -> Vec<String> {
@@ -53,8 +53,8 @@ fn calls(instance: &RunningServer, engine: catalog::Engine, version: catalog::Ve
     instance.command(&["ACL", "SETUSER", "all", "on", "nopass", "~*", "&*", "+@all"]);
     let mut calls = Calls::new();
     for command in acl::commands(engine) {
-        let container = acl::subcommands(engine, command.name, version).next().is_some();
-        if command.at(version).is_none() || container || NO_AUTH_COMMANDS.contains(&command.name) {
+        let has_subcommands = acl::subcommands(engine, command.name, version).next().is_some();
+        if command.at(version).is_none() || has_subcommands || NO_AUTH_COMMANDS.contains(&command.name) {
             continue;
         }
         let candidates: Vec<Vec<String>> = (0..8)
@@ -81,9 +81,9 @@ fn check(server: &Server) {
     assert!(calls.len() > 300, "{server}: {} commands can be called", calls.len());
     let list: Vec<&Vec<String>> = calls.values().collect();
     for rules in RULES {
-        let mut set = vec!["ACL", "SETUSER", "u", "reset", "on", "nopass", "~*", "&*"];
-        set.extend(rules.split(' '));
-        instance.command(&set);
+        let mut setuser_command = vec!["ACL", "SETUSER", "u", "reset", "on", "nopass", "~*", "&*"];
+        setuser_command.extend(rules.split(' '));
+        instance.command(&setuser_command);
         let read = read_rules(rules).without_spans();
         let ours = evaluate_rules(&read, engine, version, false);
         for (name, reply) in calls.keys().zip(dry_run(&instance, "u", &list)) {

@@ -26,7 +26,8 @@ use cachewright::spec::{self, SecretRef};
 
 const PASSWORD: &str = "it's a \"secret\" $HOME";
 
-/// For servers that lose quotes when they rewrite their file: `render` rejects [`PASSWORD`] for them.
+/// A password without quotes, for servers whose `CONFIG REWRITE` mangles them. `render` rejects [`PASSWORD`] for those
+/// servers.
 const PLAIN_PASSWORD: &str = "it-s#a$HOME";
 const NODES: usize = 6;
 
@@ -259,7 +260,7 @@ fn a_cluster_forms_however_often_the_script_is_killed() {
 /// An operator must check orphaned slots and assign them manually.
 fn assert_orphaned_slots_need_an_operator(fleet: &Fleet) {
     fleet.nodes[1].command(&["SET", "c", "value"]);
-    // The others are not informed about this. The slot of the key is 7365.
+    // `CLUSTER DELSLOTS` is not propagated to the other nodes. The key `c` hashes to slot 7365.
     fleet.nodes[1].command(&["CLUSTER", "DELSLOTS", "7365", "7366"]);
     fleet.assert_exit(&fleet.run(), 0, "returning slots to nodes that gave them up");
     assert_eq!(fleet.nodes[1].text(&["GET", "c"]), "value", "{}", fleet.server);
@@ -304,10 +305,10 @@ fn nothing_changes_without_permission() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let fleet = cluster(server, Some(PLAIN_PASSWORD));
         let before = fleet.myself_lines();
-        let none = "it needs a password: set REDISCLI_AUTH to that of the user 'default'";
-        fleet.assert_exit(&fleet.run_as("sh", None, &["--wait", "5"]), 3, none);
-        let wrong = "REDISCLI_AUTH is not the password of the user 'default', or that user is off";
-        fleet.assert_exit(&fleet.run_as("sh", Some("wrong"), &["--wait", "5"]), 3, wrong);
+        let no_password_message = "it needs a password: set REDISCLI_AUTH to that of the user 'default'";
+        fleet.assert_exit(&fleet.run_as("sh", None, &["--wait", "5"]), 3, no_password_message);
+        let wrong_password_message = "REDISCLI_AUTH is not the password of the user 'default', or that user is off";
+        fleet.assert_exit(&fleet.run_as("sh", Some("wrong"), &["--wait", "5"]), 3, wrong_password_message);
         let unknown = fleet.run_as("sh", Some(PLAIN_PASSWORD), &["--user", "missing", "--wait", "5"]);
         fleet.assert_exit(
             &unknown,
@@ -382,7 +383,7 @@ fn no_server_with_keys_becomes_a_replica() {
     });
 }
 
-/// Replaces the client with one that loses a response.
+/// Replaces `redis-cli` with a wrapper that fails for one `INFO` section.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_server_that_does_not_reply_is_not_assumed_empty() {

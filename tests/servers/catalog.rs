@@ -54,7 +54,7 @@ impl RemovedFacts {
     }
 }
 
-/// The bounds or words of a kind; units are not learned.
+/// Describes the numeric bounds or keywords that a `ValueKind` accepts. Omits units, which `learn` cannot detect.
 fn values(kind: ValueKind) -> String {
     let bounds = |what, numeric: NumericRange| format!("{what} {}..{}", numeric.min, numeric.max);
     match kind {

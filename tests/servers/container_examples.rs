@@ -79,23 +79,23 @@ fn compose_mounts_what_is_rendered() {
 fn pods_mount_what_is_rendered() {
     let (example, rendered) = (example_dir("kubernetes"), rendered_paths("kubernetes"));
     let kustomization = &documents(&example.join("kustomization.yaml"))[0];
-    let mut maps = BTreeSet::new();
+    let mut config_map_files = BTreeSet::new();
     for map in kustomization["configMapGenerator"].as_sequence().unwrap() {
         for file in texts(&map["files"]) {
             let path = file.strip_prefix("out/").unwrap();
             assert!(rendered.contains(path), "{path} is not rendered");
             let (node, file) = path.strip_prefix("sessions/").unwrap().split_once('/').unwrap();
             assert_eq!(map["name"].as_str(), Some(node));
-            maps.insert((node.to_owned(), file.to_owned(), format!("{node}/{file}")));
+            config_map_files.insert((node.to_owned(), file.to_owned(), format!("{node}/{file}")));
         }
     }
     let resources = texts(&kustomization["resources"]);
     let objects: Vec<Value> = resources.iter().flat_map(|file| documents(&example.join(file))).collect();
     let by_kind = |kind: &str| objects.iter().find(|object| object["kind"].as_str() == Some(kind)).unwrap();
-    let set = &by_kind("StatefulSet")["spec"];
-    assert_eq!(set["serviceName"], by_kind("Service")["metadata"]["name"]);
-    assert_eq!(by_kind("Service")["spec"]["selector"], set["selector"]["matchLabels"]);
-    let pod = &set["template"]["spec"];
+    let stateful_set = &by_kind("StatefulSet")["spec"];
+    assert_eq!(stateful_set["serviceName"], by_kind("Service")["metadata"]["name"]);
+    assert_eq!(by_kind("Service")["spec"]["selector"], stateful_set["selector"]["matchLabels"]);
+    let pod = &stateful_set["template"]["spec"];
     let mut mounted = BTreeSet::new();
     for source in pod["volumes"][0]["projected"]["sources"].as_sequence().unwrap() {
         let map = &source["configMap"];
@@ -104,10 +104,10 @@ fn pods_mount_what_is_rendered() {
             mounted.insert((text(&map["name"]), text(&item["key"]), text(&item["path"])));
         }
     }
-    assert_eq!(mounted, maps, "every file of a map gets its place below the node's name");
-    let nodes: BTreeSet<&str> = maps.iter().map(|(node, ..)| node.as_str()).collect();
+    assert_eq!(mounted, config_map_files, "every file of a map gets its place below the node's name");
+    let nodes: BTreeSet<&str> = config_map_files.iter().map(|(node, ..)| node.as_str()).collect();
     let pods: Vec<String> =
-        (0..set["replicas"].as_u64().unwrap()).map(|number| format!("sessions-{number}")).collect();
+        (0..stateful_set["replicas"].as_u64().unwrap()).map(|number| format!("sessions-{number}")).collect();
     assert!(nodes.into_iter().eq(pods.iter().map(String::as_str)), "pods are nodes");
     let namespace = kustomization["namespace"].as_str().unwrap();
     let spec = std::fs::read_to_string(example.join("cache.toml")).unwrap();
@@ -180,12 +180,12 @@ impl ContainerHost {
         );
         write(&program, text.as_bytes(), 0o755);
         let server = Server { binary: program, ..server.clone() };
-        let socket = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, address), self.port.number());
-        server.launch().only_args([]).at(socket).login(Some("admin"), "the admin").start()
+        let socket_addr = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, address), self.port.number());
+        server.launch().only_args([]).at(socket_addr).login(Some("admin"), "the admin").start()
     }
 }
 
-/// Gives a volume to the user of the server, like volumes of the image.
+/// Makes the server's user the owner of a data directory, as it is for the container image's volumes.
 fn chown_to_server_user(data: &Path) {
     set_mode(data, 0o700);
     if is_root() {

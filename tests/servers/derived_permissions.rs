@@ -41,7 +41,7 @@ fn check(server: &Server) {
             .line("masterauth replica-pw")
             .line("repl-diskless-sync-delay 0");
         if engine == catalog::Engine::Valkey && version >= catalog::Version::new(8, 0, 0) {
-            // Its second connection needs an additional permission.
+            // The second connection of dual-channel replication needs an additional permission.
             launch = launch.line("dual-channel-replication-enabled yes").line("repl-diskless-sync yes");
         }
         if let Some(primary) = primary {

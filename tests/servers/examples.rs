@@ -150,7 +150,7 @@ fn every_example_starts_on_every_server() {
             let local = localize(example, server, |_| String::new());
             for passwords in [Some(Passwords::default()), None] {
                 match Site::render(&local.spec_files, &local.top, passwords) {
-                    Ok(site) => start_site(&site, server, &mut stats),
+                    Ok(fleet) => start_site(&fleet, server, &mut stats),
                     Err(reason) => stats.refused.push(format!("{example}: {reason}")),
                 }
             }
@@ -186,57 +186,57 @@ fn the_newest_versions_start_on_the_nearest_server() {
             build_key(server)
         );
         let top = repo_path("examples/newest.toml");
-        let site =
+        let fleet =
             Site::render(&SpecFiles::default().with(&top, spec), &top, Some(Passwords::default())).unwrap();
-        let deployment = &site.model.deployments[0];
-        log_in(site.launch(server, deployment, &deployment.nodes[0]), &site, deployment).start();
+        let deployment = &fleet.model.deployments[0];
+        log_in(fleet.launch(server, deployment, &deployment.nodes[0]), &fleet, deployment).start();
         println!("{server} runs what is rendered for {version}");
     }
 }
 
-/// Starts the nodes of a site that the server supports, and compares them if there is a login.
-fn start_site(site: &Site, server: &Server, stats: &mut Stats) {
+/// Starts the nodes of a fleet that the server supports, and compares them if there is a login.
+fn start_site(fleet: &Site, server: &Server, stats: &mut Stats) {
     if !server.engine.is_redis_like() {
-        for deployment in &site.model.memcached {
-            start_memcached(site, server, deployment, stats);
+        for deployment in &fleet.model.memcached {
+            start_memcached(fleet, server, deployment, stats);
         }
         return;
     }
     // Nodes of a deployment are nearly the same.
     let max_nodes = if is_exhaustive() { usize::MAX } else { 1 };
-    for deployment in &site.model.deployments {
+    for deployment in &fleet.model.deployments {
         for node in deployment.nodes.iter().take(max_nodes) {
-            let instance = log_in(site.launch(server, deployment, node), site, deployment).start();
+            let instance = log_in(fleet.launch(server, deployment, node), fleet, deployment).start();
             // redis.conf, and users.acl if there are users.
             stats.files += 1 + usize::from(!deployment.users.is_empty());
-            if site.passwords.is_none() && !deployment.users.is_empty() {
+            if fleet.passwords.is_none() && !deployment.users.is_empty() {
                 assert_locked(&instance);
                 continue;
             }
-            let compared = compare::config(&instance, deployment, node, site.passwords.as_ref());
+            let compared = compare::config(&instance, deployment, node, fleet.passwords.as_ref());
             assert_eq!(compared.mismatches, [""; 0], "{server}, {} {}", deployment.name.value, node.id);
             stats.settings += compared.rows;
-            if let Some(passwords) = &site.passwords {
+            if let Some(passwords) = &fleet.passwords {
                 stats.users += compare_users(&instance, deployment, passwords);
             }
         }
     }
-    for set in &site.model.sentinels {
+    for set in &fleet.model.sentinels {
         for node in set.nodes.iter().take(max_nodes) {
-            let launch = site.launch_sentinel(server, set, node);
+            let launch = fleet.launch_sentinel(server, set, node);
             let password = set.setting(node, "requirepass").map(|setting| &setting.value);
-            let launch = match (password, &site.passwords) {
+            let launch = match (password, &fleet.passwords) {
                 (Some(SettingValue::Secret(secret)), Some(all)) => launch.login(None, &all.value(secret)),
                 _ => launch,
             };
             let sentinel = launch.start();
             stats.files += 1;
             // Its users.acl has no passwords yet.
-            if password.is_some() && site.passwords.is_none() && !set.users.is_empty() {
+            if password.is_some() && fleet.passwords.is_none() && !set.users.is_empty() {
                 assert_locked(&sentinel);
                 continue;
             }
-            stats.settings += compare_watches(&sentinel, site, set);
+            stats.settings += compare_watches(&sentinel, fleet, set);
         }
     }
 }
@@ -320,19 +320,19 @@ fn expected_user(instance: &RunningServer, user: &User, passwords: &Passwords) -
     listed
 }
 
-/// SENTINEL MASTERS matches the deployments of the set. Returns the number of fields.
-fn compare_watches(sentinel: &RunningServer, site: &Site, set: &SentinelSet) -> usize {
+/// Asserts that `SENTINEL MASTER` matches each monitored deployment. Returns the number of compared fields.
+fn compare_watches(sentinel: &RunningServer, fleet: &Site, set: &SentinelSet) -> usize {
     let mut compared = 0;
-    for deployment in &site.model.deployments {
-        let Topology::Sentinel { primary, watch } = &deployment.topology else { continue };
-        assert_eq!(watch.set.value, set.name.value);
+    for deployment in &fleet.model.deployments {
+        let Topology::Sentinel { primary, watch: monitor } = &deployment.topology else { continue };
+        assert_eq!(monitor.set.value, set.name.value);
         let node = &deployment.nodes[*primary];
         let mut expected = vec![
-            ("ip".to_owned(), site.model.host(node.host).address.value.clone()),
+            ("ip".to_owned(), fleet.model.host(node.host).address.value.clone()),
             ("port".to_owned(), node.port.to_string()),
-            ("quorum".to_owned(), watch.quorum.value.to_string()),
+            ("quorum".to_owned(), monitor.quorum.value.to_string()),
         ];
-        for setting in watch.settings.list() {
+        for setting in monitor.settings.list() {
             if let [line] = setting.lines()
                 && let [value] = line.as_slice()
             {
@@ -340,8 +340,8 @@ fn compare_watches(sentinel: &RunningServer, site: &Site, set: &SentinelSet) -> 
             }
         }
         for (field, value) in expected {
-            let shown = sentinel_field(sentinel, &watch.master_name, &field);
-            assert_eq!(shown, Some(value), "{}: {field} of {}", sentinel.server(), watch.master_name);
+            let shown = sentinel_field(sentinel, &monitor.master_name, &field);
+            assert_eq!(shown, Some(value), "{}: {field} of {}", sentinel.server(), monitor.master_name);
             compared += 1;
         }
     }
@@ -349,14 +349,14 @@ fn compare_watches(sentinel: &RunningServer, site: &Site, set: &SentinelSet) -> 
 }
 
 /// Starts every memcached of a deployment with its rendered arguments, and compares `stats settings`.
-fn start_memcached(site: &Site, server: &Server, deployment: &Memcached, stats: &mut Stats) {
+fn start_memcached(fleet: &Site, server: &Server, deployment: &Memcached, stats: &mut Stats) {
     let version = server.catalog_version();
     for node in &deployment.nodes {
         let name = &deployment.name.value;
-        let argv = &site.artifact(name, &node.id.0, "memcached.argv").bytes;
+        let argv = &fleet.artifact(name, &node.id.0, "memcached.argv").bytes;
         let arguments: Vec<String> =
             String::from_utf8(argv.to_vec()).unwrap().lines().map(str::to_owned).collect();
-        let address = loopback(&site.model.host(node.host).address.value);
+        let address = loopback(&fleet.model.host(node.host).address.value);
         let instance = server.launch().only_args(arguments).at(SocketAddrV4::new(address, node.port)).start();
         stats.files += 1;
         let lines = instance.memcached("stats settings");
@@ -390,7 +390,7 @@ fn as_stat(name: &str, value: Option<&str>) -> Option<String> {
 #[ignore = "needs servers: run scripts/test"]
 fn odd_passwords_work_exactly_or_are_rejected_clearly() {
     let users = format!("users.{ADMIN} = {{ passwords = [{{ env = \"P\" }}], rules = \"~* +@all\" }}");
-    // Separately: a password that is rejected for one may be valid for the other.
+    // A password that is rejected for `requirepass` may be valid for an ACL user, so test them separately.
     let logins = [(None, "replication = { password = { env = \"P\" } }"), (Some(ADMIN), users.as_str())];
     for server in Servers::redis_and_valkey() {
         // Characters of `requirepass` that these servers lose when they rewrite their files.
@@ -426,17 +426,17 @@ fn password_works(server: &Server, user: Option<&str>, login: &str, password: &s
     );
     let spec = Path::new("odd.toml");
     let passwords = Passwords { all: Some(password.to_owned()) };
-    let site = match Site::render(&SpecFiles::default().with(spec, text), spec, Some(passwords.clone())) {
-        Ok(site) => site,
+    let fleet = match Site::render(&SpecFiles::default().with(spec, text), spec, Some(passwords.clone())) {
+        Ok(fleet) => fleet,
         Err(SiteError::Render(reason)) => {
             assert!(!reason.contains(password) || password == "plain", "a secret in a message: {reason}");
             return false;
         }
         Err(SiteError::Diagnostics(reason)) => panic!("{reason}"),
     };
-    let deployment = &site.model.deployments[0];
+    let deployment = &fleet.model.deployments[0];
     let node = &deployment.nodes[0];
-    let instance = site.launch(server, deployment, node).login(user, password).start();
+    let instance = fleet.launch(server, deployment, node).login(user, password).start();
     let compared = compare::config(&instance, deployment, node, Some(&passwords));
     assert_eq!(compared.mismatches, [""; 0], "{server}, {password:?}");
     true
@@ -465,9 +465,9 @@ fn the_local_sentinel_set_fails_over() {
                  [{engine}.sessions.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n"
             )
         });
-        let site = Site::render(&local.spec_files, &local.top, Some(Passwords::default()))
+        let fleet = Site::render(&local.spec_files, &local.top, Some(Passwords::default()))
             .unwrap_or_else(|reason| panic!("{server}: {reason}"));
-        fail_over(&site, server, "sessions");
+        fail_over(&fleet, server, "sessions");
         println!("{server}: a sentinel set failed over");
     });
 }

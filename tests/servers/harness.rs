@@ -191,7 +191,7 @@ fn the_probe_distinguishes_good_and_bad_lines() {
         let unknown = probe::file(server, &["no-such-directive 1"]);
         let is_kept = server.engine == Engine::Redis && server.version >= Version(8, 0, 0);
         assert_eq!(unknown.is_accepted(), is_kept, "{server}: {unknown:?}");
-        // The same text as the guard, but as a tested line.
+        // A tested line must not be mistaken for the identical invalid line that the probe appends.
         let own = probe::file(server, &["rdbcompression ?", "hz 10"]);
         assert!(matches!(own, ParseResult::Rejected { line: 1, .. }), "{server}: {own:?}");
     }
@@ -265,7 +265,7 @@ fn a_server_is_gone_after_its_test_process_was_killed() {
     child.kill().unwrap();
     child.wait().unwrap();
     wait::until("the server of a killed process is gone", || !is_alive(pid) || is_zombie(pid));
-    // Nothing else can remove it.
+    // The killed child process could not remove its temporary directory.
     std::fs::remove_dir_all(left_behind).unwrap();
 }
 

@@ -206,7 +206,7 @@ fn acl_files_give_the_same_users(corpus: &Corpus) {
 
 fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
     let server = Servers::get(Engine::Redis, "7.0");
-    let watched = |text: &[u8]| -> BTreeMap<String, String> {
+    let reported_settings = |text: &[u8]| -> BTreeMap<String, String> {
         let launch = server.launch_sentinel();
         let dir = launch.dir().display().to_string();
         let mut lines = format!("port {}\nbind 127.0.0.1\ndir {dir}\n", launch.port_number());
@@ -247,7 +247,7 @@ fn sentinel_conf_gives_the_same_sentinel(corpus: &Corpus) {
     };
     assert_lossless(&accepted(corpus, "sentinel"), corpus.minimum(3, 20), |path| {
         let (conf, spec) = imported(path, "7.0", "sentinel.conf")?;
-        let (before, after) = (watched(&std::fs::read(path).unwrap()), watched(&conf));
+        let (before, after) = (reported_settings(&std::fs::read(path).unwrap()), reported_settings(&conf));
         Ok(if before == after { Vec::new() } else { vec![format!("{before:?}\n{after:?}\n{spec}")] })
     });
 }
@@ -273,7 +273,7 @@ fn memcached_conf_gives_the_same_server(corpus: &Corpus) {
         .into_iter()
         .filter(|path| {
             let text = std::fs::read_to_string(path).unwrap();
-            // Units and templates have no values.
+            // Skip systemd units and templates, which have variables in place of values.
             ConfigKind::detect(path, &text) == Some(ConfigKind::Memcached) && !text.contains("${")
         })
         .collect();

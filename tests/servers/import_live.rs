@@ -25,9 +25,9 @@ fn import(scheme: &str, first: &RunningServer) -> String {
         let text = [output.stdout, output.stderr].concat();
         (output.status.success(), String::from_utf8(text).unwrap())
     };
-    let (done, printed) = run(&["import", "--live", &address, "--follow", "-o", "shop.toml"]);
+    let (succeeded, printed) = run(&["import", "--live", &address, "--follow", "-o", "shop.toml"]);
     let spec = std::fs::read_to_string(dir.path().join("shop.toml")).unwrap_or_default();
-    assert!(done, "{printed}\n{spec}");
+    assert!(succeeded, "{printed}\n{spec}");
     for command in ["check", "drift"] {
         let (clean, printed) = run(&[command, "shop.toml"]);
         assert!(clean, "{command}: {printed}\n{spec}");
@@ -39,8 +39,8 @@ fn import(scheme: &str, first: &RunningServer) -> String {
 #[ignore = "needs servers: run scripts/test"]
 fn a_replicated_set_with_sentinels_is_imported() {
     let server = Servers::get(Engine::Redis, "7.0");
-    let set = replicated(server, 2, &[]);
-    for node in set.replicas.iter().chain([&set.primary]) {
+    let replicated_servers = replicated(server, 2, &[]);
+    for node in replicated_servers.replicas.iter().chain([&replicated_servers.primary]) {
         node.command(&[
             "CONFIG",
             "SET",
@@ -52,10 +52,10 @@ fn a_replicated_set_with_sentinels_is_imported() {
             "allkeys-lru",
         ]);
     }
-    let sentinels = sentinels(server, &set, "shop", 3, 2);
+    let sentinels = sentinels(server, &replicated_servers, "shop", 3, 2);
     let spec = import("sentinel", &sentinels[0]);
     assert!(spec.contains("maxmemory = \"64mb\""), "{spec}");
-    let from_the_primary = import("redis", &set.primary);
+    let from_the_primary = import("redis", &replicated_servers.primary);
     assert!(from_the_primary.contains("quorum = 2"), "{from_the_primary}");
 }
 

@@ -49,7 +49,7 @@ const MIN_COMPARED: usize = 30;
 /// The share of starts that may be inconclusive.
 const MAX_INCONCLUSIVE_PERCENT: usize = 10;
 
-/// One start: options with values as on the command line.
+/// The options and their values for one start of memcached.
 type CommandLine = Vec<(&'static str, Option<String>)>;
 
 fn target(server: &Server) -> Target {
@@ -148,7 +148,7 @@ fn cases(target: &Target, sasl: bool) -> Vec<CommandLine> {
     let mut cases: Vec<CommandLine> = vec![Vec::new(), vec![("listen", Some("notls:127.0.0.1".to_owned()))]];
     for known in options() {
         let Some(facts) = known.at(target.versions.first) else {
-            // A name from other versions.
+            // The option only exists in other versions, so this one should reject it.
             cases.push(vec![(known.name, None)]);
             continue;
         };

@@ -49,10 +49,10 @@ fn valid_specs_start_and_match_the_model() {
     let certificates = Arc::new(Certificates::generate());
     let (mut specs, mut rejected, mut mismatches) = (0, 0, 0);
     for server in Servers::redis_and_valkey() {
-        let exact = crate::support::target::target(server);
+        let exact_target = crate::support::target::target(server);
         let mut stats = Stats::default();
         for seed in seeds.by_ref().take(cases) {
-            try_seed(seed, server, &exact, &certificates, &mut stats);
+            try_seed(seed, server, &exact_target, &certificates, &mut stats);
         }
         println!(
             "{server}: {} specs ({} with TLS), {} refused, {} nodes started, {} rows compared ({} of them set), {} wrong",
@@ -73,20 +73,20 @@ fn valid_specs_start_and_match_the_model() {
     assert!(rejected * 100 <= specs * MAX_REJECTED_PERCENT, "{rejected} of {specs} specs were refused");
 }
 
-fn try_seed(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certificates>, stats: &mut Stats) {
+fn try_seed(seed: u64, server: &Server, exact_target: &Target, certificates: &Arc<Certificates>, stats: &mut Stats) {
     // Every third spec is declared for exactly this patch, the others for all patches of the minor.
     let versions = if seed.is_multiple_of(3) {
-        exact.versions
+        exact_target.versions
     } else {
-        VersionRange::minor(exact.versions.first.major, exact.versions.first.minor)
+        VersionRange::minor(exact_target.versions.first.major, exact_target.versions.first.minor)
     };
-    let spec = random_spec::spec(seed, &Target { versions, ..*exact }, certificates);
+    let spec = random_spec::spec(seed, &Target { versions, ..*exact_target }, certificates);
     let path = Path::new("random.toml");
     let spec_files = SpecFiles::default().with(path, spec.text.clone());
     stats.specs += 1;
     stats.with_tls += usize::from(spec.has_tls);
-    let site = match Site::render(&spec_files, path, Some(Passwords::default())) {
-        Ok(site) => site.with_certificates(certificates),
+    let fleet = match Site::render(&spec_files, path, Some(Passwords::default())) {
+        Ok(fleet) => fleet.with_certificates(certificates),
         Err(SiteError::Diagnostics(findings)) => {
             stats.rejected.push(format!("seed {seed}, {}:\n{findings}", spec.topology));
             return;
@@ -96,9 +96,9 @@ fn try_seed(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certi
             return;
         }
     };
-    let deployment = &site.model.deployments[0];
+    let deployment = &fleet.model.deployments[0];
     for node in deployment.nodes.iter().take(NODES_STARTED) {
-        match log_in(site.launch(server, deployment, node), &site, deployment).try_start() {
+        match log_in(fleet.launch(server, deployment, node), &fleet, deployment).try_start() {
             Err(failure) => {
                 let reason = failure.reason();
                 stats
@@ -107,7 +107,7 @@ fn try_seed(seed: u64, server: &Server, exact: &Target, certificates: &Arc<Certi
             }
             Ok(instance) => {
                 let ConfigComparison { rows, set, mismatches } =
-                    compare::config(&instance, deployment, node, site.passwords.as_ref());
+                    compare::config(&instance, deployment, node, fleet.passwords.as_ref());
                 stats.started += 1;
                 stats.rows += rows;
                 stats.set += set;

@@ -249,7 +249,7 @@ fn cases(target: &Target) -> Vec<Case> {
     for directive in directives(target.engine) {
         // Also test names from other versions.
         let facts = directive.at(target.versions.first).unwrap_or(directive.revisions.last().unwrap());
-        let mut with = |name: &str, args: &[String]| {
+        let mut add_line = |name: &str, args: &[String]| {
             let mut all = vec![name.to_owned()];
             if directive.scope == SentinelScope::Primary {
                 all.push("PRIMARY".to_owned());
@@ -259,19 +259,19 @@ fn cases(target: &Target) -> Vec<Case> {
         };
         let args: Vec<String> = facts.args.iter().map(valid).collect();
         for name in facts.aliases.iter().copied().chain([directive.name, facts.name]) {
-            with(name, &args);
-            with(&name.to_uppercase(), &args);
-            with(&format!("{name}s"), &args);
+            add_line(name, &args);
+            add_line(&name.to_uppercase(), &args);
+            add_line(&format!("{name}s"), &args);
         }
         for number in 0..args.len() + 3 {
             let padded = args.iter().cloned().chain(["1".to_owned(), "2".to_owned()]);
-            with(facts.name, &padded.take(number).collect::<Vec<_>>());
+            add_line(facts.name, &padded.take(number).collect::<Vec<_>>());
         }
         for (index, arg) in facts.args.iter().enumerate() {
             for value in values(arg) {
                 let mut args = args.clone();
                 args[index] = value;
-                with(facts.name, &args);
+                add_line(facts.name, &args);
             }
         }
     }
@@ -379,14 +379,14 @@ fn try_chunk(
     let tried: Vec<usize> = (0..lines.len()).filter(is_tried).collect();
     let texts: Vec<&str> = tried.iter().map(|&index| lines[index].as_str()).collect();
     let preamble: Vec<&str> = preamble.iter().map(String::as_str).collect();
-    let theirs = probe::sentinel_each_line(server, &preamble, &texts);
+    let server_result = probe::sentinel_each_line(server, &preamble, &texts);
     let mismatches = tried
         .iter()
-        .zip(theirs)
-        .filter(|(index, theirs)| (predictions[**index] == Prediction::Accepted) != theirs.is_accepted());
-    let mismatches = mismatches.map(|(index, theirs)| {
+        .zip(server_result)
+        .filter(|(index, server_result)| (predictions[**index] == Prediction::Accepted) != server_result.is_accepted());
+    let mismatches = mismatches.map(|(index, server_result)| {
         format!(
-            "{server}: {} ({:?}): we say {:?}, it says {theirs:?}",
+            "{server}: {} ({:?}): we say {:?}, it says {server_result:?}",
             lines[*index], cases[*index].names, predictions[*index]
         )
     });

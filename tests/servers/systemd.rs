@@ -119,7 +119,7 @@ fn wrapped(server: &Server, dir: &Path, max_files: &str, variable: &str) -> Serv
     Server { binary: program, ..server.clone() }
 }
 
-/// The build of the available packages: see `tests/servers/examples.rs`.
+/// The spec's `build` key that describes this server binary.
 fn build(server: &Server) -> String {
     let tls = server.has_tls();
     format!("build = {{ tls = {tls}, defrag = false }}")
@@ -172,7 +172,7 @@ fn open_files_limit(pid: u32) -> String {
 }
 
 impl Installed {
-    /// Starts it and keeps its directory.
+    /// Starts the server, and returns it with the temporary directory, which must outlive it.
     fn start(
         mut self,
         server: &Server,
@@ -183,7 +183,7 @@ impl Installed {
     }
 }
 
-/// `Type=notify` works: the server sends `READY=1`, unless it was built without it.
+/// `Type=notify` works: the server sends `READY=1`, unless it was built without libsystemd.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn servers_with_type_notify_report_readiness() {
@@ -225,7 +225,7 @@ fn sends_ready(socket: &UnixDatagram) -> bool {
 fn sentinels_start_like_their_units() {
     for server in Servers::redis_and_valkey() {
         let bin_dir = TempDir::new().unwrap();
-        let watched = Port::reserve();
+        let primary_port = Port::reserve();
         let installed = Installed::new(|root, port| {
             let (engine, version, build) = (server.engine.name(), server.minor(), build(server));
             let (root, program) = (root.display(), bin_dir.path().join("program"));
@@ -236,7 +236,7 @@ fn sentinels_start_like_their_units() {
                  {build}\nsentinel = {{ set = \"main\", quorum = 1 }}\nsurvives = \"nothing\"\n",
                 spec_header(),
                 program.display(),
-                watched.number(),
+                primary_port.number(),
             )
         });
         let unit = installed.artifacts.iter().find(|file| file.path.contains("-sentinel-main-")).unwrap();
@@ -249,7 +249,7 @@ fn sentinels_start_like_their_units() {
             .arg("s")
             .query(&mut instance.connect().unwrap())
             .unwrap();
-        assert_eq!(reply, ["127.0.0.1".to_owned(), watched.number().to_string()], "{server}");
+        assert_eq!(reply, ["127.0.0.1".to_owned(), primary_port.number().to_string()], "{server}");
         assert_eq!(open_files_limit(instance.pid()), unit.get("LimitNOFILE").unwrap(), "{server}");
     }
 }

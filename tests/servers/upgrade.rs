@@ -35,11 +35,11 @@ impl ServerRun {
             port.number()
         );
         let path = Path::new("/upgrade/spec.toml");
-        let site = Site::render(&SpecFiles::default().with(path, spec), path, Some(Passwords::default()));
-        let site = site.unwrap_or_else(|reason| panic!("{server}: {reason}"));
-        let deployment = &site.model.deployments[0];
+        let fleet = Site::render(&SpecFiles::default().with(path, spec), path, Some(Passwords::default()));
+        let fleet = fleet.unwrap_or_else(|reason| panic!("{server}: {reason}"));
+        let deployment = &fleet.model.deployments[0];
         let data = PathBuf::from(text_setting(deployment, &deployment.nodes[0], "dir").unwrap());
-        let instance = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
         let mut config = instance.config_get_all();
         for name in hidden_directives(&deployment.target) {
             let values =
@@ -49,7 +49,7 @@ impl ServerRun {
         for command in ["SET k v", "HSET h f v", "XADD s 1-1 f v", "ZADD z 1 m", "SAVE"] {
             instance.command(&command.split(' ').collect::<Vec<_>>());
         }
-        ServerRun { server, engine, site, config, data }
+        ServerRun { server, engine, site: fleet, config, data }
     }
 
     fn minor(&self) -> &'static MinorVersion {
@@ -108,9 +108,9 @@ fn predicted_changes_match_real_upgrades() {
     let (mut pairs, mut differing) = (0, 0);
     for (old, new) in neighbours.chain(migrations.map(Option::unwrap)) {
         for (old, new) in [(old, new), (new, old)] {
-            let what = format!("{} to {}", old.server, new.server);
-            assert_eq!(old.differing(new), old.reported(new), "{what}");
-            assert_eq!(new.loads(old), new.minor().can_load_data_from(old.minor()), "{what}");
+            let transition = format!("{} to {}", old.server, new.server);
+            assert_eq!(old.differing(new), old.reported(new), "{transition}");
+            assert_eq!(new.loads(old), new.minor().can_load_data_from(old.minor()), "{transition}");
             differing += old.differing(new).len();
             pairs += 1;
         }

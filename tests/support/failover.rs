@@ -9,13 +9,13 @@ use super::servers::Server;
 use super::site::{ADMIN, Site, start_all};
 use super::wait;
 
-/// Bootstraps the set, triggers a failover, and checks that no user lacked a permission.
+/// Bootstraps the deployment, triggers a failover, and checks that no user lacked a permission.
 #[track_caller]
-pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
-    let deployment = site.model.deployments.iter().find(|d| d.name.value == name).unwrap();
-    let servers = start_all(site, server, deployment);
+pub(crate) fn fail_over(fleet: &Site, server: &Server, name: &str) {
+    let deployment = fleet.model.deployments.iter().find(|d| d.name.value == name).unwrap();
+    let servers = start_all(fleet, server, deployment);
     let password = Passwords::default().value(&SecretRef::Env("ADMIN".to_owned()));
-    let (code, output) = site.bootstrap(server, name, Some((ADMIN, &password)));
+    let (code, output) = fleet.bootstrap(server, name, Some((ADMIN, &password)));
     assert_eq!(code, Some(0), "{server}: {output}");
     // Sentinel closes all connections to a server when it changes its role.
     let role = |instance: &RunningServer| {
@@ -33,9 +33,9 @@ pub(crate) fn fail_over(site: &Site, server: &Server, name: &str) {
         wait_for_replica(replica);
     }
 
-    let set = &site.model.sentinels[0];
+    let sentinel_set = &fleet.model.sentinels[0];
     let sentinels: Vec<RunningServer> =
-        set.nodes.iter().map(|node| site.launch_sentinel(server, set, node).start()).collect();
+        sentinel_set.nodes.iter().map(|node| fleet.launch_sentinel(server, sentinel_set, node).start()).collect();
     for sentinel in &sentinels {
         wait_for_sentinel(sentinel, name, 2, 2);
         wait::until("the quorum is there", || {

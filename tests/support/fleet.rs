@@ -38,12 +38,12 @@ pub(crate) fn wait_for_replica(replica: &RunningServer) {
     wait::until("the replica is in sync", || replica.info("master_link_status").as_deref() == Some("up"));
 }
 
-/// Starts sentinels that monitor the primary of `watched` as `name`, and waits until each knows all replicas and all
+/// Starts sentinels that monitor the primary of `monitored` as `name`, and waits until each knows all replicas and all
 /// other sentinels.
 #[track_caller]
 pub(crate) fn sentinels(
     server: &Server,
-    watched: &Replicated,
+    monitored: &Replicated,
     name: &str,
     count: usize,
     quorum: usize,
@@ -54,23 +54,23 @@ pub(crate) fn sentinels(
             let _gap = Port::reserve();
             server
                 .launch_sentinel()
-                .line(format!("sentinel monitor {name} 127.0.0.1 {} {quorum}", watched.primary.port()))
+                .line(format!("sentinel monitor {name} 127.0.0.1 {} {quorum}", monitored.primary.port()))
                 .line(format!("sentinel down-after-milliseconds {name} 1000"))
                 .start()
         })
         .collect();
     for sentinel in &sentinels {
-        wait_for_sentinel(sentinel, name, watched.replicas.len(), count - 1);
+        wait_for_sentinel(sentinel, name, monitored.replicas.len(), count - 1);
     }
     sentinels
 }
 
 /// Waits until a sentinel knows this number of replicas and of other sentinels.
 #[track_caller]
-pub(crate) fn wait_for_sentinel(sentinel: &RunningServer, name: &str, replicas: usize, others: usize) {
+pub(crate) fn wait_for_sentinel(sentinel: &RunningServer, name: &str, replicas: usize, other_sentinels: usize) {
     wait::until("the sentinel sees its set", || {
         sentinel_field(sentinel, name, "num-slaves") == Some(replicas.to_string())
-            && sentinel_field(sentinel, name, "num-other-sentinels") == Some(others.to_string())
+            && sentinel_field(sentinel, name, "num-other-sentinels") == Some(other_sentinels.to_string())
     });
 }
 

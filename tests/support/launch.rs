@@ -128,7 +128,7 @@ impl<'a> Launch<'a> {
         lines.into_iter().fold(self, Self::line)
     }
 
-    /// Uses this file without changes. It must listen on [`Launch::port_number`] (or the port set with [`Launch::port`])
+    /// Uses this file unchanged. It must listen on [`Launch::port_number`] (or the port set with [`Launch::port`])
     /// at 127.0.0.1.
     pub(crate) fn file(mut self, path: impl Into<PathBuf>) -> Self {
         self.config = Config::File(path.into());
@@ -160,7 +160,8 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// Starts it through a script that gets the binary and its arguments. The script knows the file and the mode.
+    /// Starts it through a script that gets the binary and its arguments. The script adds the configuration file and,
+    /// if needed, `--sentinel`.
     pub(crate) fn via_script(mut self, script: impl Into<PathBuf>) -> Self {
         self.config = Config::Arguments;
         self.script = Some(script.into());
@@ -177,7 +178,7 @@ impl<'a> Launch<'a> {
         self
     }
 
-    /// The port uses TLS, and the test uses this client.
+    /// Connects to the server over TLS, with this client configuration.
     pub(crate) fn tls(mut self, client: TlsClient) -> Self {
         self.tls = Some(client);
         self

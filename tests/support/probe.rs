@@ -98,9 +98,9 @@ struct Prober<'a> {
     /// Lines before all others, each with its line break, and their number.
     preamble: String,
     preamble_lines: usize,
-    /// The argument after the file.
+    /// `--sentinel` when probing a sentinel.conf.
     mode: Option<&'static str>,
-    /// The last line.
+    /// An invalid line that ends every file, so that the server exits instead of starting.
     guard: &'static str,
 }
 

@@ -1,4 +1,4 @@
-//! A running server that is killed with its handle.
+//! A running server that is killed when its handle is dropped.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};

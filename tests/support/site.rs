@@ -57,7 +57,7 @@ impl Site {
         let compiled = spec_files.compile(spec);
         let base_model = compiled.checked().ok_or_else(|| SiteError::Diagnostics(findings(&compiled)))?;
         let dir = TempDir::with_prefix("cachewright-site-").expect("a temporary directory");
-        // `dir` is printed without symbolic links.
+        // `CONFIG GET dir` returns the canonical path.
         let root = dir.path().canonicalize().expect("it exists");
         let layer_path = spec.with_file_name("on-this-machine.toml");
         let layer = layer(&base_model, &root, spec);
@@ -71,9 +71,9 @@ impl Site {
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
             SiteError::Render(lines.join("\n"))
         })?;
-        let site = Site { model, artifacts, passwords, certificates: None, layer, dir };
-        site.install();
-        Ok(site)
+        let fleet = Site { model, artifacts, passwords, certificates: None, layer, dir };
+        fleet.install();
+        Ok(fleet)
     }
 
     pub(crate) fn with_certificates(mut self, certificates: &Arc<Certificates>) -> Self {
@@ -85,7 +85,7 @@ impl Site {
         self.dir.path().canonicalize().expect("it exists")
     }
 
-    /// Writes every file: configuration at its path, users where their server expects them.
+    /// Writes every file: all of them below `out/`, and each users.acl also at its server's `aclfile` path.
     fn install(&self) {
         for artifact in &self.artifacts {
             write(&self.root().join("out").join(&artifact.path), &artifact.bytes, artifact.mode);
@@ -98,17 +98,17 @@ impl Site {
                 write(Path::new(&path), &users.bytes, users.mode);
             }
         }
-        for set in &self.model.sentinels {
-            for node in &set.nodes {
-                let dir_path = node.overrides.get("dir").or_else(|| set.shared.get("dir"));
+        for sentinel_set in &self.model.sentinels {
+            for node in &sentinel_set.nodes {
+                let dir_path = node.overrides.get("dir").or_else(|| sentinel_set.shared.get("dir"));
                 if let Some(SettingValue::Value(Value::Text(dir_path))) =
                     dir_path.map(|dir_path| &dir_path.value)
                 {
                     std::fs::create_dir_all(String::from_utf8(dir_path.clone()).unwrap()).unwrap();
                 }
-                if !set.users.is_empty() {
-                    let users = self.artifact(&SentinelSet::dir_name(&set.name), &node.id.0, "users.acl");
-                    let path = set.setting(node, "aclfile").map(|setting| setting.value.clone());
+                if !sentinel_set.users.is_empty() {
+                    let users = self.artifact(&SentinelSet::dir_name(&sentinel_set.name), &node.id.0, "users.acl");
+                    let path = sentinel_set.setting(node, "aclfile").map(|setting| setting.value.clone());
                     let Some(SettingValue::Value(Value::Text(path))) = path else { panic!("no aclfile") };
                     write(Path::new(&String::from_utf8(path).unwrap()), &users.bytes, users.mode);
                 }
@@ -133,12 +133,12 @@ impl Site {
     pub(crate) fn launch_sentinel<'s>(
         &self,
         server: &'s Server,
-        set: &SentinelSet,
+        sentinel_set: &SentinelSet,
         node: &Node,
     ) -> Launch<'s> {
-        let dir = format!("sentinels-{}", set.name.value);
+        let dir = format!("sentinels-{}", sentinel_set.name.value);
         let path = self.root().join("out").join(dir).join(&node.id.0).join("sentinel.conf");
-        self.with_tls_if_required(server.launch_sentinel().file(path).at(self.socket(node)), set.tls)
+        self.with_tls_if_required(server.launch_sentinel().file(path).at(self.socket(node)), sentinel_set.tls)
     }
 
     /// Uses TLS for the client if no plain port is open.
@@ -167,7 +167,7 @@ impl Site {
         self.run_script(server, &format!("{deployment}/bootstrap.sh"), login)
     }
 
-    /// Runs a rendered script. The client logs in as `login` with the site's certificates. Returns the exit code and
+    /// Runs a rendered script. The client logs in as `login` with the fleet's certificates. Returns the exit code and
     /// output.
     pub(crate) fn run_script(
         &self,
@@ -206,9 +206,9 @@ pub(crate) fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> 
 pub(crate) const ADMIN: &str = "harness";
 
 /// Logs in as [`ADMIN`], if the deployment has that user.
-pub(crate) fn log_in<'s>(launch: Launch<'s>, site: &Site, deployment: &Deployment) -> Launch<'s> {
+pub(crate) fn log_in<'s>(launch: Launch<'s>, fleet: &Site, deployment: &Deployment) -> Launch<'s> {
     let user = deployment.users.iter().find(|user| user.name.value == ADMIN);
-    match (user.and_then(|user| user.passwords.first()), &site.passwords) {
+    match (user.and_then(|user| user.passwords.first()), &fleet.passwords) {
         (Some(password), Some(passwords)) => {
             launch.login(Some(ADMIN), &passwords.value(&password.value.secret))
         }
@@ -218,8 +218,8 @@ pub(crate) fn log_in<'s>(launch: Launch<'s>, site: &Site, deployment: &Deploymen
 
 /// Starts every node of a deployment.
 #[track_caller]
-pub(crate) fn start_all(site: &Site, server: &Server, deployment: &Deployment) -> Vec<RunningServer> {
-    let start = |node| log_in(site.launch(server, deployment, node), site, deployment).start();
+pub(crate) fn start_all(fleet: &Site, server: &Server, deployment: &Deployment) -> Vec<RunningServer> {
+    let start = |node| log_in(fleet.launch(server, deployment, node), fleet, deployment).start();
     deployment.nodes.iter().map(start).collect()
 }
 
@@ -236,9 +236,9 @@ fn layer(model: &Model, root: &Path, spec: &Path) -> String {
             add_node(deployment.target.engine.name(), &deployment.name.value, &node.id.0);
         }
     }
-    for set in &model.sentinels {
-        for node in &set.nodes {
-            add_node("sentinels", &set.name.value, &node.id.0);
+    for sentinel_set in &model.sentinels {
+        for node in &sentinel_set.nodes {
+            add_node("sentinels", &sentinel_set.name.value, &node.id.0);
         }
     }
     text

@@ -1,11 +1,11 @@
-//! The target for an available server.
+//! Builds the `Target` (engine, version, build features) of an installed server binary.
 
 use cachewright::servers::catalog::{Build, Modules, Target, VersionRange};
 
 use crate::support::probe;
 use crate::support::servers::Server;
 
-/// The target for exactly one server. Its parser shows the features of its build.
+/// The `Target` for the server's exact version. Detects build features by probing which directives the binary accepts.
 pub(crate) fn target(server: &Server) -> Target {
     let build = Build {
         tls: server.has_tls(),

@@ -1,4 +1,4 @@
-//! Kills servers with their test process, even if that is killed.
+//! Kills the servers when their test process ends, even if that process is itself killed.
 //!
 //! One shell per test process reads the pids of its servers from a pipe. The pipe is closed when the process ends in
 //! any way, and the shell then kills the remaining servers. (A parent death signal would be shorter, but it depends

@@ -7,12 +7,13 @@ use crate::diagnostic::Diagnostic;
 
 rule!("hot-keys", group: Tuning, level: Info, category: "keys");
 
-/// On an idle server, any key has a large share.
+/// The minimum number of commands between the readings. On a nearly idle server, any key has a large share of CPU time.
 const MIN_COMMANDS: f64 = 100.0;
 const HOT_CPU_SHARE: f64 = 0.2;
 /// About 50,000 recent reads with the default `lfu-log-factor`.
 const HOT_LFU_COUNTER: f64 = 100.0;
-/// Excludes servers on which all keys are busy.
+/// A hot key's LFU counter must be at least this multiple of the median, which excludes servers where all keys are
+/// busy.
 const HOT_MEDIAN_MULTIPLE: f64 = 4.0;
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {

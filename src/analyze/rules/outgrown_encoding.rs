@@ -9,7 +9,7 @@ rule!("outgrown-encoding", group: Tuning, level: Hint, category: "memory");
 /// Size relative to the largest compact key. Larger keys would not fit a doubled limit either.
 const JUST_OUTGROWN: std::ops::Range<f64> = 2.0..16.0;
 const MIN_KEYS: usize = 10;
-/// With more, the outgrown keys are outliers.
+/// With more compact keys than this for each outgrown key, the outgrown keys are outliers and are not reported.
 const MAX_COMPACT_PER_OUTGROWN: usize = 20;
 /// Listpacks are searched linearly, so higher limits cost CPU time.
 const MAX_LIMIT_TO_DOUBLE: u32 = 512;

@@ -9,9 +9,9 @@ rule!("primary-down", group: Health, level: Error, category: "availability");
 
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let NodeState::Sentinel(state) = &node.last.state else { return None };
-    let mut watched = state.monitored.iter().flatten();
+    let mut monitored = state.monitored.iter().flatten();
     let (name, fields) =
-        watched.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;
+        monitored.find(|(_, fields)| fields.get("flags").is_some_and(|flags| flags.contains("s_down")))?;
     let title =
         format!("the primary of `{name}`, {}:{}, does not answer", fields.get("ip")?, fields.get("port")?);
     let help = "a failover needs enough sentinels and a replica; the sentinel's log says what is missing";

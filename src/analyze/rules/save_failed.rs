@@ -12,8 +12,8 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         ("rdb_last_bgsave_status", "snapshot"),
         ("aof_last_bgrewrite_status", "rewrite of its append-only file"),
     ];
-    let (_, what) = statuses.iter().find(|(field, _)| node.field_is(field, "err"))?;
-    let title = format!("the last {what} failed: a restart can lose data");
+    let (_, operation) = statuses.iter().find(|(field, _)| node.field_is(field, "err"))?;
+    let title = format!("the last {operation} failed: a restart can lose data");
     let help = "do not restart it; check its log, and the free space and permissions of its data directory";
     Some(node.diagnostic(RULE, title).help(help))
 }

@@ -50,8 +50,9 @@ impl Baseline {
         }
     }
 
-    /// Moves accepted differences out of the drift, and returns problems with entries. Entries of nodes that could not be
-    /// checked are not reported.
+    /// Moves each difference that the baseline accepts into its report's `accepted` list. Returns warnings about
+    /// entries that are expired, stale or name an unknown node. An entry is never stale for a node that could not be
+    /// checked.
     pub(crate) fn apply(
         &self,
         model: &Model,
@@ -92,7 +93,7 @@ impl Baseline {
         used: &BTreeSet<(usize, String)>,
     ) -> Vec<Diagnostic> {
         let declared: BTreeSet<String> = AnyNode::all(model).map(|node| node.name()).collect();
-        let observed: BTreeSet<String> =
+        let checked_nodes: BTreeSet<String> =
             reports.iter().filter(|report| report.outcome.is_ok()).map(|report| report.node.name()).collect();
         let mut warnings = Vec::new();
         for (index, entry) in self.entries.iter().enumerate() {
@@ -109,7 +110,7 @@ impl Baseline {
                     let hint =
                         similar.map_or_else(String::new, |similar| format!("; did you mean `{similar}`?"));
                     (BASELINE_UNKNOWN_NODE, format!("the spec has no node `{node}`{hint}"))
-                } else if observed.contains(node) && !used.contains(&(index, node.clone())) {
+                } else if checked_nodes.contains(node) && !used.contains(&(index, node.clone())) {
                     let BaselineEntry { subject, live, .. } = entry;
                     let text = format!(
                         "`{subject}` is no longer `{live}` on {node}, or is not drift: remove the node from the entry"

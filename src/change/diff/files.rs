@@ -47,8 +47,8 @@ pub(super) fn add(old: &FilesByName<'_>, new: &FilesByName<'_>, target: &Target,
         let Some(old_file) = old.get(name).filter(|old_file| old_file.bytes != file.bytes) else { continue };
         let line_change = || {
             // The options of memcached are compared elsewhere.
-            let ignored = if target.engine == Engine::Memcached { "ExecStart=" } else { "\n" };
-            let [live, wanted] = changed_lines(&old_file.bytes, &file.bytes, ignored);
+            let ignored_prefix = if target.engine == Engine::Memcached { "ExecStart=" } else { "\n" };
+            let [live, wanted] = changed_lines(&old_file.bytes, &file.bytes, ignored_prefix);
             let change = Change::new(Subject::File((*name).to_owned()), ChangeClass::Changed, wanted, live);
             Some(change).filter(|change| change.wanted != change.live)
         };
@@ -126,7 +126,7 @@ fn changed_lines(old: &[u8], new: &[u8], ignored: &str) -> [ComparedValue; 2] {
 /// The changed directives of a configuration that are not among the changes yet.
 fn changed_directives(old: &[u8], new: &[u8], target: &Target, reported: &[Change]) -> Vec<Change> {
     let (old, new) = (args_by_directive(old, target), args_by_directive(new, target));
-    // A sentinel that starts or stops watching a primary gets or loses all lines about it.
+    // When a sentinel starts or stops monitoring a primary, that one change covers all lines about the primary.
     let is_reported = |name: &str, lines: &[String]| {
         reported
             .iter()

@@ -23,12 +23,12 @@ pub(super) fn add(
         (AnyNode::Server(before, _), AnyNode::Server(deployment, _)) => {
             passwords(&before.users, &deployment.users, changes);
         }
-        (AnyNode::Sentinel(before, _), AnyNode::Sentinel(set, _)) => {
-            passwords(&before.users, &set.users, changes);
-            for (deployment, _, watch) in new.watches(set) {
+        (AnyNode::Sentinel(before, _), AnyNode::Sentinel(sentinel_set, _)) => {
+            passwords(&before.users, &sentinel_set.users, changes);
+            for (deployment, _, monitor) in new.watches(sentinel_set) {
                 let same = old.watches(before).find(|(other, ..)| other.name.value == deployment.name.value);
-                if let Some((.., before_watch)) = same {
-                    credentials((before, before_watch), (set, watch), changes);
+                if let Some((.., old_monitor)) = same {
+                    credentials((before, old_monitor), (sentinel_set, monitor), changes);
                 }
             }
         }
@@ -105,16 +105,16 @@ fn passwords(old: &[User], new: &[User], changes: &mut Vec<Change>) {
 /// Compares the credentials with which sentinels log in to a deployment.
 fn credentials(
     (old_set, old): (&SentinelSet, &Watch),
-    (set, watch): (&SentinelSet, &Watch),
+    (sentinel_set, monitor): (&SentinelSet, &Watch),
     changes: &mut Vec<Change>,
 ) {
-    let (before, after) = (auth_options(old_set, old), auth_options(set, watch));
+    let (before, after) = (auth_options(old_set, old), auth_options(sentinel_set, monitor));
     for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
         let to_value = |all: &BTreeMap<&str, AuthOption>| {
             all.get(name).map_or(ComparedValue::Absent, |option| ComparedValue::Text(option.text.clone()))
         };
         let change = Change::new(
-            Subject::Watch(format!("{} {name}", watch.master_name)),
+            Subject::Watch(format!("{} {name}", monitor.master_name)),
             ChangeClass::Changed,
             to_value(&after),
             to_value(&before),
@@ -125,12 +125,12 @@ fn credentials(
         let option = after.get(name);
         let command = match option.and_then(|option| option.secret.as_ref()) {
             Some(secret) => {
-                ServerCommand::new(["SENTINEL", "SET", &watch.master_name, name]).password("", secret)
+                ServerCommand::new(["SENTINEL", "SET", &monitor.master_name, name]).password("", secret)
             }
             // An empty value removes it.
             None => {
                 let value = option.map_or("", |option| &option.text);
-                ServerCommand::new(["SENTINEL", "SET", &watch.master_name, name, value])
+                ServerCommand::new(["SENTINEL", "SET", &monitor.master_name, name, value])
             }
         };
         let risk = "sentinels that cannot log in consider a healthy primary down. Let the servers accept both passwords until \
@@ -146,10 +146,10 @@ struct AuthOption {
     span: Span,
 }
 
-/// `auth-user` and `auth-pass`. Those of the deployment override those of the set.
-fn auth_options(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, AuthOption> {
+/// The effective `auth-user` and `auth-pass`. The deployment's settings override the sentinel set's `auth`.
+fn auth_options(sentinel_set: &SentinelSet, monitor: &Watch) -> BTreeMap<&'static str, AuthOption> {
     let mut all = BTreeMap::new();
-    if let Some(login) = &set.auth {
+    if let Some(login) = &sentinel_set.auth {
         if let Some(user) = &login.user {
             all.insert("auth-user", AuthOption { text: user.value.clone(), secret: None, span: user.span });
         }
@@ -157,9 +157,9 @@ fn auth_options(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, Auth
         let text = secret.value.to_string();
         all.insert("auth-pass", AuthOption { text, secret: Some(secret.value.clone()), span: secret.span });
     }
-    for setting in watch.settings.list() {
+    for setting in monitor.settings.list() {
         let facts =
-            directive(set.target, &setting.name).and_then(|directive| directive.at(set.target.versions.last));
+            directive(sentinel_set.target, &setting.name).and_then(|directive| directive.at(sentinel_set.target.versions.last));
         let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
         if !["auth-user", "auth-pass"].contains(&option) {
             continue;
@@ -168,7 +168,7 @@ fn auth_options(set: &SentinelSet, watch: &Watch) -> BTreeMap<&'static str, Auth
         let text = secret.as_ref().map_or_else(|| setting.value.to_string(), ToString::to_string);
         all.insert(
             option,
-            AuthOption { text, secret, span: setting.origin.span().unwrap_or(watch.set.span) },
+            AuthOption { text, secret, span: setting.origin.span().unwrap_or(monitor.set.span) },
         );
     }
     all

@@ -242,7 +242,7 @@ fn as_spec_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>
         }
         // The default user in the ACL file overrides `requirepass`.
         Subject::Setting(name) if name == "requirepass" && has_users(new_node) => change.action = None,
-        // `drift` looks for the primary among running servers.
+        // `SENTINEL MONITOR` needs the current primary, which only `drift` can find, by asking the running servers.
         Subject::Watch(_) if matches!(change.action, Some(Action::Manual(_))) => {
             let advice = "run the commands that `drift` suggests once the servers run with the new files";
             change.action = Some(Action::Manual(advice.to_owned()));

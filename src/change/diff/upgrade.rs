@@ -103,11 +103,11 @@ pub(super) fn is_default(change: &Change) -> bool {
     change.class == ChangeClass::NotInSpec && matches!(change.subject, Subject::Setting(_))
 }
 
-/// A new default, with the line that keeps the old one.
+/// Reports a changed default, and suggests the setting that keeps the old value.
 pub(super) fn default_change(change: Change, old_node: &AnyNode<'_>, new_node: &AnyNode<'_>) -> Change {
     let name = change.subject.name().unwrap_or_default().to_owned();
     let line = keep_default(&name, target(old_node), target(new_node));
-    // Some old values are not safe.
+    // Do not suggest the old value if changing back to it is risky.
     let line = line.filter(|_| hazard(&name, &change.wanted.to_string(), &change.live.to_string()).is_none());
     let action = line.map(|line| Action::Edit(Help::new("to keep it", line), Syntax::Spec));
     Change { subject: Subject::Default(name), class: ChangeClass::Changed, action, note: None, ..change }
@@ -148,10 +148,10 @@ pub(super) fn has_same_rules(change: &Change, old_node: &AnyNode<'_>, new_node: 
 
 /// Describes a change of channel permissions that is caused by a different version default.
 pub(super) fn channel_change(change: Change, new_node: &AnyNode<'_>) -> Change {
-    let has_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
-    let had_all = matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
-    let rule = if had_all { "allchannels" } else { "resetchannels" };
-    let action = has_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
+    let supports_channel_rules = target(new_node).versions.first >= Version::new(6, 2, 0);
+    let had_all_channels = matches!(&change.live, ComparedValue::Text(rules) if !rules.contains("resetchannels"));
+    let rule = if had_all_channels { "allchannels" } else { "resetchannels" };
+    let action = supports_channel_rules.then(|| Action::Manual(format!("to prevent this, add `{rule}` to its rules")));
     Change { class: ChangeClass::Changed, action, note: None, ..change }
 }
 
@@ -180,10 +180,10 @@ fn compare_permissions(user: &User, old: &Target, new: &Target) -> impl Iterator
     for command in acl::commands(new).iter().filter(|command| command.at(new.versions.last).is_some()) {
         let (name, sub) =
             command.name.split_once('|').map_or((command.name, None), |(name, sub)| (name, Some(sub)));
-        let known = if old_commands.has_subcommands { sub } else { None };
+        let old_subcommand = if old_commands.has_subcommands { sub } else { None };
         let existed =
-            acl::command(old, name, known).is_some_and(|command| command.at(old.versions.last).is_some());
-        // A command with subcommands is compared through them.
+            acl::command(old, name, old_subcommand).is_some_and(|command| command.at(old.versions.last).is_some());
+        // A command with subcommands is skipped, because each subcommand is compared separately.
         let has_subcommands = acl::subcommands(new, command.name, new.versions.last).next().is_some();
         // Before 7.0, `+config` allows all subcommands: only those that the user had may be suggested.
         let old_subcommands: Vec<_> =

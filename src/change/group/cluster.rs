@@ -14,13 +14,13 @@ use crate::change::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 /// A node that answered, and its view of the cluster.
 struct ObservedMember<'s> {
     server: ObservedServer<'s>,
-    /// Its entry for itself.
+    /// The line of its `CLUSTER NODES` reply that has the `myself` flag.
     myself: ClusterNode,
     /// All nodes that it knows, including itself.
     known: Vec<ClusterNode>,
 }
 
-/// Compares the nodes of a cluster. Each difference has the index of its report.
+/// Compares the nodes of a cluster. Returns each difference with the index of the affected node in `reports`.
 pub(in crate::change) fn compare(
     model: &Model,
     deployment: &Deployment,

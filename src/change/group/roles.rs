@@ -47,7 +47,7 @@ impl ReportedRole {
     }
 }
 
-/// Compares the roles of a deployment's servers. Each difference has the index of its report.
+/// Compares the roles of a deployment's servers. Returns each difference with the index of its node in `reports`.
 pub(in crate::change) fn compare(
     model: &Model,
     deployment: &Deployment,
@@ -77,7 +77,7 @@ pub(in crate::change) fn compare(
                 );
             }
         }
-        // `cluster` compares these.
+        // Roles in a cluster are compared in `cluster.rs`.
         Topology::Cluster { .. } => {}
     }
     out
@@ -167,7 +167,7 @@ impl ReplicationComparison<'_> {
     /// The current primary: if several servers claim the role, the one with the most replicas, then the initial
     /// one. If no server has the role, one that could not be checked but has replicas.
     fn primary(&self) -> Option<&Node> {
-        let replicas = |node: &Node| {
+        let replica_count = |node: &Node| {
             self.roles.iter().filter(|(server, role)| self.replicates_from(server, role, node)).count()
         };
         let primaries = self
@@ -175,13 +175,13 @@ impl ReplicationComparison<'_> {
             .iter()
             .filter(|(_, role)| *role == ReportedRole::Primary)
             .map(|(server, _)| server.node);
-        let best = primaries.max_by_key(|node| (replicas(node), node.id == self.initial_primary.id));
+        let best = primaries.max_by_key(|node| (replica_count(node), node.id == self.initial_primary.id));
         let answered = |node: &&Node| self.roles.iter().any(|(server, _)| server.node.id == node.id);
-        let unobserved = self.deployment.nodes.iter().filter(|node| !answered(node));
-        let unreachable = unobserved.filter(|node| replicas(node) > 0).max_by_key(|node| replicas(node));
+        let unchecked_nodes = self.deployment.nodes.iter().filter(|node| !answered(node));
+        let unreachable = unchecked_nodes.filter(|node| replica_count(node) > 0).max_by_key(|node| replica_count(node));
         // A primary without replicas may have restarted empty. Do not choose it if the replicas still point to a server
         // that is down.
-        best.filter(|node| replicas(node) > 0 || unreachable.is_none()).or(unreachable)
+        best.filter(|node| replica_count(node) > 0 || unreachable.is_none()).or(unreachable)
     }
 
     /// Differences if no server of the deployment is a primary.

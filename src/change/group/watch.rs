@@ -1,4 +1,4 @@
-//! Compares how sentinels watch each deployment: the options, the address and the state of the primary, and the
+//! Compares how sentinels monitor each deployment: the options, the address and the state of the primary, and the
 //! replicas and other sentinels that they know.
 //!
 //! No version shows `auth-user`, `auth-pass`, `rename-command` and `master-reboot-down-after-period`
@@ -16,7 +16,7 @@ use crate::change::sentinel::{has_name, value_or_default};
 use crate::change::types::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Subject};
 use crate::change::users::quote_arg;
 
-/// Adds the differences for each deployment that a sentinel should watch.
+/// Adds the differences for each deployment that a sentinel should monitor.
 pub(in crate::change) fn compare(
     model: &Model,
     states: &[(AnyNode<'_>, NodeState)],
@@ -27,7 +27,7 @@ pub(in crate::change) fn compare(
         let (AnyNode::Sentinel(set, sentinel), NodeState::Sentinel(reported)) = (node, state) else {
             continue;
         };
-        let (Ok(differences), Ok(watched)) = (&mut report.outcome, &reported.monitored) else { continue };
+        let (Ok(differences), Ok(monitored)) = (&mut report.outcome, &reported.monitored) else { continue };
         for (deployment, primary, watch) in model.watches(set) {
             let Some(initial_primary) = deployment.nodes.get(primary) else { continue };
             let comparison = WatchComparison {
@@ -40,7 +40,7 @@ pub(in crate::change) fn compare(
                 reported,
                 states: &by_name,
             };
-            comparison.compare(watched.get(&watch.master_name), differences);
+            comparison.compare(monitored.get(&watch.master_name), differences);
         }
     }
 }
@@ -84,7 +84,7 @@ impl<'s> WatchComparison<'s> {
         out.extend(self.failover_quorum(fields, peers));
     }
 
-    /// The subject for a part of the watched deployment.
+    /// The subject for a part of the monitored deployment.
     fn subject(&self, part: &str) -> Subject {
         Subject::Watch(format!("{} {part}", self.watch.master_name))
     }
@@ -102,7 +102,7 @@ impl<'s> WatchComparison<'s> {
             .with_span(Some(self.watch.set.span))
     }
 
-    /// Commands that make the sentinel watch the current primary with the options in the spec, after those in `preceding`.
+    /// Commands that make the sentinel monitor the current primary with the options in the spec, after those in `preceding`.
     fn monitor(&self, preceding: &[ServerCommand]) -> Action {
         let Some(primary) = self.only_primary() else {
             let advice = "find out which server is the primary: there must be exactly one, and all servers must be \
@@ -116,7 +116,7 @@ impl<'s> WatchComparison<'s> {
         let mut commands = preceding.to_vec();
         commands.push(ServerCommand::new(["SENTINEL", "MONITOR", name, &host, &port, &quorum]));
         let set = |option: &str| ServerCommand::new(["SENTINEL", "SET", name, option]);
-        // Settings of the deployment take precedence over the credentials of the set.
+        // Settings of the deployment take precedence over the credentials of the sentinel set.
         let is_overridden = |option: &str| self.watch.settings.get(option).is_some();
         let auth = self.set.auth.as_ref();
         if let Some(user) = auth.and_then(|login| login.user.as_ref()).filter(|_| !is_overridden("auth-user"))
@@ -142,7 +142,8 @@ impl<'s> WatchComparison<'s> {
         Action::Commands(commands)
     }
 
-    /// The only primary. If a server did not answer, or the primary has no replicas, another server may have the data.
+    /// The deployment's primary, if it is unambiguous. `None` if there is not exactly one, a server did not answer, or
+    /// none of its replicas is connected, because another server may then have the data.
     fn only_primary(&self) -> Option<&'s Node> {
         let nodes = &self.deployment.nodes;
         let mut primaries = nodes.iter().filter(|node| self.is_primary(node) == Some(true));
@@ -303,8 +304,8 @@ impl<'s> WatchComparison<'s> {
         }
         for (instance, index) in found {
             // If we cannot reach the server either, this is reported already.
-            let unobserved = self.server(nodes[index]).has_failed();
-            out.extend(self.unreachable(&part(nodes[index]), instance, unobserved));
+            let check_failed = self.server(nodes[index]).has_failed();
+            out.extend(self.unreachable(&part(nodes[index]), instance, check_failed));
         }
         out.extend(extra.into_iter().map(|instance| self.extra("replica", instance)));
     }
@@ -349,22 +350,22 @@ impl<'s> WatchComparison<'s> {
         let part = |peer: &Sentinel| format!("sentinel {}", peer.id);
         let observation = |peer: &Sentinel| self.states.sentinel(self.set, peer);
         for index in missing {
-            // If we cannot reach the other sentinel, or it does not watch the deployment, this is reported already.
-            let watches = |reported: &SentinelState| {
-                reported.monitored.as_ref().is_ok_and(|watched| watched.contains_key(&self.watch.master_name))
+            // If we cannot reach the other sentinel, or it does not monitor the deployment, this is reported already.
+            let monitors_deployment = |reported: &SentinelState| {
+                reported.monitored.as_ref().is_ok_and(|monitored| monitored.contains_key(&self.watch.master_name))
             };
             let is_expected = match observation(others[index]) {
                 Observation::NotQueried => true,
                 Observation::Failed => false,
-                Observation::State(reported) => watches(reported),
+                Observation::State(reported) => monitors_deployment(reported),
             };
             if is_expected {
                 out.push(self.missing(&part(others[index])));
             }
         }
         for (instance, index) in found {
-            let unobserved = observation(others[index]).has_failed();
-            out.extend(self.unreachable(&part(others[index]), instance, unobserved));
+            let check_failed = observation(others[index]).has_failed();
+            out.extend(self.unreachable(&part(others[index]), instance, check_failed));
         }
         out.extend(extra.into_iter().map(|instance| self.extra("sentinel", instance)));
     }
@@ -383,8 +384,8 @@ impl<'s> WatchComparison<'s> {
             .with_span(Some(self.watch.set.span))
     }
 
-    fn unreachable(&self, part: &str, instance: &KnownInstance, unobserved: bool) -> Option<Change> {
-        let down = down_flags(&instance.flags).filter(|_| !unobserved)?;
+    fn unreachable(&self, part: &str, instance: &KnownInstance, check_failed: bool) -> Option<Change> {
+        let down = down_flags(&instance.flags).filter(|_| !check_failed)?;
         let note = "this sentinel cannot reach it";
         Some(self.changed(part, "up", down).note(note))
     }

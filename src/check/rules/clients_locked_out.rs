@@ -47,7 +47,8 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     let mut diagnostic = Diagnostic::new(RULE, span, title)
         .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
         .help(help);
-    // A file does not show who can reach the host, so this could open the server to anyone.
+    // Only suggest this for a spec. A plain redis.conf does not show who can reach the host, so turning off protected
+    // mode could open the server to anyone.
     if model.has_spec {
         diagnostic = diagnostic
             .help("or write `protected-mode = false` under `config`, if only trusted hosts can reach it");

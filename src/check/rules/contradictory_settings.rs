@@ -11,7 +11,7 @@ rule!(builtin::CONTRADICTORY_SETTINGS);
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for servers in NodeGroup::all(model) {
         for (problem, node) in startup_errors(servers) {
-            // `incomplete-tls` reports a TLS table for such a build.
+            // If the spec has a `tls` table but the build lacks TLS, `incomplete-tls` reports it.
             if problem == StartupError::TlsNotBuilt && servers.tls_spec.is_some() {
                 continue;
             }

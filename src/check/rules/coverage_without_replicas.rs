@@ -22,13 +22,13 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let has_no_replicas =
         shards.len() > 1 && replication_groups(deployment).iter().all(|(_, replicas)| replicas.is_empty());
     // `does-not-survive` checks deployments with `survives`.
-    let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-    if !is_cache || !has_no_replicas || declared || servers.has_invalid(&[SETTING, "config", "profiles"]) {
+    let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
+    if !is_cache || !has_no_replicas || declares_survives || servers.has_invalid(&[SETTING, "config", "profiles"]) {
         return None;
     }
     let node = servers.nodes.iter().find(|node| servers.config_for(node).boolean(SETTING) == Some(true))?;
     let span = match servers.config_for(node).setting(SETTING).and_then(|setting| setting.origin.span()) {
-        Some(set) => set,
+        Some(setting_span) => setting_span,
         None => deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span),
     };
     let name = &deployment.name.value;

@@ -27,7 +27,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Whether a deployment is reported here. Rules that would find the cause then stay silent.
+/// Whether this rule reports the deployment. Other rules use it to avoid reporting the same cause again.
 pub(super) fn fails(model: &Model, deployment: &Deployment) -> bool {
     check_deployment(model, deployment).is_some()
 }
@@ -114,28 +114,28 @@ fn shard_outage(
     (primary, replicas): &(usize, Vec<usize>),
 ) -> Option<Outage> {
     let nodes = || std::iter::once(primary).chain(replicas).filter_map(|node| deployment.nodes.get(*node));
-    let left: Vec<&Node> = nodes().filter(|node| !domain.contains(node)).collect();
+    let survivors: Vec<&Node> = nodes().filter(|node| !domain.contains(node)).collect();
     let shard = match deployment.topology {
         Topology::Cluster { .. } => format!("shard {} of ", index + 1),
         _ => String::new(),
     };
     let subject = format!("{shard}`{}`", deployment.name.value);
     let machines: BTreeSet<&str> = nodes().map(|node| model.machine(node.host)).collect();
-    if left.is_empty() && !replicas.is_empty() && machines.len() == 1 {
+    if survivors.is_empty() && !replicas.is_empty() && machines.len() == 1 {
         // `replica-placement` already reports replicas on the machine of their primary.
         return None;
     }
-    if left.is_empty() {
+    if survivors.is_empty() {
         return Some(Outage {
             reason: format!("all nodes of {subject} run there"),
             help: "add a replica elsewhere".to_owned(),
         });
     }
     // A surviving primary keeps its role; otherwise a replica is promoted.
-    let first = deployment.nodes.get(*primary).filter(|node| !domain.contains(node));
-    let primaries: Vec<&Node> = match first {
-        Some(first) => vec![first],
-        None => left.iter().copied().filter(|node| can_be_promoted(deployment, node)).collect(),
+    let surviving_primary = deployment.nodes.get(*primary).filter(|node| !domain.contains(node));
+    let primaries: Vec<&Node> = match surviving_primary {
+        Some(surviving_primary) => vec![surviving_primary],
+        None => survivors.iter().copied().filter(|node| can_be_promoted(deployment, node)).collect(),
     };
     if primaries.is_empty() {
         return Some(Outage {
@@ -150,7 +150,7 @@ fn shard_outage(
     let servers = NodeGroup::from_deployment(deployment);
     let required_by = |node: &&Node| replicas_to_write(&servers.config_for(node));
     let required = primaries.iter().filter_map(required_by).max()?;
-    let replica_count = left.len() - 1;
+    let replica_count = survivors.len() - 1;
     (required > i128::try_from(replica_count).unwrap_or(i128::MAX)).then(|| Outage {
         reason: format!(
             "`min-replicas-to-write` is {required}, but {subject} has {} left",
@@ -163,29 +163,29 @@ fn shard_outage(
 /// Too few sentinels are left to agree or to elect a leader.
 fn sentinel_quorum_lost(
     deployment: &Deployment,
-    watch: &Watch,
-    set: &SentinelSet,
+    monitor: &Watch,
+    sentinels: &SentinelSet,
     domain: &FailureDomain<'_>,
 ) -> Option<Outage> {
     if !deployment.nodes.iter().any(|node| domain.contains(node) && can_be_primary(deployment, node)) {
         return None;
     }
-    let all = set.nodes.len();
-    let left = set.nodes.iter().filter(|sentinel| !domain.contains(sentinel)).count();
+    let all = sentinels.nodes.len();
+    let survivors = sentinels.nodes.iter().filter(|sentinel| !domain.contains(sentinel)).count();
     let majority = majority(all);
-    let quorum = usize::try_from(watch.quorum.value).unwrap_or(usize::MAX);
-    let needed = if left < majority {
+    let quorum = usize::try_from(monitor.quorum.value).unwrap_or(usize::MAX);
+    let needed = if survivors < majority {
         format!("a failover needs {majority}")
-    } else if left < quorum {
+    } else if survivors < quorum {
         format!("the quorum is {quorum}")
     } else {
         return None;
     };
-    let are = if left == 1 { "is" } else { "are" };
+    let are = if survivors == 1 { "is" } else { "are" };
     Some(Outage {
-        reason: format!("{left} of {all} sentinels {are} left, but {needed}"),
-        help: if left < majority {
-            format!("spread the sentinels of `{}` so that no failure takes half of them", set.name.value)
+        reason: format!("{survivors} of {all} sentinels {are} left, but {needed}"),
+        help: if survivors < majority {
+            format!("spread the sentinels of `{}` so that no failure takes half of them", sentinels.name.value)
         } else {
             format!("lower the quorum to {majority}, or spread the sentinels over more hosts or zones")
         },

@@ -1,4 +1,4 @@
-//! Detects two primaries with the same name in one set of sentinels.
+//! Detects two primaries with the same name in one sentinel set.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::model::{Deployment, Model, Topology, Watch};
 
 rule!(builtin::DUPLICATE_NAME);
 
-/// Two primaries of one set of sentinels with the same name. Lowering reports deployments with the same name.
+/// Reports a `master-name` that is used twice in one sentinel set. `model::lower` reports duplicate deployment names.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in &model.deployments {
@@ -28,9 +28,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of `master-name`, or else of the deployment's name.
-fn name_span(deployment: &Deployment, watch: &Watch) -> Span {
+fn name_span(deployment: &Deployment, monitor: &Watch) -> Span {
     let explicit = deployment.spec.sentinel.as_ref().and_then(|table| table.master_name.as_ref());
-    explicit.filter(|name| name.value == watch.master_name).map_or(deployment.name.span, |name| name.span)
+    explicit.filter(|name| name.value == monitor.master_name).map_or(deployment.name.span, |name| name.span)
 }
 
 #[cfg(test)]

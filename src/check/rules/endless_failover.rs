@@ -13,25 +13,25 @@ const MIN_TIMEOUT_MS: i64 = 1000;
 const DEFAULT_TIMEOUT_MS: i64 = 180_000;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, watch, _) in monitored_deployments(model) {
+    for (deployment, monitor, _) in monitored_deployments(model) {
         let replicas = deployment.nodes.len().saturating_sub(1);
-        diagnostics.extend(check_timeout(deployment, watch));
+        diagnostics.extend(check_timeout(deployment, monitor));
         // A single replica is promoted, so no replica is left to resync.
         if deployment.complete && replicas > 1 {
-            diagnostics.extend(check_parallel_syncs(deployment, watch));
+            diagnostics.extend(check_parallel_syncs(deployment, monitor));
         }
     }
 }
 
-fn check_timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
+fn check_timeout(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic> {
     let name = &deployment.name.value;
-    let (number, span) = sentinel_number(deployment, watch, "failover-timeout")
+    let (number, span) = sentinel_number(deployment, monitor, "failover-timeout")
         .filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
-    // A number up to ten minutes was probably meant as seconds.
+    // A value below 600 (ten minutes in seconds) was probably meant as seconds instead of milliseconds.
     let seconds = if (1..600).contains(&number) { number } else { 60 };
-    let suggestion = sentinel_suggestion(watch, "failover-timeout", i128::from(seconds) * 1000);
+    let suggestion = sentinel_suggestion(monitor, "failover-timeout", i128::from(seconds) * 1000);
     Some(
         Diagnostic::new(RULE, span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
@@ -40,11 +40,11 @@ fn check_timeout(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
     )
 }
 
-fn check_parallel_syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
+fn check_parallel_syncs(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (number, span) =
-        sentinel_number(deployment, watch, "parallel-syncs").filter(|(number, _)| *number < 1)?;
-    let timeout = sentinel_number(deployment, watch, "failover-timeout")
+        sentinel_number(deployment, monitor, "parallel-syncs").filter(|(number, _)| *number < 1)?;
+    let timeout = sentinel_number(deployment, monitor, "failover-timeout")
         .map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
     let title = format!(
         "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",
@@ -54,7 +54,7 @@ fn check_parallel_syncs(deployment: &Deployment, watch: &Watch) -> Option<Diagno
         Diagnostic::new(RULE, span, title)
             .help(Help::new(
                 "sync one replica at a time, the default",
-                sentinel_suggestion(watch, "parallel-syncs", 1),
+                sentinel_suggestion(monitor, "parallel-syncs", 1),
             ))
             .note("at the end of `failover-timeout`, all of them sync with the new primary at once")
             .owned_by(name),

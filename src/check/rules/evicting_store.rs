@@ -41,11 +41,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The policy of a node that deletes any key when memory is full. `unlimited-memory` reports nodes without a limit.
 fn allkeys_policy<'m>(servers: &NodeGroup<'m>, node: &'m Node) -> Option<&'static str> {
-    let limited = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
+    let has_maxmemory = servers.config_for(node).bytes("maxmemory").is_some_and(|bytes| bytes > 0);
     servers
         .config_for(node)
         .enum_value("maxmemory-policy")
-        .filter(|policy| limited && policy.starts_with("allkeys-"))
+        .filter(|policy| has_maxmemory && policy.starts_with("allkeys-"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Detects entries of `[lints]` whose `until` date has passed. `apply_lints` calls it, because it needs the date.
+//! Detects entries of `[lints]` whose `until` date has passed. Unlike most rules it needs today's date, so
+//! `apply_lints` calls it directly.
 
 use super::invalid_lint::lint_tables;
 use crate::diagnostic::{Diagnostic, Diagnostics, declare_rule};

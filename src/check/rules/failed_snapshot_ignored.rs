@@ -28,7 +28,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Where a server that only saves snapshots ignores failed ones.
+/// The span of `stop-writes-on-bgsave-error no`, if RDB snapshots are the server's only persistence.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     server.span(SETTING).filter(|_| server.only_snapshots() && server.is(SETTING, false))
 }

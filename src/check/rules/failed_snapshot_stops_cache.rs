@@ -38,7 +38,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Where the save points are set, if the server stops writes by default. Setting that in the spec is deliberate.
+/// The span of `save` (or else of `purpose`), if the server takes snapshots and leaves `stop-writes-on-bgsave-error` at
+/// its default of `yes`. An explicit `yes` in the spec is taken as deliberate, and is not reported.
 fn violation_span(server: &EffectiveConfig<'_>, purpose: Span) -> Option<Span> {
     let saves = server.save_points().is_some_and(|points| !points.is_empty());
     let stops = server.setting(SETTING).is_none() && server.is(SETTING, true);

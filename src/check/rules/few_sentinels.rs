@@ -11,13 +11,13 @@ use crate::model::Model;
 rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, watch, set) in monitored_deployments(model) {
-        let sentinels = sentinel_count(set);
+    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(sentinel_set);
         let is_intended = fault_tolerance(deployment) == FaultTolerance::Nothing;
         if !(1..MIN_SENTINELS).contains(&sentinels) || is_intended {
             continue;
         }
-        let already_reported = !super::impossible_quorum::is_possible(watch, set)
+        let already_reported = !super::impossible_quorum::is_possible(monitor, sentinel_set)
             || super::does_not_survive::fails(model, deployment);
         if already_reported {
             continue;
@@ -35,7 +35,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             )
         };
         diagnostics.push(
-            Diagnostic::new(RULE, sentinel_hosts_span(set), title)
+            Diagnostic::new(RULE, sentinel_hosts_span(sentinel_set), title)
                 .help("add hosts here: with three sentinels on three hosts, any one may fail")
                 .help("or write `survives = \"nothing\"` in the deployment if this is intended")
                 .note(note)

@@ -9,7 +9,7 @@ rule!("fixed-hash-table", group: Memcached, level: Warning, enabled: ByDefault, 
 
 /// The default `hashpower` (`HASHPOWER_DEFAULT` in assoc.h).
 const DEFAULT_HASHPOWER: i64 = 16;
-/// Above this many bytes per bucket, chains are long: 16 items of 1 kB.
+/// With more item memory per hash bucket than this, a bucket's collision chain exceeds 16 items of 1 kB.
 const MAX_BYTES_PER_BUCKET: i64 = 16 << 10;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {

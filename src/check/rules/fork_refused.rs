@@ -16,17 +16,17 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, SYSCTL)?;
-    let note = match declared.value.as_str() {
+    let sysctl = kernel_setting(model, host, SYSCTL)?;
+    let note = match sysctl.value.as_str() {
         "0" => "with 0, the kernel refuses what looks like too much; the server warns about it at startup",
         "2" => "with 2, the kernel reserves as much memory again as the server has, or refuses the fork",
         _ => return None,
     };
-    let forks = machines.on(host).iter().filter(|server| {
+    let forking_servers = machines.on(host).iter().filter(|server| {
         let replicates = server.group.deployment.is_some_and(Deployment::has_replicas);
         server.group.deployment.is_some() && (replicates || server.persists() == Some(true))
     });
-    let names = deployment_names(forks);
+    let names = deployment_names(forking_servers);
     if names.is_empty() {
         return None;
     }
@@ -36,10 +36,10 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         quoted_list(&names)
     );
     Some(
-        Diagnostic::new(RULE, declared.span, title)
+        Diagnostic::new(RULE, sysctl.span, title)
             .help(format!("set `{SYSCTL}` to 1 on the host, and write `1` here"))
             .note(note)
-            .unsafe_fix(declared.span, "1"),
+            .unsafe_fix(sysctl.span, "1"),
     )
 }
 

@@ -11,7 +11,7 @@ rule!("fsync-every-write", group: Opinion, level: Warning, enabled: OptIn, needs
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        // `slow-fsync` reports these.
+        // `slow-fsync` already reports `appendfsync always` on disks that are declared slow.
         if deployment.spec.disk.is_some_and(|disk| disk.value == Disk::Slow) {
             continue;
         }

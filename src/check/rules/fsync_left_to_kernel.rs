@@ -12,7 +12,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Some(purpose) = durable_purpose(deployment) else { continue };
         for (span, nodes) in group_by_span(NodeGroup::from_deployment(deployment), disabled_fsync_span) {
             let never_syncs = nodes.iter().all(|server| server.has_flag("appendfsync", "no"));
-            let (name, when, default) = if never_syncs {
+            let (name, when, default_value) = if never_syncs {
                 ("appendfsync", "", Literal::from("everysec"))
             } else {
                 ("no-appendfsync-on-rewrite", " during a snapshot or rewrite", Literal::from(false))
@@ -23,14 +23,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             );
             let diagnostic = Diagnostic::new(RULE, span, title)
                 .related(purpose.span, "the purpose is set here")
-                .suggest_at(nodes[0].value_span(name), "use the default", name, default)
+                .suggest_at(nodes[0].value_span(name), "use the default", name, default_value)
                 .note("the kernel decides when to write: it looks for pages older than 30 seconds (`vm.dirty_expire_centisecs`)");
             diagnostics.push(diagnostic.owned_by(&deployment.name));
         }
     }
 }
 
-/// Where a server with an append-only file turns off its syncs.
+/// The span of `appendfsync no` or `no-appendfsync-on-rewrite yes`, if the server has an append-only file.
 fn disabled_fsync_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     if !server.is("appendonly", true) {
         None

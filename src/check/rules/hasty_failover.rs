@@ -16,10 +16,10 @@ const MIN_NODE_TIMEOUT_MS: i128 = 500;
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const DOWN_AFTER: &str = "down-after-milliseconds";
     const NODE_TIMEOUT: &str = "cluster-node-timeout";
-    for (deployment, watch, _) in monitored_deployments(model) {
-        if let Some((number, span)) = sentinel_number(deployment, watch, DOWN_AFTER) {
+    for (deployment, monitor, _) in monitored_deployments(model) {
+        if let Some((timeout_ms, span)) = sentinel_number(deployment, monitor, DOWN_AFTER) {
             let name = &deployment.name.value;
-            diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(number), Some(watch), span));
+            diagnostics.extend(check_timeout(DOWN_AFTER, name, i128::from(timeout_ms), Some(monitor), span));
         }
     }
     for servers in NodeGroup::all(model).filter(NodeGroup::in_cluster) {
@@ -33,7 +33,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             .nodes
             .iter()
             .filter_map(timeout)
-            .filter_map(|(number, span)| check_timeout(NODE_TIMEOUT, &servers.name.value, number, None, span))
+            .filter_map(|(timeout_ms, span)| check_timeout(NODE_TIMEOUT, &servers.name.value, timeout_ms, None, span))
             .collect();
         found.dedup();
         diagnostics.extend(found);
@@ -43,21 +43,21 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_timeout(
     option: &str,
     name: &str,
-    number: i128,
-    watch: Option<&Watch>,
+    timeout_ms: i128,
+    monitor: Option<&Watch>,
     span: Span,
 ) -> Option<Diagnostic> {
-    let min_ms = if watch.is_some() { MIN_DOWN_AFTER_MS } else { MIN_NODE_TIMEOUT_MS };
-    if number >= min_ms {
+    let min_ms = if monitor.is_some() { MIN_DOWN_AFTER_MS } else { MIN_NODE_TIMEOUT_MS };
+    if timeout_ms >= min_ms {
         return None;
     }
     let title = format!(
-        "servers of `{name}` count as failed after only {number} milliseconds: `{option}` is {number}"
+        "servers of `{name}` count as failed after only {timeout_ms} milliseconds: `{option}` is {timeout_ms}"
     );
     // Such a small number was probably meant as seconds.
-    let seconds = if (1..=60).contains(&number) { number } else { 5 };
-    let suggestion = match watch {
-        Some(watch) => sentinel_suggestion(watch, option, seconds * 1000),
+    let seconds = if (1..=60).contains(&timeout_ms) { timeout_ms } else { 5 };
+    let suggestion = match monitor {
+        Some(monitor) => sentinel_suggestion(monitor, option, seconds * 1000),
         None => Suggestion::set(option, seconds * 1000),
     };
     Some(
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn one_second_is_enough() {
         let timeout =
-            |number: u32| rule_names(&super::RULE.passing().spec.replace("= 5000", &format!("= {number}")));
+            |timeout_ms: u32| rule_names(&super::RULE.passing().spec.replace("= 5000", &format!("= {timeout_ms}")));
         assert_eq!(timeout(1), ["hasty-failover"]);
         assert_eq!(timeout(999), ["hasty-failover"]);
         assert_eq!(timeout(1000), [""; 0]);
@@ -83,10 +83,10 @@ mod tests {
 
     #[test]
     fn clusters_have_a_timeout_too() {
-        let timeout = |number: u32| {
+        let timeout = |timeout_ms: u32| {
             rule_names(&format!(
                 "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[redis.s]\nversion = \"7.2\"\n\
-                 topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"\nhosts = [\"a\"]\nconfig.cluster-node-timeout = {number}\n"
+                 topology = \"cluster\"\nshards = 3\nsurvives = \"nothing\"\nhosts = [\"a\"]\nconfig.cluster-node-timeout = {timeout_ms}\n"
             ))
         };
         assert_eq!(timeout(15), ["hasty-failover"]);

@@ -10,10 +10,10 @@ use crate::model::Model;
 rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, watch, set) in monitored_deployments(model) {
-        let sentinels = sentinel_count(set);
+    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(sentinel_set);
         let suggested = majority(sentinels);
-        let Ok(quorum) = usize::try_from(watch.quorum.value) else { continue };
+        let Ok(quorum) = usize::try_from(monitor.quorum.value) else { continue };
         if sentinels < MIN_SENTINELS || quorum <= suggested || quorum > sentinels {
             continue;
         }
@@ -31,14 +31,14 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         };
         let may_fail = sentinels - suggested;
         diagnostics.push(
-            Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(sentinel_hosts_span(set), "the sentinels")
+            Diagnostic::new(RULE, monitor.quorum.span, title)
+                .related(sentinel_hosts_span(sentinel_set), "the sentinels")
                 .help(format!(
                     "write `{suggested}`, a majority: then {} may be down",
                     pluralize(may_fail, "sentinel")
                 ))
                 .note("there can only be one majority, so more votes do not make a failover safer")
-                .unsafe_fix(watch.quorum.span, suggested.to_string())
+                .unsafe_fix(monitor.quorum.span, suggested.to_string())
                 .owned_by(name),
         );
     }

@@ -8,7 +8,7 @@ use crate::spec::HugePages;
 
 rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
-/// Servers from 6.2 on turn huge pages off for themselves with this.
+/// Since 6.2, this setting makes a server disable transparent huge pages for its own process.
 const SETTING: &str = "disable-thp";
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {

@@ -34,7 +34,8 @@ fn check_node(model: &Model, deployment: &Deployment, node: &Node) -> Option<Dia
         );
     }
     let user = default_user(deployment)?;
-    // If only servers log in, cachewright adds a default user with the password of the whole deployment.
+    // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
+    // password, so that password does take effect.
     let inherits_password = user.derived.is_some()
         && deployment.spec.users.is_empty()
         && deployment.shared.get("requirepass").is_some_and(|shared| shared.value == password.value);
@@ -94,7 +95,7 @@ mod tests {
         assert_eq!(check_with("replication = { password = { env = \"R\" } }\n"), none);
         assert_eq!(check_with(&format!("{password}{login}{users}")), ["ignored-requirepass"]);
         assert_eq!(check_with(&format!("nodes.b.{password}{login}")), ["ignored-requirepass"]);
-        let default = "users.default = { passwords = { env = \"D\" }, rules = \"~* +@all\" }\n";
-        assert_eq!(check_with(&format!("{password}{login}{default}")), ["ignored-requirepass"]);
+        let default_user_toml = "users.default = { passwords = { env = \"D\" }, rules = \"~* +@all\" }\n";
+        assert_eq!(check_with(&format!("{password}{login}{default_user_toml}")), ["ignored-requirepass"]);
     }
 }

@@ -10,11 +10,11 @@ rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value) else {
+        let Some(sentinel_set) = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value) else {
             continue;
         };
-        let sentinels = sentinel_count(set);
-        if is_possible(watch, set) {
+        let sentinels = sentinel_count(sentinel_set);
+        if is_possible(watch, sentinel_set) {
             continue;
         }
         let (name, quorum) = (&deployment.name.value, watch.quorum.value);
@@ -25,9 +25,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         } else {
             let title = format!(
                 "{quorum} sentinels must agree that the primary of `{name}` is down, but `{}` only has {sentinels}",
-                set.name.value
+                sentinel_set.name.value
             );
-            let hosts = set.spec.hosts.as_ref().map_or(set.name.span, |hosts| hosts.span);
+            let hosts = sentinel_set.spec.hosts.as_ref().map_or(sentinel_set.name.span, |hosts| hosts.span);
             Diagnostic::new(RULE, watch.quorum.span, title)
                 .related(hosts, "the sentinels")
                 .note("no failover would ever start")
@@ -37,9 +37,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Whether the sentinels of a set can ever reach the quorum.
-pub(super) fn is_possible(watch: &Watch, set: &SentinelSet) -> bool {
-    usize::try_from(watch.quorum.value).is_ok_and(|quorum| (1..=sentinel_count(set)).contains(&quorum))
+/// Whether the quorum is at least 1, and no more than the number of sentinels in the sentinel set.
+pub(super) fn is_possible(watch: &Watch, sentinel_set: &SentinelSet) -> bool {
+    usize::try_from(watch.quorum.value).is_ok_and(|quorum| (1..=sentinel_count(sentinel_set)).contains(&quorum))
 }
 
 #[cfg(test)]

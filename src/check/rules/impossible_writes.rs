@@ -59,7 +59,7 @@ fn check_deployment(deployment: &Deployment) -> Diagnostics {
 
 const SETTING: &str = "min-replicas-to-write";
 
-/// How many replicas a primary has, in words.
+/// Describes the replica count for a message, such as "each primary has 2 replicas".
 pub(super) fn describe_replicas(deployment: &Deployment, replica_count: usize) -> String {
     let replicas =
         if replica_count == 0 { "no replicas".to_owned() } else { pluralize(replica_count, "replica") };

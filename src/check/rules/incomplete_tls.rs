@@ -23,13 +23,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };
-        let set = model.sentinels.iter().find(|set| set.name.value == watch.set.value);
+        let sentinel_set = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value);
         diagnostics
-            .append(set.and_then(|set| check_sentinels_agree(deployment, watch, set)).into_iter().collect());
+            .append(sentinel_set.and_then(|sentinel_set| check_sentinels_agree(deployment, watch, sentinel_set)).into_iter().collect());
     }
 }
 
-/// A TLS table for servers that were built without TLS.
+/// Reports a `tls` table in the spec for servers that were built without TLS support.
 fn check_build(servers: &NodeGroup<'_>) -> Option<Diagnostic> {
     let tls = servers.tls_spec.filter(|_| !servers.target.build.tls)?;
     let build = servers.build_tls.map_or(servers.name.span, |flag| flag.span);
@@ -68,8 +68,8 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
         return diagnostics;
     }
     for (problem, node) in tls_errors(*servers) {
-        let used_by = TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
-        let cause = used_by.map_or(node.span, |name| servers.config_for(node).span_or_node(name));
+        let enabling_setting = TLS_SETTINGS[..3].iter().find(|name| servers.config_for(node).setting(name).is_some());
+        let cause = enabling_setting.map_or(node.span, |name| servers.config_for(node).span_or_node(name));
         let span = servers.tls_spec.map_or(cause, |tls| certificate_span(tls.span, &tls.value));
         let diagnostic = match problem {
             StartupError::TlsWithoutCertificate => {
@@ -100,7 +100,7 @@ fn check_certificates(model: &Model, servers: &NodeGroup<'_>) -> Diagnostics {
     diagnostics
 }
 
-/// Replication or the cluster bus in plain text, though no plain port is open.
+/// Reports replication or a cluster bus that is configured without TLS although the servers only have a TLS port.
 fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
@@ -129,18 +129,18 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
     diagnostics
 }
 
-/// Nodes of one deployment that use TLS among each other, and nodes that do not.
+/// Reports a deployment in which `tls-replication` or `tls-cluster` is on for some nodes and off for others.
 fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let switches = ["tls-replication", "tls-cluster"];
     for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
-        let with = servers.nodes.iter().find(|node| servers.config_for(node).is(name, true));
-        let without = servers.nodes.iter().find(|node| !servers.config_for(node).is(name, true));
-        let (Some(with), Some(without)) = (with, without) else { continue };
-        let title = format!("`{name}` is on for `{}`, but off for `{}`", with.id, without.id);
+        let tls_node = servers.nodes.iter().find(|node| servers.config_for(node).is(name, true));
+        let plaintext_node = servers.nodes.iter().find(|node| !servers.config_for(node).is(name, true));
+        let (Some(tls_node), Some(plaintext_node)) = (tls_node, plaintext_node) else { continue };
+        let title = format!("`{name}` is on for `{}`, but off for `{}`", tls_node.id, plaintext_node.id);
         diagnostics.push(
-            Diagnostic::new(RULE, servers.config_for(without).span_or_node(name), title)
-                .related(servers.config_for(with).span_or_node(name), "on here")
+            Diagnostic::new(RULE, servers.config_for(plaintext_node).span_or_node(name), title)
+                .related(servers.config_for(tls_node).span_or_node(name), "on here")
                 .help("remove it, and use one TLS table for all nodes")
                 .owned_by(servers.owner()),
         );
@@ -148,15 +148,15 @@ fn check_nodes_agree(servers: &NodeGroup<'_>) -> Diagnostics {
     diagnostics
 }
 
-/// Sentinels that use TLS while the servers do not, or the other way round.
-fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
+/// Reports sentinels that use TLS while the servers they monitor do not, or the other way round.
+fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, sentinel_set: &SentinelSet) -> Option<Diagnostic> {
     let uses_tls = |tls: &Option<Tls>| tls.is_some_and(|tls| tls.replication);
-    let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&set.tls));
-    let built = deployment.target.build.tls && set.target.build.tls;
-    if servers == sentinels || !built {
+    let (servers, sentinels) = (uses_tls(&deployment.tls), uses_tls(&sentinel_set.tls));
+    let both_built_with_tls = deployment.target.build.tls && sentinel_set.target.build.tls;
+    if servers == sentinels || !both_built_with_tls {
         return None;
     }
-    let (name, set_name) = (&deployment.name.value, &set.name.value);
+    let (name, set_name) = (&deployment.name.value, &sentinel_set.name.value);
     let (title, help) = if servers {
         (
             format!("`{name}` replicates over TLS, but its sentinels `{set_name}` do not use it"),
@@ -168,10 +168,10 @@ fn check_sentinels_agree(deployment: &Deployment, watch: &Watch, set: &SentinelS
             format!("give `{name}` a TLS table, or watch it with sentinels without one"),
         )
     };
-    let tls_span = if servers { deployment.tls } else { set.tls };
-    let cert = if servers { &deployment.spec.tls } else { &set.spec.tls };
+    let tls_span = if servers { deployment.tls } else { sentinel_set.tls };
+    let tls_table = if servers { &deployment.spec.tls } else { &sentinel_set.spec.tls };
     let tls_span =
-        cert.as_ref().map(|tls| certificate_span(tls.span, &tls.value)).or(tls_span.map(|tls| tls.span));
+        tls_table.as_ref().map(|tls| certificate_span(tls.span, &tls.value)).or(tls_span.map(|tls| tls.span));
     let mut diagnostic = Diagnostic::new(RULE, watch.set.span, title).help(help);
     if let Some(tls_span) = tls_span {
         diagnostic = diagnostic.related(tls_span, "TLS is declared here");
@@ -189,10 +189,10 @@ mod tests {
 
     const TABLE: &str = "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n";
 
-    fn check_with_sentinels(set: &str, deployment: &str) -> Vec<&'static str> {
+    fn check_with_sentinels(sentinel_set: &str, deployment: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
-             [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\"]\n{set}\n\
+             [sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\"]\n{sentinel_set}\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
              sentinel = {{ set = \"m\", quorum = 2 }}\nsurvives = \"nothing\"\n{deployment}"
         ))

@@ -20,7 +20,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Every table of lint levels, with the deployment or set of sentinels that it belongs to.
+/// Every `lints` table, with the deployment or sentinel set that it belongs to (`None` for the top-level table).
 pub(in crate::check) fn lint_tables(
     model: &Model,
 ) -> impl Iterator<Item = (Option<Owner<&str>>, &Named<Lint>)> {

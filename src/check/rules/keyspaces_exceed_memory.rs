@@ -38,11 +38,11 @@ fn check_deployment(
     limit: u64,
     servers: usize,
 ) -> Option<Diagnostic> {
-    let sized: Vec<_> = model
+    let estimates: Vec<_> = model
         .keyspaces_in(deployment)
         .filter_map(|keyspace| Some((keyspace, keyspace.estimated_memory()?)))
         .collect();
-    let per_server = sized.iter().map(|(keyspace, (bytes, _))| {
+    let per_server = estimates.iter().map(|(keyspace, (bytes, _))| {
         bytes / keyspace.spec.entries.map_or(1, |entries| entries.unsigned_abs()).min(servers as u64).max(1)
     });
     let needed = per_server.fold(0, u64::saturating_add);
@@ -55,7 +55,7 @@ fn check_deployment(
     let mut diagnostic = Diagnostic::new(RULE, deployment.span, title)
         .help("add memory or servers, or store less")
         .owned_by(deployment);
-    diagnostic.notes.extend(sized.iter().map(|(keyspace, (bytes, formula))| {
+    diagnostic.notes.extend(estimates.iter().map(|(keyspace, (bytes, formula))| {
         format!("`{}`: {formula} = {}", keyspace.name.value, format_size_rounded(*bytes))
     }));
     (needed > limit).then_some(diagnostic)

@@ -9,7 +9,7 @@ rule!("low-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Se
 
 const SETTING: &str = "hz";
 const EFFORT: &str = "active-expire-effort";
-/// The longest expiry cycle that is not reported, in milliseconds: a little more than with `hz = 5`.
+/// The longest active expiry cycle that is not reported. `hz = 5` gives this with the default `active-expire-effort`.
 const MAX_CYCLE_MS: i128 = 50;
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {

@@ -8,21 +8,21 @@ use crate::model::Model;
 rule!("low-quorum", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, watch, set) in monitored_deployments(model) {
-        let sentinels = sentinel_count(set);
+    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(sentinel_set);
         let suggested = majority(sentinels);
-        let low = usize::try_from(watch.quorum.value).is_ok_and(|quorum| (2..suggested).contains(&quorum));
-        if !low {
+        let is_below_majority = usize::try_from(monitor.quorum.value).is_ok_and(|quorum| (2..suggested).contains(&quorum));
+        if !is_below_majority {
             continue;
         }
-        let (name, quorum) = (&deployment.name.value, watch.quorum.value);
+        let (name, quorum) = (&deployment.name.value, monitor.quorum.value);
         let title = format!("{quorum} of {sentinels} sentinels can replace a healthy primary of `{name}`");
         diagnostics.push(
-            Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(sentinel_hosts_span(set), "the sentinels")
+            Diagnostic::new(RULE, monitor.quorum.span, title)
+                .related(sentinel_hosts_span(sentinel_set), "the sentinels")
                 .help(format!("write `{suggested}`, a majority"))
                 .note("the others vote for a failover whether or not they can reach the primary")
-                .unsafe_fix(watch.quorum.span, suggested.to_string())
+                .unsafe_fix(monitor.quorum.span, suggested.to_string())
                 .owned_by(name),
         );
     }

@@ -20,7 +20,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Hosts are checked before zones, because they are more specific.
+/// Reports the first host or zone whose failure leaves no majority. Hosts come first, because they are more specific.
 fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let tolerance = fault_tolerance(deployment);
     if tolerance == FaultTolerance::Nothing {
@@ -32,7 +32,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
             Topology::Sentinel { watch, .. } => {
                 check_sentinels(deployment, sentinel_set(model, &watch.set)?, domain, kind, tolerance)
             }
-            // `does-not-survive` checks what a deployment promises to survive.
+            // Deployments that declare `survives` are left to the rule `does-not-survive`.
             Topology::Cluster { shards } if tolerance == FaultTolerance::Undeclared => {
                 check_single_machine(model, deployment, domain, kind)
                     .or_else(|| check_primaries(deployment, shards, &groups, domain, kind))
@@ -52,18 +52,18 @@ fn check_sentinels(
     tolerance: FaultTolerance,
 ) -> Option<Diagnostic> {
     let total = set.nodes.len();
-    let inside = set.nodes.iter().filter(|sentinel| domain.contains(sentinel)).count();
-    if total < MIN_SENTINELS || total - inside >= majority(total) {
+    let count_in_domain = set.nodes.iter().filter(|sentinel| domain.contains(sentinel)).count();
+    if total < MIN_SENTINELS || total - count_in_domain >= majority(total) {
         return None;
     }
     let mut candidates = deployment.nodes.iter().filter(|node| can_be_primary(deployment, node));
-    let inside_node = candidates.clone().find(|node| domain.contains(node));
-    let elsewhere = candidates.any(|node| !domain.contains(node));
+    let candidate_in_domain = candidates.clone().find(|node| domain.contains(node));
+    let has_candidate_elsewhere = candidates.any(|node| !domain.contains(node));
     let name = &deployment.name.value;
-    let (title, note) = match inside_node {
-        Some(node) if elsewhere && tolerance == FaultTolerance::Undeclared => (
+    let (title, note) = match candidate_in_domain {
+        Some(node) if has_candidate_elsewhere && tolerance == FaultTolerance::Undeclared => (
             format!(
-                "{} takes down {inside} of {total} sentinels and `{}` of `{name}`, so there is no failover",
+                "{} takes down {count_in_domain} of {total} sentinels and `{}` of `{name}`, so there is no failover",
                 domain.failure(),
                 node.id
             ),
@@ -71,7 +71,7 @@ fn check_sentinels(
         ),
         None => (
             format!(
-                "{} takes down {inside} of {total} sentinels, so `{name}` has no failover until they are back",
+                "{} takes down {count_in_domain} of {total} sentinels, so `{name}` has no failover until they are back",
                 domain.failure()
             ),
             "the primary keeps working unless it fails too",
@@ -115,8 +115,8 @@ fn check_primaries(
     domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
-    let (total, inside) = (shards.len(), groups.primaries_in(domain));
-    if total < super::too_few_masters::MIN_PRIMARIES || total - inside >= majority(total) {
+    let (total, count_in_domain) = (shards.len(), groups.primaries_in(domain));
+    if total < super::too_few_masters::MIN_PRIMARIES || total - count_in_domain >= majority(total) {
         return None;
     }
     let node = |index: &usize| deployment.nodes.get(*index);
@@ -128,7 +128,7 @@ fn check_primaries(
     shards.iter().filter(failed).find(|shard| has_surviving_replica(shard))?;
     let name = &deployment.name.value;
     let title = format!(
-        "{} takes down {inside} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
+        "{} takes down {count_in_domain} of {total} primaries of `{name}`, so no replica elsewhere is promoted",
         domain.failure()
     );
     let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)

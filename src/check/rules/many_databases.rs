@@ -12,10 +12,10 @@ rule!("many-databases", group: Settings, level: Warning, enabled: ByDefault, nee
 
 /// This many empty databases take 50 to 400 MB, or delay startup by seconds.
 const THRESHOLD: i128 = 100_000;
-/// With lazy allocation, scanning this many takes a tenth of a CPU.
+/// The threshold for versions that allocate databases on first use. Scanning this many takes a tenth of a CPU.
 const LAZY_THRESHOLD: i128 = 10_000_000;
 
-/// The count from which a directive is reported, and the measured cost behind it.
+/// The database count at or above which a directive is reported, and a note on the measured cost.
 struct DatabaseLimit {
     name: &'static str,
     threshold: i128,
@@ -55,7 +55,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Whether this rule reports a number of databases.
+/// Whether this rule reports the directive `name` when it is set to `number`. Lets other rules avoid a duplicate.
 pub(super) fn is_reported(servers: &NodeGroup<'_>, name: &str, number: i128) -> bool {
     // `cluster-databases` means nothing outside a cluster, and some versions force `databases` to 1 in a cluster.
     let effective = runtime_value(name, &Value::Integer(number), servers.in_cluster(), servers.target);
@@ -122,7 +122,7 @@ mod tests {
         );
         let no_effect = ["ineffective-setting"];
         assert_eq!(check_topology("valkey", "9.1", STANDALONE, "cluster-databases = 100_000"), no_effect);
-        // In a cluster it is always 1.
+        // In cluster mode, this version forces `databases` to 1.
         assert_eq!(check_topology("redis", "8.0", CLUSTER, "databases = 1_000_000"), no_effect);
     }
 }

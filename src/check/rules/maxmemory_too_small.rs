@@ -12,7 +12,7 @@ rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, ne
 /// A lower bound for the memory of an empty server: 787 kB on Redis 8.0.6, more on all other measured versions.
 const BASELINE_BYTES: u64 = 700 << 10;
 
-/// The same in a cluster: 1.47 MB on Redis 6.2.14, more on all others.
+/// A lower bound for the memory of an empty cluster node: 1.47 MB on Redis 6.2.14, more on all other measured versions.
 const CLUSTER_BASELINE_BYTES: u64 = 1400 << 10;
 
 /// A limit of up to this many bytes most likely lacks its unit.
@@ -40,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// A limit that leaves no room for data, and what the server uses without any.
+/// A `maxmemory` that leaves no room for data, and the memory that the server uses while it is empty, in bytes.
 struct MemoryShortfall {
     limit: u64,
     /// The memory of the empty server.

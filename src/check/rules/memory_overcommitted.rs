@@ -61,7 +61,7 @@ pub(super) fn group_identical(footprints: Vec<Footprint<'_>>) -> Vec<(Footprint<
     groups
 }
 
-/// A finding about the memory of a machine, which also names the identical ones.
+/// Builds a diagnostic at a machine's declared `memory`, with a note that lists `others`, which have the same problem.
 pub(super) fn machine_diagnostic(
     model: &Model,
     rule: &'static Rule,

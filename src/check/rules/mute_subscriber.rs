@@ -16,8 +16,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if deployment.allows_all_channels_by_default() {
             continue;
         }
-        let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        diagnostics.extend(declared.filter_map(|user| check_user(deployment, user)));
+        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
     }
 }
 

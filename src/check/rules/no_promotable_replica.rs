@@ -11,9 +11,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let servers = NodeGroup::from_deployment(deployment);
         let inputs = ["replica-priority", "cluster-replica-no-failover", "config", "profiles"];
-        // `does-not-survive` checks what a deployment promises to survive.
-        let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if !deployment.complete || declared || servers.has_invalid(&inputs) {
+        // Deployments that declare `survives` are left to the rule `does-not-survive`.
+        let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
+        if !deployment.complete || declares_survives || servers.has_invalid(&inputs) {
             continue;
         }
         diagnostics.extend(match &deployment.topology {
@@ -102,14 +102,14 @@ mod tests {
     #[test]
     fn sentinels_need_a_replica_they_can_promote() {
         let (fails, passes) = (&super::RULE.failing().spec, &super::RULE.passing().spec);
-        let without = passes.replace("replicas = [\"cache-b\", \"cache-c\"]\n", "");
-        let (without, _) = without.split_once("\n[redis.sessions.nodes").unwrap();
-        assert_eq!(rule_names(without), FOUND);
-        assert_eq!(check_extended(without, "survives = \"nothing\"\n"), NONE);
-        assert_eq!(check_extended(without, "survives = \"host\"\n"), ["does-not-survive"]);
+        let without_replicas = passes.replace("replicas = [\"cache-b\", \"cache-c\"]\n", "");
+        let (without_replicas, _) = without_replicas.split_once("\n[redis.sessions.nodes").unwrap();
+        assert_eq!(rule_names(without_replicas), FOUND);
+        assert_eq!(check_extended(without_replicas, "survives = \"nothing\"\n"), NONE);
+        assert_eq!(check_extended(without_replicas, "survives = \"host\"\n"), ["does-not-survive"]);
         assert_eq!(rule_names(&fails.replace("priority = 0", "priority = 1")), NONE);
         assert_eq!(rule_names(&fails.replace("priority = 0", "priority = \"none\"")), ["invalid-value"]);
-        let invalid = without.replace("initial-primary", "replicas = 3\ninitial-primary");
+        let invalid = without_replicas.replace("initial-primary", "replicas = 3\ninitial-primary");
         assert_eq!(rule_names(&invalid), ["wrong-type"]);
     }
 

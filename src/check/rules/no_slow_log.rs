@@ -7,7 +7,8 @@ use crate::model::{EffectiveConfig, Model, NodeGroup};
 
 rule!("no-slow-log", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
-/// Microseconds from which a command is recorded. Valkey 8.1 has another name for it.
+/// The execution time, in microseconds, from which a command is logged. Valkey 8.1 calls this setting
+/// `commandlog-execution-slower-than`.
 const THRESHOLD: &str = "slowlog-log-slower-than";
 const LENGTH: &str = "slowlog-max-len";
 
@@ -20,7 +21,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// The span of a setting that keeps slow commands out of the log, or buries them.
+/// The span of a setting that disables the slow log, limits it to zero entries, or makes it record every command.
 fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let threshold =
         server.span(THRESHOLD).filter(|_| server.number(THRESHOLD).is_some_and(|micros| micros <= 0));
@@ -30,7 +31,7 @@ fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
 fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
     let server = nodes.first()?;
     let subject = describe_nodes(nodes);
-    let (name, title, default) = match server.number(THRESHOLD)? {
+    let (name, title, default_value) = match server.number(THRESHOLD)? {
         0 => (
             THRESHOLD,
             format!("the slow log of {subject} records every command, not only slow ones"),
@@ -41,7 +42,7 @@ fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
     };
     let setting = server.setting(name)?;
     let diagnostic = Diagnostic::new(RULE, span, title)
-        .suggest_at(setting.value_span, "use the default", &setting.name, default)
+        .suggest_at(setting.value_span, "use the default", &setting.name, default_value)
         .note("the slow log shows which commands block the server");
     Some(diagnostic)
 }

@@ -51,9 +51,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// The span of a policy that only evicts keys with a TTL, if the server has a limit.
 fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let limited = server.number("maxmemory").is_some_and(|bytes| bytes > 0);
+    let has_maxmemory = server.number("maxmemory").is_some_and(|bytes| bytes > 0);
     let policy = server.enum_value(POLICY)?;
-    server.span(POLICY).filter(|_| limited && policy.starts_with("volatile-"))
+    server.span(POLICY).filter(|_| has_maxmemory && policy.starts_with("volatile-"))
 }
 
 /// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.

@@ -13,8 +13,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for server in MemcachedServer::all(model).filter(|server| !server.requires_authentication()) {
         let name = &server.deployment.name;
         // Other rules report servers that are open to more than one network.
-        let network = server.reach(model) == Some(Reach::Network) && server.listens_everywhere().is_none();
-        if !network || reported.contains(&name.span) {
+        let is_on_one_network = server.reach(model) == Some(Reach::Network) && server.listens_everywhere().is_none();
+        if !is_on_one_network || reported.contains(&name.span) {
             continue;
         }
         reported.push(name.span);

@@ -9,26 +9,27 @@ rule!("open-sentinels", group: Opinion, level: Warning, enabled: OptIn, needs: R
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     const AUTH_DIRECTIVES: [&str; 3] = ["requirepass", "user", "aclfile"];
-    for set in &model.sentinels {
-        if set.tls.is_some() || AUTH_DIRECTIVES.iter().any(|name| set.invalid.contains(*name)) {
+    for sentinel_set in &model.sentinels {
+        if sentinel_set.tls.is_some() || AUTH_DIRECTIVES.iter().any(|name| sentinel_set.invalid.contains(*name)) {
             continue;
         }
         let requires_auth = |node: &crate::model::Node| {
-            // The ACL file derived for an observer leaves the default user open.
+            // The `aclfile` generated for the spec's `observer` user does not count: the default user in it needs no
+            // password.
             let is_explicit =
                 |setting: &&crate::model::Setting| !matches!(setting.origin, Origin::Derived(..));
-            set.settings(node)
+            sentinel_set.settings(node)
                 .filter(is_explicit)
                 .any(|setting| AUTH_DIRECTIVES.contains(&setting.name.as_str()))
         };
-        let open = set.nodes.iter().find(|node| {
-            reach(model, &set.shared, node).is_some_and(|reach| reach > Reach::Host) && !requires_auth(node)
+        let open = sentinel_set.nodes.iter().find(|node| {
+            reach(model, &sentinel_set.shared, node).is_some_and(|reach| reach > Reach::Host) && !requires_auth(node)
         });
         let Some(node) = open else { continue };
-        let name = &set.name.value;
+        let name = &sentinel_set.name.value;
         let title = format!("anyone who can reach the sentinels `{name}` can control them");
         diagnostics.push(
-            Diagnostic::new(RULE, set.name.span, title)
+            Diagnostic::new(RULE, sentinel_set.name.span, title)
                 .related(node.span, format!("other hosts can reach `{}`", node.id))
                 .help("set `requirepass` and `sentinel-pass` to the same secret under its `config`")
                 .note("sentinels have no protected mode")

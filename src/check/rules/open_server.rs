@@ -20,7 +20,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     let is_tls_known =
         !["port", "tls-port", "tls-auth-clients"].iter().any(|name| deployment.invalid.contains(*name));
     let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
-    // In a build with TLS, the server might require certificates.
+    // The spec asks for TLS, but the build lacks it. Once that is fixed, the server might require client certificates.
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
     if harmless || !is_tls_known || tls_unsupported {
         return None;
@@ -54,7 +54,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     Some(diagnostic.owned_by(name))
 }
 
-/// How to require credentials.
+/// Help text that explains how to turn on authentication for this kind of input and topology.
 fn auth_help(model: &Model, deployment: &Deployment) -> &'static str {
     if !model.has_spec {
         "set `requirepass`, or let it listen only where trusted clients are (`bind`)"

@@ -17,9 +17,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let is_remote = reach(model, &deployment.shared, node).is_some_and(|reach| reach > Reach::Host);
             is_remote && !requires_client_certificate(deployment, node)
         });
-        let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
         if reachable {
-            diagnostics.extend(declared.filter_map(|user| check_user(model, deployment, user)));
+            diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
         }
     }
 }

@@ -13,14 +13,14 @@ use crate::servers::value::format_size_rounded;
 rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Runtime);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let all = |_: MemoryUse| true;
+    let every_memory_use = |_: MemoryUse| true;
     let exceeded = footprints(model).into_iter().filter(|footprint| {
-        let peak = footprint.sum(all) > footprint.memory.value;
-        peak && footprint.unlimited.is_empty() && !is_overcommitted(footprint)
+        let peak_exceeds_memory = footprint.sum(every_memory_use) > footprint.memory.value;
+        peak_exceeds_memory && footprint.unlimited.is_empty() && !is_overcommitted(footprint)
     });
     for (footprint, others) in group_identical(exceeded.collect()) {
         let host = &model.host(footprint.host).name.value;
-        let (available, needed) = (footprint.memory.value, footprint.sum(all));
+        let (available, needed) = (footprint.memory.value, footprint.sum(every_memory_use));
         let title = format!(
             "`{host}` has {} of memory, but its servers may need {} when they are full and save",
             format_size_rounded(available),
@@ -31,7 +31,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "lower `maxmemory` by {} in total, or move a server to another machine",
                 format_size_rounded(needed - available)
             ))
-            .note(format!("what counts:\n{}", footprint.table(all)));
+            .note(format!("what counts:\n{}", footprint.table(every_memory_use)));
         let unknown = without_write_rate(&footprint);
         if !unknown.is_empty() {
             let note = format!(

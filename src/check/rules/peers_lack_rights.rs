@@ -37,13 +37,13 @@ const HELLO_CHANNEL: &str = "__sentinel__:hello";
 
 /// Replicas or sentinels that log in to the servers of a deployment.
 struct PeerLogin<'m> {
-    /// The start of a message, including its verb: "the replicas of `s` log".
+    /// The start of a message, such as "the replicas of `s` log". Callers continue it with "in as" and the user name.
     subject: String,
     /// The user they log in as, and where it is set.
     user: Spanned<&'m str>,
     required_commands: &'static [RequiredCommand],
     needs_hello_channel: bool,
-    /// How to let cachewright add the permissions.
+    /// Help text that explains how to have cachewright generate the user's ACL rules.
     help: String,
 }
 
@@ -56,12 +56,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The peers that log in to the servers of a deployment, as far as their users are known.
 fn peers<'m>(model: &'m Model, deployment: &'m Deployment) -> impl Iterator<Item = PeerLogin<'m>> {
     let unmanaged_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node));
-    let known = !matches!(deployment.topology, Topology::Standalone) && !unmanaged_users;
-    let both = known.then(|| [replicas(deployment), sentinels(model, deployment)]);
-    both.into_iter().flatten().flatten()
+    let has_known_peers = !matches!(deployment.topology, Topology::Standalone) && !unmanaged_users;
+    let peer_logins = has_known_peers.then(|| [replicas(deployment), sentinels(model, deployment)]);
+    peer_logins.into_iter().flatten().flatten()
 }
 
-/// Whether this rule reports that a user lacks a command that one of its rules allows and a later one revokes.
+/// Whether the ACL rule `rule` grants a command that replicas or sentinels need, and a later ACL rule revokes it.
+/// `peers-lack-rights` reports that case, so `undone-rule` skips it.
 pub(super) fn is_reported(model: &Model, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
     let AclRule::Command { allow: true, name, sub } = rule else { return false };
     let permissions = deployment.permissions(user);
@@ -101,27 +102,27 @@ fn replicas(deployment: &Deployment) -> Option<PeerLogin<'_>> {
 
 fn sentinels<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<PeerLogin<'m>> {
     let Topology::Sentinel { watch, .. } = &deployment.topology else { return None };
-    let set = model.sentinels.iter().find(|set| set.name.value == watch.set.value)?;
-    if set.invalid.iter().any(|name| name.starts_with("auth")) {
+    let sentinel_set = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value)?;
+    if sentinel_set.invalid.iter().any(|name| name.starts_with("auth")) {
         return None;
     }
     let lookup = |option: &str| watch.settings.get(option);
     let explicit =
         lookup("auth-user").and_then(|setting| Some(Spanned::new(setting.text()?, setting.origin.span()?)));
     let from_auth = || {
-        let auth = set.auth.as_ref()?;
-        let default = Spanned::new(DEFAULT_USER, auth.password.span);
-        Some(auth.user.as_ref().map_or(default, |user| Spanned::new(user.value.as_str(), user.span)))
+        let auth = sentinel_set.auth.as_ref()?;
+        let default_login = Spanned::new(DEFAULT_USER, auth.password.span);
+        Some(auth.user.as_ref().map_or(default_login, |user| Spanned::new(user.value.as_str(), user.span)))
     };
     let password = || Some(Spanned::new(DEFAULT_USER, lookup("auth-pass")?.origin.span()?));
     Some(PeerLogin {
-        subject: format!("the sentinels `{}` log", set.name.value),
+        subject: format!("the sentinels `{}` log", sentinel_set.name.value),
         user: explicit.or_else(from_auth).or_else(password)?,
         required_commands: &SENTINEL_COMMANDS,
         needs_hello_channel: true,
         help: format!(
             "name it in `auth = {{ user = …, password = … }}` of `[sentinels.{}]` and leave out its `rules`: cachewright adds them",
-            set.name.value
+            sentinel_set.name.value
         ),
     })
 }
@@ -216,7 +217,7 @@ fn has_channels(deployment: &Deployment) -> bool {
     deployment.target.engine == Engine::Valkey || deployment.target.versions.first >= Version::new(6, 2, 0)
 }
 
-/// Whether the user has the channel of the sentinels. Patterns other than a prefix with a star are assumed to match.
+/// Whether the user may access `__sentinel__:hello`. Globs more complex than `prefix*` are assumed to match it.
 fn allows_hello_channel(permissions: &Permissions) -> bool {
     let matches = |pattern: &Vec<u8>| {
         let text = String::from_utf8_lossy(pattern).into_owned();
@@ -236,10 +237,10 @@ mod tests {
     const NONE: [&str; 0] = [];
     const LACKS: [&str; 1] = ["peers-lack-rights"];
 
-    fn spec(set: &str, rest: &str, table: &str) -> String {
+    fn spec(sentinel_set: &str, rest: &str, table: &str) -> String {
         format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\nb = {{ address = \"127.0.0.2\" }}\n\
-             c = {{ address = \"127.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{set}\
+             c = {{ address = \"127.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{sentinel_set}\
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
              sentinel = {{ set = \"m\", quorum = 2{table} }}\n{rest}"
         )
@@ -305,9 +306,9 @@ mod tests {
     #[test]
     fn a_disabled_user_cannot_log_in() {
         assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}users.r.enabled = false\n"), "")), LACKS);
-        let default = "replication = { password = { env = \"D\" } }\n\
+        let default_login = "replication = { password = { env = \"D\" } }\n\
                        users.default = { passwords = { env = \"D\" }, rules = \"~* +@read\" }\n";
-        assert_eq!(rule_names(&spec(AUTH, default, "")), LACKS);
+        assert_eq!(rule_names(&spec(AUTH, default_login, "")), LACKS);
     }
 
     #[test]

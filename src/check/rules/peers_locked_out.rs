@@ -18,15 +18,15 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
         diagnostics.extend(check_replicas(deployment));
         if let Topology::Sentinel { watch, .. } = &deployment.topology
-            && let Some(set) = model.sentinels.iter().find(|set| set.name.value == watch.set.value)
+            && let Some(sentinel_set) = model.sentinels.iter().find(|sentinel_set| sentinel_set.name.value == watch.set.value)
         {
-            diagnostics.extend(check_sentinels(deployment, watch, set));
+            diagnostics.extend(check_sentinels(deployment, watch, sentinel_set));
         }
         diagnostics.extend(check_protected_mode(model, deployment));
     }
 }
 
-/// Replicas without credentials for servers that require them.
+/// Reports replicas that have no credentials although their primary requires authentication.
 fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
     let has_password = |node: &Node| {
         let names = ["masterauth", "primaryauth"];
@@ -49,16 +49,16 @@ fn check_replicas(deployment: &Deployment) -> Option<Diagnostic> {
     )
 }
 
-/// Sentinels without credentials for servers that require them.
-fn check_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) -> Option<Diagnostic> {
+/// Reports sentinels that have no credentials although the servers they monitor require authentication.
+fn check_sentinels(deployment: &Deployment, watch: &Watch, sentinel_set: &SentinelSet) -> Option<Diagnostic> {
     let has_auth_pass = watch.settings.get("auth-pass").is_some();
-    if has_auth_pass || set.spec.auth.is_some() || set.invalid.contains("auth") {
+    if has_auth_pass || sentinel_set.spec.auth.is_some() || sentinel_set.invalid.contains("auth") {
         return None;
     }
     let (auth_span, label) = auth_requirement(deployment)?;
-    let set = &set.name.value;
+    let sentinel_set = &sentinel_set.name.value;
     let title = format!(
-        "the sentinels `{set}` cannot log in to `{}`: they have no credentials",
+        "the sentinels `{sentinel_set}` cannot log in to `{}`: they have no credentials",
         deployment.name.value
     );
     let mut diagnostic = diagnostic(deployment, title);
@@ -67,7 +67,7 @@ fn check_sentinels(deployment: &Deployment, watch: &Watch, set: &SentinelSet) ->
         diagnostic
             .label("they monitor it")
             .related(auth_span, label)
-            .help(format!("add `auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL_PASSWORD\" }} }}` to `[sentinels.{set}]`: cachewright creates the user with the rights it needs"))
+            .help(format!("add `auth = {{ user = \"sentinel\", password = {{ env = \"SENTINEL_PASSWORD\" }} }}` to `[sentinels.{sentinel_set}]`: cachewright creates the user with the rights it needs"))
             .note("they consider its primary down, but never fail over"),
     )
 }
@@ -83,7 +83,7 @@ pub(super) fn first_protected_node<'m>(model: &Model, deployment: &'m Deployment
     deployment.nodes.iter().filter(remote).find(|node| refuses_other_hosts(deployment, node))
 }
 
-/// Servers whose protected mode refuses all other hosts.
+/// Reports servers whose protected mode refuses connections from peers on other hosts.
 fn check_protected_mode(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let watched = matches!(deployment.topology, Topology::Sentinel { .. });
     let node = first_protected_node(model, deployment)?;
@@ -116,7 +116,7 @@ fn diagnostic(deployment: &Deployment, title: String) -> Diagnostic {
     Diagnostic::new(RULE, span, title).owned_by(&deployment.name)
 }
 
-/// Why the first node that requires credentials does so: the span and a label.
+/// The span of the setting or user that makes a node require authentication, and a label for that span.
 fn auth_requirement(deployment: &Deployment) -> Option<(Span, &'static str)> {
     let span = deployment.nodes.iter().find_map(|node| match authentication(deployment, node) {
         Authentication::Required(span) => Some(span),
@@ -152,10 +152,10 @@ mod tests {
         ))
     }
 
-    fn watched(set: &str, rest: &str, table: &str) -> Vec<&'static str> {
+    fn watched(sentinel_set: &str, rest: &str, table: &str) -> Vec<&'static str> {
         rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"10.0.0.1\" }}\nb = {{ address = \"10.0.0.2\" }}\n\
-             c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{set}\
+             c = {{ address = \"10.0.0.3\" }}\n[sentinels.m]\nversion = \"7.2\"\nhosts = [\"a\", \"b\", \"c\"]\n{sentinel_set}\
              [redis.s]\nversion = \"7.2\"\ntopology = \"sentinel\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\n\
              sentinel = {{ set = \"m\", quorum = 2{table} }}\n{rest}"
         ))

@@ -20,7 +20,7 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
     let first = machines.next();
     let spans_machines =
         machines.any(|machine| Some(machine) != first && address_reach(machine) > Reach::Host);
-    // Without a plain port they could not connect at all, which another rule reports.
+    // Without a plain-text port the servers could not connect to each other at all, which `incomplete-tls` reports.
     if !tls.has_plain_port || !spans_machines {
         return diagnostics;
     }

@@ -20,16 +20,16 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
-    let known = !deployment.invalid.iter().any(|name| name == "port" || name.starts_with("tls"));
+    let port_and_tls_are_valid = !deployment.invalid.iter().any(|name| name == "port" || name.starts_with("tls"));
     let node = deployment.nodes.iter().find(|node| {
         let port = deployment.setting(node, "port").map(|setting| &setting.value);
-        let plain = port != Some(&SettingValue::Value(Value::Integer(0)));
+        let has_plaintext_port = port != Some(&SettingValue::Value(Value::Integer(0)));
         // A server without a password is either in protected mode or reported by `open-server`.
         let requires_auth = || authentication(deployment, node) != Authentication::NotRequired;
         let public = reach(model, &deployment.shared, node) == Some(Reach::Internet);
-        plain && public && requires_auth()
+        has_plaintext_port && public && requires_auth()
     })?;
-    if tls_unsupported || !known {
+    if tls_unsupported || !port_and_tls_are_valid {
         return None;
     }
     let (name, host) = (&deployment.name.value, model.host(node.host));

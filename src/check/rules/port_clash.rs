@@ -54,7 +54,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
     }
     claims.sort();
-    // Two deployments that share their port on all of their hosts are one mistake.
+    // Group by pair of deployments, so that a clash that repeats on several hosts is reported only once.
     let mut clashes: BTreeMap<(&str, &str), Vec<(PortClaim<'_>, PortClaim<'_>)>> = BTreeMap::new();
     for same in claims.chunk_by(|a, b| (a.machine, a.udp, a.port) == (b.machine, b.udp, b.port)) {
         let Some((first, others)) = same.split_first() else { continue };
@@ -63,8 +63,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
     }
     for clash in clashes.values() {
-        if let Some(((first, other), more)) = clash.split_first() {
-            diagnostics.push(diagnostic(model, *first, *other, more));
+        if let Some(((first, other), further_clashes)) = clash.split_first() {
+            diagnostics.push(diagnostic(model, *first, *other, further_clashes));
         }
     }
 }
@@ -129,7 +129,7 @@ fn diagnostic(
     model: &Model,
     first: PortClaim<'_>,
     other: PortClaim<'_>,
-    more: &[(PortClaim<'_>, PortClaim<'_>)],
+    further_clashes: &[(PortClaim<'_>, PortClaim<'_>)],
 ) -> Diagnostic {
     let (other_host, first_host) = (&model.host(other.host).name.value, &model.host(first.host).name.value);
     let noun = if first.udp { "UDP port" } else { "port" };
@@ -154,7 +154,7 @@ fn diagnostic(
         );
     }
     let mut hosts: Vec<&str> =
-        more.iter().map(|(_, other)| model.host(other.host).name.value.as_str()).collect();
+        further_clashes.iter().map(|(_, other)| model.host(other.host).name.value.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
     hosts.retain(|host| host != other_host);

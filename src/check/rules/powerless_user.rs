@@ -12,8 +12,8 @@ rule!("powerless-user", group: Acl, level: Warning, enabled: ByDefault, needs: S
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        diagnostics.extend(declared.filter_map(|user| check_user(model, deployment, user)));
+        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        diagnostics.extend(declared_users.filter_map(|user| check_user(model, deployment, user)));
     }
 }
 
@@ -29,7 +29,8 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
         return None;
     }
     if !permissions.enabled {
-        // `off` is intended, but few know that `reset` also disables a user.
+        // An explicit `off` is deliberate. Only `reset` is reported, because it is easy to miss that it disables a
+        // user.
         let reset = user.rules.iter().rfind(|rule| rule.value == AclRule::Reset)?;
         let off = user.rules.iter().any(|rule| rule.value == AclRule::Off);
         return (!off).then(|| {
@@ -63,7 +64,7 @@ fn check_user(model: &Model, deployment: &Deployment, user: &User) -> Option<Dia
     None
 }
 
-/// Whether a user has commands that take keys, but no keys.
+/// Whether a user may run commands that take keys, but has no key pattern. Users who may run `INFO` are exempt.
 fn lacks_keys(permissions: &Permissions) -> bool {
     // All commands of these categories take a key.
     const DATA_CATEGORIES: [&str; 8] =

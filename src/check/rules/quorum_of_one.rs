@@ -10,20 +10,20 @@ use crate::model::Model;
 rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, watch, set) in monitored_deployments(model) {
-        let sentinels = sentinel_count(set);
-        // `few-sentinels` reports smaller sets.
-        if watch.quorum.value != 1 || sentinels < MIN_SENTINELS {
+    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+        let sentinels = sentinel_count(sentinel_set);
+        // `few-sentinels` reports sentinel sets with fewer than three members.
+        if monitor.quorum.value != 1 || sentinels < MIN_SENTINELS {
             continue;
         }
         let (name, recommended) = (&deployment.name.value, majority(sentinels));
         let title = format!("a single sentinel can replace a healthy primary of `{name}`: the quorum is 1");
         diagnostics.push(
-            Diagnostic::new(RULE, watch.quorum.span, title)
-                .related(sentinel_hosts_span(set), pluralize(sentinels, "sentinel"))
+            Diagnostic::new(RULE, monitor.quorum.span, title)
+                .related(sentinel_hosts_span(sentinel_set), pluralize(sentinels, "sentinel"))
                 .help(format!("write `{recommended}`, a majority"))
                 .note("the others vote for the failover even if they can reach the primary; seen on Redis 6.0, 7.0 and Valkey 9.1")
-                .unsafe_fix(watch.quorum.span, recommended.to_string())
+                .unsafe_fix(monitor.quorum.span, recommended.to_string())
                 .owned_by(name),
         );
     }

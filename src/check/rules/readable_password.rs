@@ -9,7 +9,7 @@ use crate::spec::SecretRef;
 
 rule!("readable-password", group: Security, level: Warning, enabled: ByDefault, needs: Spec);
 
-/// The settings that hold passwords of users; Valkey has two names for one of them.
+/// The settings that hold a user's password. `primaryauth` is Valkey's name for `masterauth`.
 const PASSWORD_DIRECTIVES: [&str; 3] = ["masterauth", "primaryauth", "requirepass"];
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
@@ -84,9 +84,9 @@ mod tests {
         let observer = "observer = { user = \"o\", password = { env = \"O\" } }\n";
         let dedicated = "replication = { user = \"r\", password = { env = \"R\" } }\n";
         let shared = "replication = { password = { env = \"R\" } }\n";
-        let default = "users.default = { passwords = { env = \"D\" }, rules = \"~* &* +@all\" }\n";
+        let default_user_toml = "users.default = { passwords = { env = \"D\" }, rules = \"~* &* +@all\" }\n";
         let none: [&str; 0] = [];
-        assert_eq!(check(&format!("{observer}{dedicated}{default}")), none);
+        assert_eq!(check(&format!("{observer}{dedicated}{default_user_toml}")), none);
         assert_eq!(check(shared), none, "there is no observer");
         assert_eq!(
             check(&format!("{observer}{shared}")),

@@ -10,7 +10,7 @@ rule!("renamed-for-peers", group: Operations, level: Error, enabled: ByDefault, 
 
 /// Sentinel's per-primary directive has the same name.
 const SETTING: &str = "rename-command";
-/// Commands that replicas send, and the one they send with credentials (`syncWithMaster` in replication.c).
+/// Commands of the replication handshake (`syncWithMaster` in replication.c). With credentials, it also uses `AUTH`.
 const REPLICA_COMMANDS: [&str; 3] = ["PING", "REPLCONF", "PSYNC"];
 const AUTH_COMMAND: &str = "AUTH";
 /// Commands that a failover needs, as tested on real servers.

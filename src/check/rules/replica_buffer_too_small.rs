@@ -36,7 +36,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// Up to 6.2: a hard limit below the size of the backlog.
+/// Reports a hard limit for replica output buffers that is below `repl-backlog-size`. This only matters before 7.0.
 fn below_backlog<'m>(
     deployment: &'m Deployment,
     servers: &NodeGroup<'m>,
@@ -69,22 +69,22 @@ fn below_backlog<'m>(
     )
 }
 
-/// Limits below what is written during a full sync.
+/// Reports a replica output buffer limit that cannot hold the writes that arrive during a full sync.
 fn below_writes<'m>(
     deployment: &'m Deployment,
     servers: &NodeGroup<'m>,
     node: &'m Node,
 ) -> Option<Diagnostic> {
     let Spanned { value: rate, span: rate_span } = deployment.write_rate()?;
-    let data = servers.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
+    let dataset_bytes = servers.config_for(node).bytes("maxmemory").filter(|bytes| *bytes > 0)?;
     if uses_dual_channel_sync(servers, node) {
         return None;
     }
     let limit = servers.config_for(node).output_limits()?.replica?;
     let backlog = servers.config_for(node).bytes("repl-backlog-size")?;
-    let shared = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
-    let hard = if shared && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
-    let written = written_during_save(rate, data);
+    let has_shared_buffers = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
+    let hard = if has_shared_buffers && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
+    let written = written_during_save(rate, dataset_bytes);
     let capacity = exceeded_limit(BufferLimit { hard, ..limit }, rate, written)?;
     let name = &deployment.name.value;
     let title = format!(
@@ -109,8 +109,8 @@ fn below_writes<'m>(
             .help(format!("write `client-output-buffer-limit = [\"replica {suggested} {suggested} 60\"]`"))
             .note(format!(
                 "saving, sending and loading {} takes {} seconds at 100 MB a second; the replica is disconnected before that and starts over",
-                format_size_rounded(data),
-                data / SAVE_BYTES_PER_SECOND
+                format_size_rounded(dataset_bytes),
+                dataset_bytes / SAVE_BYTES_PER_SECOND
             ))
             .owned_by(name),
     )

@@ -9,15 +9,15 @@ use crate::model::{Deployment, Model, NodeGroup, Watch};
 rule!("replicas-sync-at-once", group: Opinion, level: Warning, enabled: OptIn, needs: Topology);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, watch, _) in monitored_deployments(model) {
-        diagnostics.extend(check_deployment(deployment, watch));
+    for (deployment, monitor, _) in monitored_deployments(model) {
+        diagnostics.extend(check_deployment(deployment, monitor));
     }
 }
 
-fn check_deployment(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic> {
+fn check_deployment(deployment: &Deployment, monitor: &Watch) -> Option<Diagnostic> {
     const SERVE_STALE: &str = "replica-serve-stale-data";
     let servers = NodeGroup::from_deployment(deployment);
-    let (syncs, span) = sentinel_number(deployment, watch, "parallel-syncs")?;
+    let (syncs, span) = sentinel_number(deployment, monitor, "parallel-syncs")?;
     let syncs = usize::try_from(syncs).ok()?;
     // The primary is gone, and one replica is promoted.
     let remaining = deployment.nodes.len().saturating_sub(2);
@@ -39,7 +39,7 @@ fn check_deployment(deployment: &Deployment, watch: &Watch) -> Option<Diagnostic
             )
             .help(Help::new(
                 "sync one replica at a time, the default",
-                sentinel_suggestion(watch, "parallel-syncs", 1),
+                sentinel_suggestion(monitor, "parallel-syncs", 1),
             ))
             .note(format!("of {}, one is promoted", pluralize(remaining + 1, "replica")))
             .owned_by(name),

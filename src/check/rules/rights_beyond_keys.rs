@@ -29,16 +29,16 @@ const GLOBAL_COMMANDS: [(&str, Option<&str>); 13] = [
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        let declared = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
-        diagnostics.extend(declared.filter_map(|user| check_user(deployment, user)));
+        let declared_users = deployment.users.iter().filter(|user| user.derived.is_none() && user.complete);
+        diagnostics.extend(declared_users.filter_map(|user| check_user(deployment, user)));
     }
 }
 
 fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let permissions = deployment.permissions(user);
-    let limited =
+    let is_limited_to_key_patterns =
         permissions.all_selectors().all(|selector| !selector.all_keys) && !permissions.root.keys.is_empty();
-    if !limited || !permissions.enabled {
+    if !is_limited_to_key_patterns || !permissions.enabled {
         return None;
     }
     let commands: Vec<String> = GLOBAL_COMMANDS
@@ -64,7 +64,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         .label("only limits commands that take keys")
         .help("add `-@dangerous` at the end of its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
-    // In a string with escapes, the position of a word is not known.
+    // Offer a fix only if the span covers exactly the last ACL rule. A TOML escape in the string makes it inexact.
     let width = usize::try_from(last.span.end - last.span.start).unwrap_or_default();
     if format_acl_rule(&last.value).len() == width {
         diagnostic = diagnostic.unsafe_fix(Span { start: last.span.end, ..last.span }, " -@dangerous");
@@ -72,8 +72,8 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     Some(diagnostic.owned_by(&deployment.name))
 }
 
-/// Whether a rule allows the command by name, or forbids it. The first is deliberate; `undone-rule` reports the second
-/// if a later rule allows it again.
+/// Whether one of the user's ACL rules names the command, or forbids a category that contains it. Allowing a command by
+/// name is deliberate. A command that is forbidden and then allowed again is reported by `undone-rule`.
 fn has_explicit_rule(deployment: &Deployment, user: &User, command: &str, sub: Option<&str>) -> bool {
     let target = deployment.target;
     let facts = acl::command(target, command, sub)
@@ -153,7 +153,7 @@ mod tests {
         let [Edit::Replace { span, text: new }] = &fix.edits[..] else { panic!("{fix:?}") };
         fixed.replace_range(span.range(), new);
         assert_eq!(rule_names(&fixed), [""; 0], "{fixed}");
-        // With `+@all` in escapes, the end of the word is not known.
+        // A TOML escape makes the span inexact, so no fix is offered.
         assert!(diagnose(&spec("redis", "7.2", "~a +\\u0040all"))[0].fix.is_none());
     }
 }

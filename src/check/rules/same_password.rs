@@ -32,7 +32,7 @@ fn check_duplicate(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     )
 }
 
-/// Reports a secret that an earlier user has too. Two derived users may share one.
+/// Reports a secret that `user` shares with one of the `earlier` users, unless cachewright generated both users.
 fn check_shared(deployment: &Deployment, user: &User, earlier: &[User]) -> Option<Diagnostic> {
     let find_password = |other: &User, password: &Spanned<UserPassword>| {
         other.passwords.iter().find(|known| known.value == password.value).map(|known| known.span)

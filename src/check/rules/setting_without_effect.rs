@@ -12,14 +12,14 @@ use crate::spec::Purpose;
 
 rule!("setting-without-effect", group: Settings, level: Warning, enabled: ByDefault, needs: Spec);
 
-/// The directives that decide whether the others have an effect.
+/// The directives that enable the features which the dependent settings tune.
 const PREREQUISITES: [&str; 4] = ["maxmemory", "maxmemory-policy", "io-threads", "activedefrag"];
 
 /// A setting that depends on another directive.
 struct DependentSetting<'m> {
     deployment: &'m str,
     name: &'m str,
-    /// Why it has no effect on the first node; `None` if it has one on any node.
+    /// Why the setting has no effect on the first node; `None` if it takes effect on at least one node.
     unmet: Option<UnmetPrerequisite>,
     /// Where the prerequisite is set.
     cause: Option<Span>,
@@ -66,7 +66,7 @@ fn dependent_settings<'m>(
     let evaluate = |name| {
         let setting = server.setting(name)?;
         let prerequisite = prerequisite(server, setting, eviction)?;
-        // Other rules report some of these already.
+        // Skip unmet prerequisites that another rule already reports.
         let unmet =
             prerequisite.unmet.filter(|_| !is_reported_elsewhere(deployment, server, prerequisite.name));
         let cause = unmet.and_then(|_| server.span(prerequisite.name));
@@ -110,7 +110,7 @@ const NO_THREADS: UnmetPrerequisite = UnmetPrerequisite {
 const NO_DEFRAG: UnmetPrerequisite =
     UnmetPrerequisite { reason: "`activedefrag` is off", remedy: "write `activedefrag = true`" };
 
-/// Whether another rule reports what is missing.
+/// Whether another rule already reports the unmet prerequisite `name`.
 fn is_reported_elsewhere(deployment: &Deployment, server: &EffectiveConfig<'_>, name: &str) -> bool {
     let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let refuses_writes = cache && server.has_flag("maxmemory-policy", "noeviction");
@@ -131,7 +131,7 @@ const DEPENDENT: [&str; 6] = [
     "io-threads-do-reads",
 ];
 
-/// The policy, and whether there is a limit.
+/// The `maxmemory-policy`, and whether `maxmemory` is above 0.
 fn eviction(server: &EffectiveConfig<'_>) -> Option<(&'static str, bool)> {
     Some((server.enum_value("maxmemory-policy")?, server.bytes("maxmemory")? > 0))
 }
@@ -139,7 +139,7 @@ fn eviction(server: &EffectiveConfig<'_>) -> Option<(&'static str, bool)> {
 fn prerequisite(
     server: &EffectiveConfig<'_>,
     setting: &Setting,
-    (policy, limited): (&'static str, bool),
+    (policy, has_maxmemory): (&'static str, bool),
 ) -> Option<Prerequisite> {
     let directive = setting.directive?;
     let requires = |name: &'static str, is_met: bool, unmet: UnmetPrerequisite| {
@@ -149,7 +149,7 @@ fn prerequisite(
         "lfu-log-factor" | "lfu-decay-time" => {
             requires("maxmemory-policy", policy.ends_with("-lfu"), NOT_LFU)
         }
-        "maxmemory-samples" | "maxmemory-eviction-tenacity" if !limited => {
+        "maxmemory-samples" | "maxmemory-eviction-tenacity" if !has_maxmemory => {
             requires("maxmemory", false, NO_LIMIT)
         }
         "maxmemory-samples" => {
@@ -159,7 +159,7 @@ fn prerequisite(
         "maxmemory-eviction-tenacity" => requires("maxmemory-policy", policy != "noeviction", EVICTS_NOTHING),
         "maxmemory-clients" => {
             let is_percentage = matches!(server.value("maxmemory-clients"), Some(Value::Percent(_)));
-            requires("maxmemory", limited || !is_percentage, NO_LIMIT)
+            requires("maxmemory", has_maxmemory || !is_percentage, NO_LIMIT)
         }
         "io-threads-do-reads" if is_effective_in_version(server, setting) => {
             let reads = server.is("io-threads-do-reads", true);

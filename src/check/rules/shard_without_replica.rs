@@ -18,7 +18,7 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
     let Topology::Cluster { .. } = &deployment.topology else { return None };
     let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let replicas = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
-    // `does-not-survive` checks what a deployment promises to survive.
+    // Deployments that declare `survives` are left to the rule `does-not-survive`.
     if is_cache || replicas || fault_tolerance(deployment) != FaultTolerance::Undeclared {
         return None;
     }

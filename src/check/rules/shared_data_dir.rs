@@ -47,7 +47,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let owners = || (a.servers.owner(), &a.node.id).cmp(&(b.servers.owner(), &b.node.id));
         (a.machine, &a.dir).cmp(&(b.machine, &b.dir)).then_with(owners)
     });
-    // Two deployments that share directories on all of their hosts are one mistake.
+    // Group by pair of deployments, so that a clash that repeats on several hosts is reported only once.
     let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirUser<'_>, &DataDirUser<'_>)>> = BTreeMap::new();
     for same in all_servers.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
         for (index, other) in same.iter().enumerate() {
@@ -59,8 +59,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
     }
     for pairs in shared.values() {
-        if let Some(((first, other), more)) = pairs.split_first() {
-            diagnostics.push(diagnostic(model, first, other, more));
+        if let Some(((first, other), further_clashes)) = pairs.split_first() {
+            diagnostics.push(diagnostic(model, first, other, further_clashes));
         }
     }
 }
@@ -125,9 +125,9 @@ fn clash(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
         ["port", "tls-port"]
             .map(|name| server.servers.config_for(server.node).configured_integer(name).unwrap_or(0))
     };
-    let expected =
+    let is_exempt =
         uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b));
-    !expected && (is_sentinel_and_server(a, b) || !common_files(a, b).is_empty())
+    !is_exempt && (is_sentinel_and_server(a, b) || !common_files(a, b).is_empty())
 }
 
 /// The files that both write.
@@ -137,7 +137,8 @@ fn common_files(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> Vec<String> {
     files
 }
 
-/// A sentinel and a server write different files, but start.sh refuses to start either next to the other's.
+/// Whether one is a sentinel and the other a data server. They write different files, but start.sh refuses to start
+/// either in a directory that contains the other's files.
 fn is_sentinel_and_server(a: &DataDirUser<'_>, b: &DataDirUser<'_>) -> bool {
     a.servers.deployment.is_none() != b.servers.deployment.is_none()
 }
@@ -150,7 +151,7 @@ fn diagnostic(
     model: &Model,
     first: &DataDirUser<'_>,
     other: &DataDirUser<'_>,
-    more: &[(&DataDirUser<'_>, &DataDirUser<'_>)],
+    further_clashes: &[(&DataDirUser<'_>, &DataDirUser<'_>)],
 ) -> Diagnostic {
     let (first_group, other_group) = (first.servers, other.servers);
     let same_group = first_group.owner() == other_group.owner();
@@ -180,7 +181,7 @@ fn diagnostic(
         diagnostic = diagnostic.related(first_host.address.span, same);
     }
     let mut hosts: Vec<&str> =
-        more.iter().map(|(_, other)| model.host(other.node.host).name.value.as_str()).collect();
+        further_clashes.iter().map(|(_, other)| model.host(other.node.host).name.value.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
     hosts.retain(|other| other != host);

@@ -59,8 +59,8 @@ fn listen_backlogs(
 }
 
 fn diagnostic(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, SOMAXCONN)?;
-    let limit: i128 = declared.value.trim().parse().ok()?;
+    let sysctl = kernel_setting(model, host, SOMAXCONN)?;
+    let limit: i128 = sysctl.value.trim().parse().ok()?;
     let ListenBacklog { length: requested, subject, option, span } =
         listen_backlogs(model, machines, host).max()?;
     if limit >= requested {
@@ -71,10 +71,10 @@ fn diagnostic(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         "`{}` only queues {limit} new connections, but {subject} asks for {requested} (`{option}`)",
         model.host(host).name.value
     );
-    let mut diagnostic = Diagnostic::new(RULE, declared.span, title)
+    let mut diagnostic = Diagnostic::new(RULE, sysctl.span, title)
         .help(format!("set `{SOMAXCONN}` to {suggested} on the host, and write `{suggested}` here"))
         .note("if many clients reconnect at once, those that do not fit into the queue retry seconds later")
-        .unsafe_fix(declared.span, suggested);
+        .unsafe_fix(sysctl.span, suggested);
     if let Some(span) = span {
         diagnostic = diagnostic.related(span, "requested here");
     }

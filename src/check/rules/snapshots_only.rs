@@ -24,9 +24,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 fn check_deployment(deployment: &Deployment) -> Vec<Diagnostic> {
     let Some(purpose) = durable_purpose(deployment) else { return Vec::new() };
     let violation_span = |server: &EffectiveConfig<'_>| {
-        let rare = server.only_snapshots() && describe_loss(server.save_points()?).is_some();
+        let saves_too_rarely = server.only_snapshots() && describe_loss(server.save_points()?).is_some();
         let span = server.span("save").or_else(|| server.span("appendonly"));
-        rare.then(|| span.unwrap_or(purpose.span))
+        saves_too_rarely.then(|| span.unwrap_or(purpose.span))
     };
     let violations = group_by_span(NodeGroup::from_deployment(deployment), violation_span);
     violations

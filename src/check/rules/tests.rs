@@ -1,9 +1,9 @@
-//! Runs the examples of every rule: the failing one has exactly its finding, the passing one none.
+//! Runs the examples of every rule. The failing example must trigger only that rule, and the passing example no rule.
 
 use crate::check::{Check, Example};
 use crate::diagnostic::{Diagnostics, Enabled, Needs, Rule, RuleGroup};
 
-/// Rules about running servers have no spec as an example.
+/// The rules that need no running server. Only these have example specs.
 fn offline_rules() -> impl Iterator<Item = &'static Rule> {
     Rule::all().filter(|rule| rule.needs != Needs::Measurements)
 }

@@ -8,7 +8,7 @@ use crate::model::{Deployment, EffectiveConfig, HostId, Model, Service};
 
 rule!("too-few-files", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
 
-/// The limits of open files for one process, and for all together.
+/// The sysctls that limit open files per process and system-wide.
 const PROCESS_LIMIT: &str = "fs.nr_open";
 const SYSTEM_LIMIT: &str = "fs.file-max";
 const CLIENTS: &str = "maxclients";
@@ -63,7 +63,7 @@ fn descriptor_demands(
     machines.on(host).iter().filter_map(redis).chain(memcacheds)
 }
 
-/// A server that needs more files than the kernel allows a process.
+/// Reports a server that needs more file descriptors than `fs.nr_open` allows per process.
 fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, PROCESS_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;
@@ -92,7 +92,7 @@ fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: Hos
     })
 }
 
-/// Servers that together need more files than the kernel allows.
+/// Reports a host whose servers together need more file descriptors than `fs.file-max` allows.
 fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
     let declared = kernel_setting(model, host, SYSTEM_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;

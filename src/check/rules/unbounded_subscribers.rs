@@ -18,9 +18,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "a subscriber that stops reading can use up all memory of {}",
                 describe_nodes(&nodes)
             );
-            let limited =
+            let has_maxmemory =
                 nodes.iter().any(|server| server.number("maxmemory").is_some_and(|bytes| bytes > 0));
-            let consequence = if limited {
+            let consequence = if has_maxmemory {
                 "its unread messages count towards `maxmemory`: the server evicts keys, then refuses writes"
             } else {
                 "there is no `maxmemory`: the server grows until the kernel kills it"
@@ -35,7 +35,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// The span of the setting, if subscribers have no limit of their own and there is none for all clients.
+/// The span of `client-output-buffer-limit`, if neither its `pubsub` class nor `maxmemory-clients` sets a limit.
 fn unbounded(server: &EffectiveConfig<'_>) -> Option<Span> {
     let limit = server.output_limits()?.pubsub?;
     let has_total_limit = server.supports(TOTAL_LIMIT)

@@ -29,7 +29,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .iter()
                 .filter(|(_, key)| !can_access(key))
                 .map(|(pattern, _)| format!("{prefix}{pattern}"));
-            // An application that sends its own commands may need only some of them.
+            // Commands are only checked for keyspaces with a caching strategy. Without one, the application chooses its
+            // own commands, and may not need all of those for the data type.
             let commands = required
                 .commands
                 .iter()

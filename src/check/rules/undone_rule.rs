@@ -22,7 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// One finding for each rule that reverses others.
+/// Reports one finding for each ACL rule that cancels earlier ACL rules of the user.
 fn check_order(model: &Model, deployment: &Deployment, user: &User) -> Diagnostics {
     let mut cancelled_by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for index in 0..user.rules.len() {
@@ -156,12 +156,12 @@ fn covers(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>
                 let facts = command.at(target.versions.first);
                 facts.is_some_and(|facts| facts.categories.contains(&category.as_str()))
             };
-            let itself = acl::command(target, name, sub).is_some_and(in_category);
+            let is_itself_in_category = acl::command(target, name, sub).is_some_and(in_category);
             // The category of a container command itself does not matter: clients run its subcommands.
             let mut subs = acl::subcommands(target, name, target.versions.first)
                 .filter(|sub| !sub.name.ends_with("|help"))
                 .peekable();
-            itself || (sub.is_none() && subs.peek().is_some() && subs.all(in_category))
+            is_itself_in_category || (sub.is_none() && subs.peek().is_some() && subs.all(in_category))
         }
         _ => false,
     }
@@ -190,10 +190,10 @@ fn diagnostic(
     let reorder_help = format!("write {cancelled_text} after `{rule_text}`, or remove {pronoun}");
     let (title, help) = match (&first.value, &later_rule.value) {
         (AclRule::Category { allow: false, name: category }, granting) if grants(granting) => {
-            let again = allowed_again(deployment, user, category, granting);
+            let regranted_commands = allowed_again(deployment, user, category, granting);
             let title = format!(
                 "`{name}` can run {} despite {cancelled_text}, because `{rule_text}` comes later",
-                short_list(&again)
+                short_list(&regranted_commands)
             );
             (title, reorder_help)
         }
@@ -226,14 +226,14 @@ fn diagnostic(
         ),
     };
     let mut diagnostic = Diagnostic::new(RULE, first.span, title);
-    // In a string with escapes, both spans cover the whole string.
+    // If the TOML string contains escapes, both spans cover the whole string, and a second label would not help.
     if later_rule.span != first.span {
         diagnostic = diagnostic.related(later_rule.span, "this comes later and wins");
     }
     Some(diagnostic.help(help).note("servers read rules from left to right").owned_by(&deployment.name))
 }
 
-/// `nopass` of a user with passwords.
+/// Reports a `nopass` that has no effect because the user also has passwords.
 fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let password = user.passwords.first()?;
@@ -251,7 +251,7 @@ fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     )
 }
 
-/// An `on` or `off` in the rules that contradicts `enabled`.
+/// Reports an `on` or `off` in a user's ACL rules that contradicts its `enabled` key in the spec.
 fn check_enabled_conflict(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let declared: Spanned<bool> = deployment.spec.users.get(&user.name)?.enabled?;
     let is_state = |rule: &&Spanned<AclRule>| matches!(rule.value, AclRule::On | AclRule::Off);
@@ -335,7 +335,7 @@ mod tests {
                 ["`app` does not have `~a` and `~b`: `resetkeys` revokes them"]
             );
         }
-        // All of its subcommands but HELP are gone.
+        // `-@dangerous` revokes every subcommand of `CONFIG` except `HELP`, but only some of `CLIENT`.
         assert_eq!(rules("7.2", "~* +config -@dangerous").len(), 1);
         assert_eq!(rules("7.2", "~* +client -@dangerous").len(), 0);
         assert_eq!(rules("7.2", "~* +config|get -config").len(), 1);
@@ -343,9 +343,9 @@ mod tests {
 
     #[test]
     fn commands_that_are_allowed_again_are_reported() {
-        let again = rules("7.2", "~* -@dangerous +@write");
+        let regranted_commands = rules("7.2", "~* -@dangerous +@write");
         assert_eq!(
-            again,
+            regranted_commands,
             ["`app` can run `flushall`, `flushdb`, `migrate` and 5 more despite `-@dangerous`, because \
               `+@write` comes later"]
         );

@@ -12,8 +12,8 @@ rule!("unequal-maxmemory", group: Memory, level: Warning, enabled: ByDefault, ne
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.deployments.iter().filter(|deployment| deployment.complete) {
         let servers = NodeGroup::from_deployment(deployment);
-        let invalid = ["replica-priority", "cluster-replica-no-failover"];
-        if servers.has_invalid(&invalid) {
+        let promotion_settings = ["replica-priority", "cluster-replica-no-failover"];
+        if servers.has_invalid(&promotion_settings) {
             continue;
         }
         let mut reported: Vec<Span> = Vec::new();

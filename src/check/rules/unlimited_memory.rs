@@ -19,8 +19,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Whether a server has no limit, although its purpose or policy needs one.
 pub(super) fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
-    let grows = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
-    server.bytes("maxmemory") == Some(0) && (grows || eviction_policy(server).is_some())
+    let is_cache_or_queue = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
+    server.bytes("maxmemory") == Some(0) && (is_cache_or_queue || eviction_policy(server).is_some())
 }
 
 fn purpose(deployment: &Deployment) -> Option<Purpose> {

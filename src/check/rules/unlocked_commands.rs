@@ -66,13 +66,13 @@ mod tests {
 
     #[test]
     fn only_yes_is_reported_once_for_each_switch() {
-        let locked = |config: &str| {
+        let check_with_password = |config: &str| {
             check_on_address("10.0.0.1", &format!("requirepass = {{ env = \"P\" }}\n{config}"))
         };
-        assert_eq!(locked("enable-module-command = \"local\""), NONE);
-        assert_eq!(locked("enable-module-command = false"), NONE);
+        assert_eq!(check_with_password("enable-module-command = \"local\""), NONE);
+        assert_eq!(check_with_password("enable-module-command = false"), NONE);
         let two = "enable-module-command = \"yes\"\nenable-protected-configs = true";
-        assert_eq!(locked(two), ["unlocked-commands", "unlocked-commands"]);
+        assert_eq!(check_with_password(two), ["unlocked-commands", "unlocked-commands"]);
     }
 
     #[test]

@@ -42,11 +42,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The hosts of all peers that the servers and their sentinels connect to.
 fn peers(model: &Model, servers: &NodeGroup<'_>) -> Vec<HostId> {
     let mut hosts: Vec<HostId> = servers.nodes.iter().map(|node| node.host).collect();
-    for (deployment, _, set) in monitored_deployments(model) {
+    for (deployment, _, sentinel_set) in monitored_deployments(model) {
         if servers.deployment.is_some_and(|current| current.name.value == deployment.name.value) {
-            hosts.extend(set.nodes.iter().map(|node| node.host));
+            hosts.extend(sentinel_set.nodes.iter().map(|node| node.host));
         }
-        if servers.deployment.is_none() && set.name.value == servers.name.value {
+        if servers.deployment.is_none() && sentinel_set.name.value == servers.name.value {
             hosts.extend(deployment.nodes.iter().map(|node| node.host));
         }
     }
@@ -92,7 +92,7 @@ fn check_bind(model: &Model, servers: &NodeGroup<'_>, node: &Node, peers: &[Host
     Some(diagnostic.owned_by(servers.owner()))
 }
 
-/// A host with a loopback address, although other hosts need to reach it.
+/// Builds the diagnostic for a host that has a loopback address although other hosts need to reach it.
 fn loopback_host_diagnostic(
     model: &Model,
     servers: &NodeGroup<'_>,

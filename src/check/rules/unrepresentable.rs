@@ -7,7 +7,7 @@ use crate::servers::text::sentinel::survives_rewrite;
 
 rule!(builtin::UNREPRESENTABLE);
 
-/// Values that redis.conf and ACL files cannot hold are reported under this rule during lowering.
+/// Only checks master names. `model::lower` uses the same rule for values that redis.conf and ACL files cannot hold.
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
         let Topology::Sentinel { watch, .. } = &deployment.topology else { continue };

@@ -9,14 +9,16 @@ use crate::spec::{Date, LintLevel};
 
 declare_rule!(RULE, "unused-lint-level", group: Lints, level: Warning, enabled: ByDefault, needs: Spec);
 
-/// Without running servers, `check` cannot tell whether such a rule or group would report anything.
+/// Whether `name` is a rule that needs running servers, or a group with such a rule. `check` cannot tell whether an
+/// `allow` entry for it is unused.
 fn is_for_analyze(name: &str) -> bool {
     Rule::all()
         .filter(|rule| rule.is_lint() && rule.needs == Needs::Measurements)
         .any(|rule| rule.name == name || rule.group.name() == name)
 }
 
-/// The entries in the main spec file that silence nothing. `silenced` has the spans of those that do.
+/// Reports the `allow` entries in the main spec file that suppress no finding. `silenced` has the spans of the entries
+/// that did suppress one.
 pub(in crate::check) fn unused(model: &Model, today: Date, silenced: &BTreeSet<Span>) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     for (owner, lints) in lint_tables(model) {

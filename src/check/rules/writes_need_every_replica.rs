@@ -12,9 +12,9 @@ rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByD
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in &model.deployments {
-        // `does-not-survive` checks what a deployment promises to survive.
-        let declared = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if deployment.complete && !declared && requires_replicas_to_write(deployment) {
+        // Deployments that declare `survives` are left to the rule `does-not-survive`.
+        let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
+        if deployment.complete && !declares_survives && requires_replicas_to_write(deployment) {
             diagnostics.append(check_deployment(deployment));
         }
     }

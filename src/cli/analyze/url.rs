@@ -1,11 +1,11 @@
-//! Servers that are given by their URL. No message repeats a URL, because it may have a password.
+//! Parses the `--url` arguments of `analyze`. Error messages never quote a URL, because it may contain a password.
 
 use crate::cli::args::ConnectionArgs;
 use crate::cli::drift::access::{password, tls};
 use crate::live::{Address, ConnectOptions, Credentials, LoginSource, PasswordSource, Route, TlsClient};
 use crate::pipeline::measure::Endpoint;
 
-/// The servers as one deployment, named after the first.
+/// Builds one endpoint per URL. They are treated as a single deployment, named after the first address.
 pub(super) fn endpoints(urls: &[String], args: &ConnectionArgs) -> Result<Vec<Endpoint<'static>>, String> {
     let mut endpoints: Vec<Endpoint<'_>> = Vec::new();
     for url in urls {

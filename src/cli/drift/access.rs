@@ -1,4 +1,4 @@
-//! How to reach the servers, from arguments, the environment and files.
+//! Builds connection settings (credentials, TLS, timeouts) from arguments, the environment and files.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use crate::live::{FleetAccess, LoginOverride, Timeouts, TlsSettings};
 use crate::model::{AnyNode, Model};
 use crate::servers::text::acl::Sensitive;
 
-/// The password in the variable that redis-cli uses. Some people unset it by making it empty.
+/// The password in `REDISCLI_AUTH`, the variable that redis-cli uses. An empty value counts as unset.
 pub(in crate::cli) fn password() -> Option<Sensitive<Vec<u8>>> {
     let password = std::env::var_os("REDISCLI_AUTH").filter(|value| !value.is_empty())?;
     Some(Sensitive(password.into_encoded_bytes()))
@@ -29,7 +29,7 @@ impl ConnectionArgs {
     }
 }
 
-/// How to reach the chosen nodes of a model.
+/// Builds the credentials, TLS settings, address overrides and timeouts for connecting to `nodes`.
 pub(in crate::cli) fn access<'s>(
     args: &ConnectionArgs,
     model: &Model,

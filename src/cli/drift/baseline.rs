@@ -31,8 +31,8 @@ impl From<String> for Abort {
     }
 }
 
-/// The baseline to apply, with the name of its file. `--write-baseline` applies the old one, if there is one. Prints all
-/// errors in it.
+/// Reads the baseline file, and returns its name and contents, or prints all errors in it. With `--write-baseline`,
+/// this reads the file that is about to be overwritten, if it exists.
 pub(super) fn read(args: &DriftArgs, output: &mut Output) -> Result<Option<(String, Baseline)>, Abort> {
     let (path, is_overwriting) = match (&args.baseline, &args.write_baseline) {
         (Some(path), _) => (path, false),

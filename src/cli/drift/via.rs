@@ -12,7 +12,7 @@ use crate::model::{AnyNode, Model};
 /// Where an override was written, and its (declared, actual) addresses.
 type Mapping = (String, (Address, Address));
 
-/// The addresses to use, by the address in the spec. It is an error if no node has that address.
+/// Maps a node's address in the spec to the address to connect to instead. Fails if an override matches no node.
 pub(super) fn addresses(args: &[Via], model: &Model) -> Result<BTreeMap<String, Address>, String> {
     let mut list: Vec<Mapping> = Vec::new();
     for arg in args {

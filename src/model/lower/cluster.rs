@@ -22,11 +22,11 @@ pub(super) fn place(
     let listed: Vec<_> = hosts?.value.iter().map(|host| (host, lowering.host(host))).collect();
     report_no_hosts(lowering, name, hosts?);
     // An undefined host would shift every node, so nothing is placed.
-    let known: Option<Vec<_>> = listed.into_iter().map(|(host, id)| Some((host, id?))).collect();
-    let known = known.filter(|known| !known.is_empty())?;
+    let resolved_hosts: Option<Vec<_>> = listed.into_iter().map(|(host, id)| Some((host, id?))).collect();
+    let resolved_hosts = resolved_hosts.filter(|resolved_hosts| !resolved_hosts.is_empty())?;
     let shards =
         u16::try_from(shards?.value).ok().filter(|shards| (1..=placement::MAX_SHARDS).contains(shards))?;
-    let placement_hosts: Vec<PlacementHost<'_>> = known
+    let placement_hosts: Vec<PlacementHost<'_>> = resolved_hosts
         .iter()
         .map(|(name, id)| {
             let host = &lowering.hosts[id.0];
@@ -41,7 +41,7 @@ pub(super) fn place(
         pins: &spec.pins,
     };
     let placement = placement::place(&request);
-    let names: Vec<&str> = known.iter().map(|(name, _)| name.value.as_str()).collect();
+    let names: Vec<&str> = resolved_hosts.iter().map(|(name, _)| name.value.as_str()).collect();
     let colocation_allowed = lowering.survives_unreadable(name, spec)
         || spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
     for problem in &placement.problems {
@@ -55,8 +55,8 @@ pub(super) fn place(
     if placement.nodes.is_empty() {
         return None;
     }
-    let base = Spanned::new(request.port, spec.port.map_or(hosts?.span, |port| port.span));
-    Some(node_layout(&placement, &known.iter().map(|(name, _)| *name).collect::<Vec<_>>(), base, lowering))
+    let base_port = Spanned::new(request.port, spec.port.map_or(hosts?.span, |port| port.span));
+    Some(node_layout(&placement, &resolved_hosts.iter().map(|(name, _)| *name).collect::<Vec<_>>(), base_port, lowering))
 }
 
 fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &Spanned<String>) -> Option<u16> {
@@ -80,10 +80,10 @@ fn replicas(lowering: &mut Lowering<'_>, spec: &RedisSpec, name: &Spanned<String
 fn node_layout(
     placement: &Placement,
     hosts: &[&Spanned<String>],
-    base: Spanned<u16>,
+    base_port: Spanned<u16>,
     lowering: &Lowering<'_>,
 ) -> NodeLayout {
-    let port_span = base.span;
+    let port_span = base_port.span;
     let mut host_spans: BTreeMap<&str, Span> = BTreeMap::new();
     for host in hosts {
         host_spans.entry(&host.value).or_insert(host.span);
@@ -97,7 +97,7 @@ fn node_layout(
             let span = node.pin.as_ref().map_or(host_span, |pin| pin.span);
             let port_span = node.pin.as_ref().map_or(port_span, |pin| pin.span);
             // A pin may predate the deployment's current base port, and be below it.
-            let port_offset = node.port.saturating_sub(base.value);
+            let port_offset = node.port.saturating_sub(base_port.value);
             BareNode {
                 id: NodeId(node.name.clone()),
                 host: node.host,

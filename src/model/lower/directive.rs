@@ -18,7 +18,7 @@ pub(super) fn newest_facts(
     directive.within(target.versions).last()
 }
 
-/// Finds the directive, or reports why the target has none; the error is the invalid name.
+/// Looks up a directive. If it cannot be used, reports why and returns the name to mark as invalid in `Err`.
 pub(super) fn resolve(
     name: &Spanned<String>,
     context: ConfigContext<'_>,
@@ -85,15 +85,15 @@ pub(super) fn check_derived_available(
 /// Reports a directive that needs a feature that the build lacks.
 fn missing_feature(
     directive: &'static Directive,
-    last: &'static DirectiveFacts,
+    newest: &'static DirectiveFacts,
     name: &Spanned<String>,
     context: ConfigContext<'_>,
 ) -> Option<Diagnostic> {
     let target = context.target;
-    let all = directive.at(target.versions.first).into_iter().chain([last]);
-    let unknown_without = all.filter(|facts| facts.without_feature == WithoutFeature::Unknown);
+    let all = directive.at(target.versions.first).into_iter().chain([newest]);
+    let feature_gated = all.filter(|facts| facts.without_feature == WithoutFeature::Unknown);
     let feature =
-        unknown_without.filter_map(|facts| facts.needs).find(|feature| !target.build.has(*feature))?;
+        feature_gated.filter_map(|facts| facts.needs).find(|feature| !target.build.has(*feature))?;
     let title = format!("`{}` needs a build with {feature}", name.value);
     let help = format!("remove it, or set `build = {{ {} }}` if the build has it", feature.declaration());
     Some(Diagnostic::new(builtin::UNAVAILABLE_DIRECTIVE, name.span, title).help(help))

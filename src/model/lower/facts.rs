@@ -20,9 +20,9 @@ pub(super) struct LearnedCatalogs {
 impl LearnedCatalogs {
     /// Merges each file into the built-in facts.
     pub(super) fn read(layers: &Layers, diagnostics: &mut Diagnostics) -> Self {
-        let before = diagnostics.len();
+        let initial_diagnostic_count = diagnostics.len();
         let learned = layers.facts.iter().filter_map(|file| catalog(file, diagnostics)).collect();
-        LearnedCatalogs { learned, incomplete: layers.has_invalid_facts || diagnostics.len() > before }
+        LearnedCatalogs { learned, incomplete: layers.has_invalid_facts || diagnostics.len() > initial_diagnostic_count }
     }
 
     /// The catalog of the newest learned release in `versions`, or else the built-in one.
@@ -53,7 +53,7 @@ fn catalog(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<(Version, 
         diagnostics.push(diagnostic.help(format!("the oldest supported version is {oldest}")));
         return None;
     }
-    let before = diagnostics.len();
+    let initial_diagnostic_count = diagnostics.len();
     let settings =
         changes(file.settings.as_ref().map(|table| &table.value), diagnostics, |value| match value {
             RawValue::Table(_) => json(value).as_object().cloned(),
@@ -65,7 +65,7 @@ fn catalog(file: &FactsSpec, diagnostics: &mut Diagnostics) -> Option<(Version, 
             _ => None,
         });
     match Catalog::with_learned(&LearnedFacts { engine, version, settings, commands }) {
-        Ok(catalog) => (diagnostics.len() == before).then_some((version, catalog)),
+        Ok(catalog) => (diagnostics.len() == initial_diagnostic_count).then_some((version, catalog)),
         Err(problems) => {
             for problem in problems {
                 let entries = file.settings.iter().flat_map(|settings| &settings.value.entries);

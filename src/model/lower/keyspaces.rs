@@ -9,45 +9,45 @@ use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, Spec, Strategy};
 /// The keyspaces without errors.
 pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {
     let spec = lowering.spec;
-    let all: Vec<Keyspace> =
+    let keyspaces: Vec<Keyspace> =
         spec.keyspaces.iter().filter_map(|(name, record)| keyspace(lowering, name, record)).collect();
     if lowering.lossy {
-        return all;
+        return keyspaces;
     }
     for (deployment, record) in spec.redis.iter().chain(spec.valkey.iter()) {
         let names = record.users.iter().flat_map(|(_, user)| user.keyspace_names());
-        lowering.diagnostics.extend(names.filter_map(|name| check_reference(spec, &all, name, deployment)));
+        lowering.diagnostics.extend(names.filter_map(|name| check_reference(spec, &keyspaces, name, deployment)));
     }
-    for keyspace in &all {
+    for keyspace in &keyspaces {
         let names = keyspace.spec.atomic_with.iter().flat_map(|names| &names.value);
         lowering
             .diagnostics
-            .extend(names.filter_map(|name| check_reference(spec, &all, name, &keyspace.deployment)));
+            .extend(names.filter_map(|name| check_reference(spec, &keyspaces, name, &keyspace.deployment)));
     }
-    all
+    keyspaces
 }
 
 fn keyspace(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &KeyspaceSpec) -> Option<Keyspace> {
     let deployment = spec.deployment.clone().filter(|deployment| lowering.has_deployment(deployment))?;
     let key = spec.key.clone().filter(|_| !has_errors(lowering, name))?;
     let data_type = spec.r#type.unwrap_or(Spanned::new(DataType::String, name.span));
-    let default = if matches!(data_type.value, DataType::String | DataType::Hash) {
+    let default_strategy = if matches!(data_type.value, DataType::String | DataType::Hash) {
         Strategy::CacheAside
     } else {
         Strategy::None
     };
-    let strategy = spec.strategy.unwrap_or(Spanned::new(default, name.span));
+    let strategy = spec.strategy.unwrap_or(Spanned::new(default_strategy, name.span));
     let tags =
         spec.tags.iter().flat_map(|tags| &tags.value).map(|template| tag(template.clone(), &key)).collect();
     Some(Keyspace { name: name.clone(), deployment, key, data_type, strategy, tags, spec: spec.clone() })
 }
 
-/// Whether a key of the keyspace is misspelled or invalid. Rules would wrongly treat that key as unset.
+/// Whether a field in the keyspace's table is misspelled or invalid. Rules would wrongly treat it as unset.
 fn has_errors(lowering: &Lowering<'_>, name: &str) -> bool {
-    let Some(RawValue::Table(all)) = lowering.root.get("keyspaces").map(|node| &node.value) else {
+    let Some(RawValue::Table(keyspaces)) = lowering.root.get("keyspaces").map(|node| &node.value) else {
         return true;
     };
-    let Some(RawValue::Table(table)) = all.get(name).map(|node| &node.value) else { return true };
+    let Some(RawValue::Table(table)) = keyspaces.get(name).map(|node| &node.value) else { return true };
     let is_in_table =
         |span: Span| table.entries.values().any(|entry| span == entry.key_span || span == entry.value.span);
     lowering.lossy || lowering.diagnostics.iter().filter_map(Diagnostic::span).any(is_in_table)
@@ -65,7 +65,7 @@ fn tag(mut tag: Spanned<KeyTemplate>, key: &KeyTemplate) -> Tag {
 /// Reports a reference to a keyspace that is undefined or belongs to another deployment.
 fn check_reference(
     spec: &Spec,
-    all: &[Keyspace],
+    keyspaces: &[Keyspace],
     name: &Spanned<String>,
     deployment: &str,
 ) -> Option<Diagnostic> {
@@ -84,7 +84,7 @@ fn check_reference(
                 .help(similar.unwrap_or("declare it under [keyspaces]".to_owned())),
         );
     }
-    let actual = &all
+    let actual = &keyspaces
         .iter()
         .find(|keyspace| keyspace.name.value == name.value && keyspace.deployment.value != deployment)?
         .deployment;

@@ -7,7 +7,7 @@ use crate::diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use crate::servers::catalog::memcached::{self, MemcachedOption, OptionValue};
 use crate::servers::value::{Misread, SpecValue, option_conflicts, validate_option};
 
-/// Finds the option, or reports why there is none; the error is the invalid name.
+/// Looks up an option. If it cannot be used, reports why and returns the name to mark as invalid in `Err`.
 pub(super) fn resolve(
     name: &Spanned<String>,
     context: ConfigContext<'_>,

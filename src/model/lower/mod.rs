@@ -1,5 +1,5 @@
-//! Turns the spec into the model: looks up names, determines targets, types settings, and derives settings from the
-//! topology. Each file lowers one part.
+//! Turns the spec into the model: looks up names, determines targets, parses setting values, and derives settings from
+//! the topology. Each file lowers one part.
 
 mod artifacts;
 mod cluster;
@@ -64,9 +64,9 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     lowering.report_names();
     if lowering.facts.incomplete {
         // Skip findings that are only caused by the missing facts.
-        let consequences =
+        let follow_up_rules =
             [builtin::UNVERIFIED_VERSION, builtin::UNKNOWN_DIRECTIVE, builtin::UNAVAILABLE_DIRECTIVE];
-        lowering.diagnostics.retain_mut(|diagnostic| !consequences.contains(&diagnostic.rule));
+        lowering.diagnostics.retain_mut(|diagnostic| !follow_up_rules.contains(&diagnostic.rule));
     }
     let integrations = spec.integrations.as_ref();
     Model {
@@ -142,7 +142,7 @@ impl Lowering<'_> {
             None => true,
         });
         let profiles = spec.profiles.iter().flat_map(|names| &names.value);
-        let no_profile = profiles
+        let has_unreadable_profile = profiles
             .into_iter()
             .any(|name| self.spec.profiles.get(name).is_none_or(|profile| profile.config.is_none()));
         let no_password = spec.replication.as_ref().is_some_and(|login| login.value.password.is_none());
@@ -151,7 +151,7 @@ impl Lowering<'_> {
             ("observer", spec.observer.is_some(), false),
             ("users", !spec.users.is_empty(), undecoded),
             ("config", spec.config.is_some(), false),
-            ("profiles", spec.profiles.is_some(), no_profile),
+            ("profiles", spec.profiles.is_some(), has_unreadable_profile),
         ];
         let is_unreadable =
             |key: &str, decoded: bool| !decoded && (self.lossy || self.has_raw_key(deployment, key));
@@ -161,7 +161,7 @@ impl Lowering<'_> {
         unreadable.map(|(key, ..)| key.to_owned())
     }
 
-    /// Whether a user has a password, rules or a state that could not be read.
+    /// Whether a user has a key, such as `passwords`, `rules` or `enabled`, that could not be read.
     fn user_unreadable(&self, deployment: &Spanned<String>, name: &Spanned<String>, user: &UserSpec) -> bool {
         let decoded = [
             ("passwords", user.passwords.is_some()),
@@ -238,7 +238,7 @@ impl Lowering<'_> {
             return;
         }
         let spec = self.spec;
-        // An invalid deployment may have used anything.
+        // A deployment that failed to decode may refer to any name, so nothing is reported as unused in that case.
         let undecoded = spec.redis.entries().chain(spec.valkey.entries()).any(|entry| entry.value.is_none())
             || spec.memcached.entries().any(|entry| entry.value.is_none())
             || spec.sentinels.entries().any(|entry| entry.value.is_none());
@@ -259,12 +259,12 @@ fn has_unreadable_references(spec: &Spec, layers: &Layers) -> bool {
     let deployments =
         redis.iter().flat_map(|(table, records)| records.iter().map(move |pair| (*table, pair)));
     let mut deployments = deployments.map(|(table, (name, deployment))| {
-        let watched = deployment.sentinel.as_ref().is_some_and(|sentinel| sentinel.set.is_some());
+        let has_sentinel_set = deployment.sentinel.as_ref().is_some_and(|sentinel| sentinel.set.is_some());
         let has_required_keys = match deployment.topology.map(|topology| topology.value) {
             None => false,
             Some(TopologyKind::Standalone | TopologyKind::Cluster) => deployment.hosts.is_some(),
             Some(TopologyKind::Replicated) => deployment.initial_primary.is_some(),
-            Some(TopologyKind::Sentinel) => deployment.initial_primary.is_some() && watched,
+            Some(TopologyKind::Sentinel) => deployment.initial_primary.is_some() && has_sentinel_set,
         };
         !has_required_keys
             || unreadable(table, name, "replicas", deployment.replicas.is_some())

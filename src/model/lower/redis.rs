@@ -138,7 +138,7 @@ fn deployment(
 }
 
 fn tls(spec: &RedisSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
-    // A TLS table for a build without TLS is reported once, without its consequences.
+    // Ignore the `tls` table if the build lacks TLS. That is reported elsewhere, and must not cause follow-up errors.
     spec.tls.as_ref().filter(|_| target.build.tls).map(|tls| Tls {
         has_plain_port: tls.port.is_some(),
         replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
@@ -168,12 +168,12 @@ fn channels_open(settings: &Settings) -> Option<bool> {
     }
 }
 
-/// The user that servers log in as.
+/// The credentials that replicas or sentinels authenticate with; `None` if the password is missing.
 pub(super) fn login(credentials: &Spanned<CredentialsSpec>) -> Option<Login> {
     Some(Login { user: credentials.user.clone(), password: credentials.password.clone()? })
 }
 
-/// The user that drift logs in as.
+/// The user that `cachewright drift` logs in as.
 pub(super) fn observer(credentials: &Spanned<ObserverSpec>) -> Option<Login> {
     Some(Login { user: Some(credentials.user.clone()?), password: credentials.password.clone()? })
 }
@@ -247,7 +247,7 @@ fn place(
     };
     let bare_nodes = bare_nodes(lowering, &hosts, spec.port, DEFAULT_PORT, &spec.nodes);
     let complete = bare_nodes.len() == hosts.len() && !lowering.replicas_unreadable(name, spec);
-    // Without its first node, the primary is unknown.
+    // The initial primary is the first node, so it is unknown if the first host is undefined.
     let primary_known = complete || lowering.hosts.iter().any(|host| host.name.value == hosts[0].value);
     let topology = match topology.value {
         TopologyKind::Replicated if primary_known => Topology::Replicated { primary: 0 },
@@ -336,7 +336,7 @@ struct NodeContext<'a> {
     users: Option<Span>,
 }
 
-/// Lowers one node, and adds names that are only invalid there to `invalid`.
+/// Lowers one node, and adds the names of the invalid settings in its own `config` to `invalid`.
 fn node(
     lowering: &mut Lowering<'_>,
     node_context: &NodeContext<'_>,

@@ -1,5 +1,5 @@
-//! References to things declared elsewhere. Undefined names are reported once each at the end, together with unused
-//! declarations.
+//! Tracks references to hosts, profiles and sentinel sets. Undefined names are reported once each at the end, together
+//! with unused declarations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,9 +71,9 @@ impl References {
         self.spans.entry((kind, name.value.clone())).or_default().insert(name.span);
     }
 
-    /// Reports undefined names and, if `all_seen`, unused declarations. A typo makes one name undefined and another
-    /// one unused. It is reported once, at its first use.
-    pub(super) fn report(&self, spec: &Spec, all_seen: bool, diagnostics: &mut Diagnostics) {
+    /// Reports undefined names and, if `all_references_seen`, unused declarations. A typo makes one name undefined and
+    /// another one unused. It is reported once, at its first use.
+    pub(super) fn report(&self, spec: &Spec, all_references_seen: bool, diagnostics: &mut Diagnostics) {
         for kind in ReferenceKind::iter() {
             let declared = kind.declared(spec);
             let mut unused: BTreeMap<&str, Span> = declared
@@ -89,7 +89,7 @@ impl References {
             if kind == ReferenceKind::Profile {
                 diagnostics.extend(unused.keys().flat_map(|name| literal_secrets_in_profile(spec, name)));
             }
-            for (name, span) in unused.into_iter().filter(|_| all_seen) {
+            for (name, span) in unused.into_iter().filter(|_| all_references_seen) {
                 let title = format!("nothing uses the {kind} `{name}`");
                 diagnostics
                     .push(Diagnostic::new(kind.unused_rule(), span, title).help("use it or remove it"));

@@ -74,15 +74,15 @@ pub(super) fn canonical_name(name: &str, context: ConfigContext<'_>) -> Option<&
     }
 }
 
-/// The facts of the newest version, if every version of the target has the setting by this name.
+/// Checks that every target version has the setting under this name, and returns its catalog entry for the newest one.
 pub(super) fn check_available<D, F>(
     definition: &'static Versioned<D, F>,
     name: &Spanned<String>,
     context: ConfigContext<'_>,
 ) -> Result<&'static Revision<F>, Box<Diagnostic>> {
     let target = context.target;
-    let in_all = definition.at(last_known(target)).and(definition.at(target.versions.first));
-    let (Some(first), Some(last)) = (in_all, definition.within(target.versions).last()) else {
+    let oldest_if_always_available = definition.at(last_known(target)).and(definition.at(target.versions.first));
+    let (Some(first), Some(last)) = (oldest_if_always_available, definition.within(target.versions).last()) else {
         return Err(Box::new(not_in_version(definition, name, context)));
     };
     match [first, last].into_iter().find(|facts| !facts.has_name(name)) {
@@ -159,12 +159,12 @@ fn not_in_version<D, F>(
     }
 }
 
-/// Omits a patch of 0: `7.0`, but `6.2.4`.
+/// Formats a version, without the patch number if that is 0: `7.0`, but `6.2.4`.
 pub(super) fn short_version(version: Version) -> String {
     if version.patch == 0 { format!("{}.{}", version.major, version.minor) } else { version.to_string() }
 }
 
-/// What the target does with an unknown name.
+/// A diagnostic note that explains how the server fails at startup when it reads an unknown setting.
 pub(super) fn startup_failure_note(context: ConfigContext<'_>) -> String {
     let target = context.target;
     let server = format!("a {} {} server", target.engine.title(), target.versions);

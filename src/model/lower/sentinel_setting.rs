@@ -13,8 +13,9 @@ use crate::servers::value::{
     HostNames, Misread, SpecValue, Value, check_sentinel_rewrite, to_sentinel_lines, validate_sentinel,
 };
 
-/// Whether a `config` key of a sentinel set is a `sentinel …` directive rather than a redis.conf directive. An
-/// unknown name counts if it resembles one, or if the version is unknown and no redis.conf directive resembles it.
+/// Whether a `config` key of a sentinel set is a `sentinel …` directive rather than a redis.conf directive. An unknown
+/// name is treated as a `sentinel …` directive if it looks like a misspelling of one, or if the version is unknown and
+/// no redis.conf directive resembles it.
 pub(super) fn is_sentinel_directive(name: &str, context: ConfigContext<'_>) -> bool {
     let target = context.target;
     if catalog::directive(target, name).is_some() {
@@ -27,7 +28,7 @@ pub(super) fn is_sentinel_directive(name: &str, context: ConfigContext<'_>) -> b
         || (target.is_unknown() && catalog::suggest(target, target.versions, name).is_empty())
 }
 
-/// Finds the directive, or reports why there is none; the error is the invalid name.
+/// Looks up a `sentinel …` directive. On failure, reports why and returns the name to mark as invalid.
 pub(super) fn resolve(
     name: &Spanned<String>,
     set: &str,
@@ -119,7 +120,7 @@ pub(super) fn lines(
         SentinelArgKind::Atoi(numeric) => Some(numeric.unit),
         _ => None,
     });
-    let mut all: Vec<Vec<String>> = Vec::new();
+    let mut parsed_lines: Vec<Vec<String>> = Vec::new();
     for (index, args) in lines.iter().enumerate() {
         let span = raw.line_span(index, lines.len());
         let validation = validate_sentinel(directive, args, HostNames::Resolved, raw.context.target);
@@ -152,15 +153,15 @@ pub(super) fn lines(
         }
         if facts.repeat == SentinelRepeat::Accumulate {
             let same = |other: &Vec<String>| other[0].eq_ignore_ascii_case(&line[0]);
-            if let Some(first) = all.iter().position(same) {
+            if let Some(first) = parsed_lines.iter().position(same) {
                 let first = raw.line_span(first, lines.len());
                 diagnostics.push(renamed_twice(raw, &line[0], [span, first]));
                 return None;
             }
         }
-        all.push(line);
+        parsed_lines.push(line);
     }
-    Some(all)
+    Some(parsed_lines)
 }
 
 /// Sentinel refuses to rename one command twice; the comparison is case-insensitive.

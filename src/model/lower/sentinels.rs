@@ -1,4 +1,4 @@
-//! Sets of sentinels, and their settings for each deployment that they watch.
+//! Lowers sentinel sets, and their settings for each deployment that they monitor.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::spec::{ConfigTable, SentinelsSpec};
 
 const DEFAULT_PORT: u16 = 26379;
 
-/// Lowers every set whose version is known, and completes the settings of the watched deployments.
+/// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
 pub(super) fn sets(lowering: &mut Lowering<'_>, deployments: &mut [Deployment]) -> Vec<SentinelSet> {
     let spec = lowering.spec;
     let mut sets: Vec<SentinelSet> = spec
@@ -28,8 +28,8 @@ pub(super) fn sets(lowering: &mut Lowering<'_>, deployments: &mut [Deployment]) 
         .iter()
         .filter_map(|(name, record)| {
             let set = set(lowering, name, &record.value, deployments)?;
-            watched_by(deployments, &name.value).for_each(|watched| {
-                watch_settings(lowering, &set, watched);
+            watched_by(deployments, &name.value).for_each(|monitored| {
+                watch_settings(lowering, &set, monitored);
             });
             Some(set)
         })
@@ -56,14 +56,14 @@ fn set(
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
         let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, DEFAULT_PORT, &spec.nodes);
-        let complete = bare_nodes.len() == hosts.value.len();
-        (bare_nodes, complete)
+        let all_hosts_resolved = bare_nodes.len() == hosts.value.len();
+        (bare_nodes, all_hosts_resolved)
     });
     let version = spec.version?;
     let engine = spec.engine.map_or_else(|| default_engine(deployments, name), |engine| engine.value.into());
     let build = spec.build.as_ref().map(|build| &build.value);
     let target = target(engine, version, build, &lowering.facts, lowering.diagnostics)?;
-    let (bare_nodes, complete) = bare_nodes?;
+    let (bare_nodes, all_hosts_resolved) = bare_nodes?;
     let context = ConfigContext {
         owner: Owner::Sentinels(name),
         target: &target,
@@ -118,7 +118,7 @@ fn set(
         }
         nodes.push(node);
     }
-    if complete {
+    if all_hosts_resolved {
         let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
         report_undefined(lowering, name, &spec.nodes, &names);
     }
@@ -143,18 +143,18 @@ fn set(
     })
 }
 
-/// Valkey if the set watches only Valkey deployments, otherwise Redis.
+/// Valkey if the sentinel set monitors only Valkey deployments, otherwise Redis.
 fn default_engine(deployments: &[Deployment], set: &str) -> Engine {
-    let mut watched = deployments.iter().filter(|deployment| is_watched_by(deployment, set)).peekable();
+    let mut monitored = deployments.iter().filter(|deployment| is_watched_by(deployment, set)).peekable();
     let only_valkey =
-        watched.peek().is_some() && watched.all(|deployment| deployment.target.engine == Engine::Valkey);
+        monitored.peek().is_some() && monitored.all(|deployment| deployment.target.engine == Engine::Valkey);
     if only_valkey { Engine::Valkey } else { Engine::Redis }
 }
 
-/// Whether the watched servers use TLS for replication. Their sentinels must then use it too.
+/// Whether the monitored servers use TLS for replication. Their sentinels must then use it too.
 fn requires_tls(deployments: &[Deployment], set: &str) -> bool {
-    let mut watched = deployments.iter().filter(|deployment| is_watched_by(deployment, set));
-    watched.any(|deployment| deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port))
+    let mut monitored = deployments.iter().filter(|deployment| is_watched_by(deployment, set));
+    monitored.any(|deployment| deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port))
 }
 
 fn derived_shared(spec: &SentinelsSpec, tls: Option<&Tls>) -> Vec<derived::DerivedSetting> {
@@ -177,15 +177,15 @@ fn split(config: &ConfigTable, context: ConfigContext<'_>) -> (ConfigTable, Conf
     (ConfigTable { entries, unset }, ConfigTable { entries: server_config, unset: server_unset })
 }
 
-/// Enables host names if watched deployments use them instead of addresses: sentinels must resolve and announce them.
+/// Enables host names if monitored deployments use them instead of addresses: sentinels must resolve and announce them.
 fn enable_hostnames(
     lowering: &mut Lowering<'_>,
     global: &mut MergedConfig,
     deployments: &[Deployment],
     context: ConfigContext<'_>,
 ) {
-    let watched = deployments.iter().filter(|deployment| is_watched_by(deployment, context.owner.name()));
-    let mut hosts = watched.flat_map(|deployment| &deployment.nodes).map(|node| &lowering.hosts[node.host.0]);
+    let monitored = deployments.iter().filter(|deployment| is_watched_by(deployment, context.owner.name()));
+    let mut hosts = monitored.flat_map(|deployment| &deployment.nodes).map(|node| &lowering.hosts[node.host.0]);
     let Some(host) = hosts.find(|host| host.ip().is_none()) else { return };
     let address = host.address.clone();
     let target = context.target;
@@ -223,8 +223,8 @@ struct SentinelSetContext<'a> {
     users: Option<Span>,
 }
 
-/// The ACL users of a set with an observer. `requirepass` moves into the same ACL file. Explicit `user` lines are
-/// rejected, because Sentinel does not start with both.
+/// The ACL users of a sentinel set with an observer. `requirepass` moves into the same ACL file. Explicit `user` lines
+/// are rejected, because Sentinel does not start with both.
 fn users(
     lowering: &mut Lowering<'_>,
     observer: Option<&Login>,
@@ -321,13 +321,13 @@ fn sentinel(
     (node, global_overrides.settings)
 }
 
-/// The address that a sentinel announces. By default, it announces the source address of its connections
-/// (`sentinelSendHello` in sentinel.c). On a host with several addresses, it may not listen on that one. An address
-/// set by hand, for example because of NAT, takes precedence.
+/// Sets `announce-ip` to the host's address. Without it, a sentinel announces the source address of its connections
+/// (`sentinelSendHello` in sentinel.c). On a host with several addresses, it may not listen on that one. An address set
+/// by hand, for example because of NAT, takes precedence.
 fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
     const NAME: &str = "announce-ip";
-    let written = overrides.get(NAME).is_some() || global.get(NAME).is_some();
-    if host.ip().is_some() && !written && !invalid.contains(NAME) {
+    let is_set_explicitly = overrides.get(NAME).is_some() || global.get(NAME).is_some();
+    if host.ip().is_some() && !is_set_explicitly && !invalid.contains(NAME) {
         let address = &host.address;
         overrides.set(derived::text(NAME, address.value.clone(), Derivation::HostAddress, address.span));
     }
@@ -348,7 +348,8 @@ fn data_dir(
     })
 }
 
-/// Reads a deployment's settings for its sentinels, for the version of the sentinels.
+/// Lowers the settings in a deployment's `sentinel` table. They are validated against the version of the sentinels, not
+/// that of the deployment.
 fn watch_settings(lowering: &mut Lowering<'_>, set: &SentinelSet, deployment: &mut Deployment) {
     let spec = Arc::clone(&deployment.spec);
     let Some(table) = &spec.sentinel else { return };

@@ -1,4 +1,4 @@
-//! How servers are run: the defaults, overridden by the spec.
+//! Lowers `service` and `install-dir`: the system user, binary and install directory of a deployment's servers.
 
 use crate::diagnostic::Spanned;
 use crate::model::service::Service;
@@ -50,9 +50,9 @@ mod tests {
 
     #[test]
     fn the_group_defaults_to_that_of_the_user() {
-        let default = service("");
-        assert_eq!((default.user.as_str(), default.group.as_deref()), ("redis", Some("redis")));
-        assert_eq!(default.install_dir, "/etc/cachewright/s");
+        let default_service = service("");
+        assert_eq!((default_service.user.as_str(), default_service.group.as_deref()), ("redis", Some("redis")));
+        assert_eq!(default_service.install_dir, "/etc/cachewright/s");
         let custom = service("service = { user = \"cache\" }\ninstall-dir = \"/opt/c/\"");
         assert_eq!((custom.user.as_str(), custom.group), ("cache", None));
         assert_eq!(

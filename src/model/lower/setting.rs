@@ -164,7 +164,8 @@ impl<'a> RawSetting<'a> {
         Diagnostic::new(builtin::INVALID_VALUE, self.node.span, title).owned_by(self.context.owner)
     }
 
-    /// The item of a list that a line came from.
+    /// The span of the list item that produced config line `line`, or of the whole value if items and lines do not
+    /// correspond.
     pub(super) fn line_span(&self, line: usize, lines: usize) -> Span {
         match &self.node.value {
             RawValue::List(items) if items.len() == lines => items[line].span,
@@ -214,7 +215,7 @@ impl<'a> RawSetting<'a> {
         let target = self.context.target;
         let engine = target.engine.title();
         let mut title = format!("`{}` cannot be `{}`", self.name.value, self.source_text_at(span));
-        // A long list of words is easier to read as help.
+        // The list of allowed enum values can be long, so it goes into the help instead of the title.
         if !matches!(reason, ValueError::NotInEnum { .. }) {
             title = format!("{title}: {reason}");
         }
@@ -344,7 +345,7 @@ impl DirectiveParser<'_> {
             if validation.is_rejected() {
                 rejected = self.raw.report_rejection(validation, span, self.accepted_since(), diagnostics);
             } else if validation.misread().is_some_and(|misread| misread != Misread::Ignored) {
-                // An ignored directive is already reported by its name.
+                // A directive that the server ignores was already reported when its name was resolved.
                 let printed = validation.value().map(|value| value.printed(self.directive, version));
                 let note = printed
                     .map(|text| format!("CONFIG GET would print `{}`", String::from_utf8_lossy(&text)));
@@ -365,10 +366,10 @@ impl DirectiveParser<'_> {
             diagnostics.extend(problems);
             return None;
         }
-        let changed = |misread| !matches!(misread, Misread::NoEffect(_) | Misread::Ignored);
+        let changes_value = |misread| !matches!(misread, Misread::NoEffect(_) | Misread::Ignored);
         // Checks across directives still need these values, even if they are misinterpreted.
         let misread = !used_by_file_rules(self.directive.name)
-            && folded.validations.iter().filter_map(Validation::misread).any(changed);
+            && folded.validations.iter().filter_map(Validation::misread).any(changes_value);
         let value = match (folded.values.len(), self.facts.repeat) {
             (0, _) if lines.is_empty() => SettingValue::Values(Vec::new()),
             (0, _) => return None,

@@ -45,11 +45,11 @@ fn unverified(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVer
 /// The declared build features, with defaults for the rest.
 pub(super) fn lower_build(spec: Option<&BuildSpec>) -> Build {
     let Some(spec) = spec else { return DEFAULT_BUILD };
-    let or = |declared: Option<Spanned<bool>>, default| declared.map_or(default, |flag| flag.value);
+    let flag_or = |declared: Option<Spanned<bool>>, fallback| declared.map_or(fallback, |flag| flag.value);
     Build {
-        tls: or(spec.tls, DEFAULT_BUILD.tls),
-        defrag: or(spec.defrag, DEFAULT_BUILD.defrag),
-        systemd: or(spec.systemd, DEFAULT_BUILD.systemd),
+        tls: flag_or(spec.tls, DEFAULT_BUILD.tls),
+        defrag: flag_or(spec.defrag, DEFAULT_BUILD.defrag),
+        systemd: flag_or(spec.systemd, DEFAULT_BUILD.systemd),
         modules: match spec.modules.as_ref().map(|modules| &modules.value) {
             Some(LoadedModules::Any(true)) => Modules::ANY,
             Some(LoadedModules::Named(names)) => {
@@ -65,7 +65,7 @@ fn unsupported(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVe
     let known: Vec<&str> = known.iter().map(String::as_str).collect();
     let title = format!("{} {} is not supported", engine.title(), version.value);
     let diagnostic = Diagnostic::new(builtin::UNSUPPORTED_VERSION, version.span, title);
-    // Both have versions up to 8, and people confuse them.
+    // Redis and Valkey have similar version numbers, so the version may belong to the other engine.
     let other = [Engine::Redis, Engine::Valkey].into_iter().find(|other| {
         *other != engine && supported_minors(*other).iter().any(|minor| minor.range.contains(version.first))
     });

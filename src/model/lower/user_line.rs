@@ -18,9 +18,9 @@ pub(super) fn validate(args: &[Vec<u8>], span: Span, context: ConfigContext<'_>)
     };
     let words: Vec<Word> = rules.iter().map(word).collect();
     let parsed = read_words(&words);
-    let literal = |rule: &AclRule| matches!(rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
+    let is_literal_password = |rule: &AclRule| matches!(rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
     // In `user = ["app on", ">secret"]`, each item is a line, so the password would become a user name.
-    if name.starts_with(b">") || parsed.rules.iter().any(|rule| literal(&rule.rule)) {
+    if name.starts_with(b">") || parsed.rules.iter().any(|rule| is_literal_password(&rule.rule)) {
         let mut diagnostic =
             literal_secret(Spanned::new("a password of a `user` line", span)).owned_by(context.owner);
         // References to secrets only work for declared users, not in lines.

@@ -5,39 +5,39 @@ use std::collections::BTreeMap;
 use super::PlacementHost;
 use crate::model::HostId;
 
-/// The distinct hosts ("sites") of a host list, in list order. Machines and zones are numbered in order of
+/// The distinct hosts of a cluster's `hosts` list, indexed in list order. Machines and zones are numbered in order of
 /// appearance.
 #[derive(Debug)]
 pub(super) struct Sites {
     ids: Vec<HostId>,
     names: Vec<String>,
-    /// How often each site is listed.
+    /// How often each host is listed.
     pub(super) entry_counts: Vec<usize>,
-    /// The machine of each site.
+    /// The machine of each host.
     pub(super) machine: Vec<usize>,
-    /// The zone of each site. A machine is in one zone.
+    /// The zone of each host. A machine is in one zone.
     pub(super) zone: Vec<usize>,
 }
 
 impl Sites {
     pub(super) fn new(hosts: &[PlacementHost<'_>]) -> Self {
-        let mut sites =
+        let mut host_table =
             Sites { ids: vec![], names: vec![], entry_counts: vec![], machine: vec![], zone: vec![] };
         let mut machines = BTreeMap::new();
         let mut known = BTreeMap::new();
         for host in hosts {
-            let site = *known.entry(host.id).or_insert_with(|| {
+            let host_index = *known.entry(host.id).or_insert_with(|| {
                 let next = machines.len();
-                sites.ids.push(host.id);
-                sites.names.push(host.name.to_owned());
-                sites.entry_counts.push(0);
-                sites.machine.push(*machines.entry(host.address).or_insert(next));
-                sites.ids.len() - 1
+                host_table.ids.push(host.id);
+                host_table.names.push(host.name.to_owned());
+                host_table.entry_counts.push(0);
+                host_table.machine.push(*machines.entry(host.address).or_insert(next));
+                host_table.ids.len() - 1
             });
-            sites.entry_counts[site] += 1;
+            host_table.entry_counts[host_index] += 1;
         }
-        sites.zone = zones(hosts, &sites.machine, &known);
-        sites
+        host_table.zone = zones(hosts, &host_table.machine, &known);
+        host_table
     }
 
     pub(super) fn len(&self) -> usize {
@@ -53,15 +53,15 @@ impl Sites {
         self.entry_counts.iter().sum()
     }
 
-    pub(super) fn id(&self, site: usize) -> HostId {
-        self.ids[site]
+    pub(super) fn id(&self, host_index: usize) -> HostId {
+        self.ids[host_index]
     }
 
-    pub(super) fn name(&self, site: usize) -> &str {
-        &self.names[site]
+    pub(super) fn name(&self, host_index: usize) -> &str {
+        &self.names[host_index]
     }
 
-    /// The site of a host, by name.
+    /// The index of the host with this name.
     pub(super) fn named(&self, name: &str) -> Option<usize> {
         self.names.iter().position(|known| known == name)
     }
@@ -74,13 +74,13 @@ impl Sites {
         domain_count(&self.zone)
     }
 
-    /// The site of each node, from the number of nodes on each site.
+    /// Expands node counts per host into one host index per node: `[2, 1]` becomes `0, 0, 1`.
     pub(super) fn expand(loads: &[usize]) -> impl Iterator<Item = usize> {
-        loads.iter().enumerate().flat_map(|(site, &load)| std::iter::repeat_n(site, load))
+        loads.iter().enumerate().flat_map(|(host_index, &load)| std::iter::repeat_n(host_index, load))
     }
 }
 
-/// The number of failure domains, given the domain of each site.
+/// The number of failure domains, given the domain of each host.
 pub(super) fn domain_count(domain: &[usize]) -> usize {
     domain.iter().max().map_or(0, |last| last + 1)
 }
@@ -88,18 +88,18 @@ pub(super) fn domain_count(domain: &[usize]) -> usize {
 /// The number of nodes in each failure domain.
 pub(super) fn totals(domain: &[usize], loads: &[usize]) -> Vec<usize> {
     let mut totals = vec![0; domain_count(domain)];
-    for (site, load) in loads.iter().enumerate() {
-        totals[domain[site]] += load;
+    for (host_index, load) in loads.iter().enumerate() {
+        totals[domain[host_index]] += load;
     }
     totals
 }
 
-/// The zone of each site: the first one declared by a host of its machine, or the machine as its own zone.
+/// The zone of each host: the first one declared by a host of its machine, or the machine as its own zone.
 fn zones(hosts: &[PlacementHost<'_>], machine: &[usize], known: &BTreeMap<HostId, usize>) -> Vec<usize> {
     let mut declared: Vec<Option<&str>> = vec![None; domain_count(machine)];
     for host in hosts {
-        if let Some(&site) = known.get(&host.id) {
-            let zone = &mut declared[machine[site]];
+        if let Some(&host_index) = known.get(&host.id) {
+            let zone = &mut declared[machine[host_index]];
             *zone = zone.or(host.zone);
         }
     }

@@ -13,8 +13,9 @@
 //! round-robin. If that still leaves a replica with its primary (large shards in few zones), `separate` constructs an
 //! exact solution.
 //!
-//! A *site* is the index of a distinct host, and its *load* is its number of nodes. A (failure) *domain* is a machine
-//! or a zone. A *group* lists the sites of one shard.
+//! A *pin* fixes a node's host, port, shard and role in the spec. Hosts are identified by their index in `HostTable`. A
+//! host's *load* is its number of nodes. A (failure) *domain* is a machine or a zone. A *group* lists the hosts of one
+//! shard.
 
 mod hosts;
 mod loads;
@@ -107,33 +108,33 @@ pub(crate) struct Placement {
     pub problems: Vec<PlacementProblem>,
 }
 
-/// A node with a site. Only pinned nodes already have a port and a name.
+/// A node that has been assigned to a host. Only pinned nodes already have a port and a name.
 #[derive(Debug, Clone)]
 struct SitedNode {
-    site: usize,
+    host_index: usize,
     pin: Option<Pin>,
 }
 
 /// Places a cluster. Without hosts the result has no nodes.
 pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
-    let sites = Sites::new(request.hosts);
+    let host_table = Sites::new(request.hosts);
     let mut problems = Vec::new();
-    let pins = pins::valid_pins(request, &sites, &mut problems);
-    if sites.is_empty() {
+    let pins = pins::valid_pins(request, &host_table, &mut problems);
+    if host_table.is_empty() {
         return Placement { problems, ..Placement::default() };
     }
     let (shards, size) = (usize::from(request.shards), usize::from(request.replicas) + 1);
     let groups = if pins.is_empty() {
-        let groups = place_without_pins(&sites, shards, size);
-        let nodes = |group: Vec<usize>| group.into_iter().map(|site| SitedNode { site, pin: None }).collect();
+        let groups = place_without_pins(&host_table, shards, size);
+        let nodes = |group: Vec<usize>| group.into_iter().map(|host_index| SitedNode { host_index, pin: None }).collect();
         groups.into_iter().map(nodes).collect()
     } else {
-        place_unpinned(&sites, shards, size, &pins)
+        place_unpinned(&host_table, shards, size, &pins)
     };
     let mut layout_problems = Vec::new();
-    problem::find_colocated(&sites, &groups, &mut layout_problems);
+    problem::find_colocated(&host_table, &groups, &mut layout_problems);
     let slots = slots::assign(&groups, &mut layout_problems);
-    let (nodes, members) = name_nodes(request, &sites, groups, &mut layout_problems);
+    let (nodes, members) = name_nodes(request, &host_table, groups, &mut layout_problems);
     // After an invalid pin, other problems are just consequences.
     if problems.is_empty() {
         problems = layout_problems;
@@ -147,30 +148,30 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
     Placement { nodes, shards, problems }
 }
 
-/// Places a cluster that has no pins. Returns the sites of each shard, the primary's first.
-fn place_without_pins(sites: &Sites, shards: usize, size: usize) -> Vec<Vec<usize>> {
-    let loads = loads::loads(sites, shards, size);
-    let initial = round_robin::round_robin(sites, &loads, shards);
-    let mut groups = primaries::choose(sites, initial);
-    for domain_of in [&sites.zone, &sites.machine] {
+/// Places a cluster that has no pins. Returns the hosts of each shard, the primary's first.
+fn place_without_pins(host_table: &Sites, shards: usize, size: usize) -> Vec<Vec<usize>> {
+    let loads = loads::loads(host_table, shards, size);
+    let initial = round_robin::round_robin(host_table, &loads, shards);
+    let mut groups = primaries::choose(host_table, initial);
+    for domain_of in [&host_table.zone, &host_table.machine] {
         if primaries::colocated_pairs(domain_of, &groups) > 0
-            && let Some(separated) = separate::separate(sites, domain_of, &loads, shards, size)
+            && let Some(separated) = separate::separate(host_table, domain_of, &loads, shards, size)
         {
             groups = separated;
             break;
         }
     }
     // The primary of shard 1 is on the first host, that of shard 2 on the next, as people expect.
-    let mut groups = interleave(sites, groups);
+    let mut groups = interleave(host_table, groups);
     for group in &mut groups {
         group[1..].sort_unstable();
     }
     groups
 }
 
-/// Orders shards so that their primaries cycle through the sites in spec order.
-fn interleave(sites: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
-    let mut seen = vec![0usize; sites.len()];
+/// Orders shards so that their primaries cycle through the hosts in spec order.
+fn interleave(host_table: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
+    let mut seen = vec![0usize; host_table.len()];
     let mut keyed: Vec<_> = groups
         .into_iter()
         .map(|group| {
@@ -186,23 +187,23 @@ fn interleave(sites: &Sites, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
 /// Assigns ports and names. Ports count up from the base port, first for primaries, then for replicas.
 fn name_nodes(
     request: &PlacementRequest<'_>,
-    sites: &Sites,
+    host_table: &Sites,
     groups: Vec<Vec<SitedNode>>,
     problems: &mut Vec<PlacementProblem>,
 ) -> (Vec<PlacedNode>, Vec<Vec<usize>>) {
-    let mut allocator = pins::PortAllocator::new(request, sites, groups.iter().flatten());
+    let mut allocator = pins::PortAllocator::new(request, host_table, groups.iter().flatten());
     let primaries: Vec<_> =
         groups.iter().map(|group| group.first().map(|node| allocator.allocate(node))).collect();
     let (mut nodes, mut members) = (Vec::new(), Vec::new());
     for ((group, primary), shard) in groups.into_iter().zip(primaries).zip(1..) {
         let replicas: Vec<_> = group.iter().skip(1).map(|node| allocator.allocate(node)).collect();
         let first = nodes.len();
-        for (index, (sited, (name, port))) in
+        for (index, (assigned, (name, port))) in
             group.into_iter().zip(primary.into_iter().chain(replicas)).enumerate()
         {
             let role = if index == 0 { PinRole::Primary } else { PinRole::Replica };
-            let pin = sited.pin.map(|pin| pin.name);
-            nodes.push(PlacedNode { name, host: sites.id(sited.site), port, shard, role, pin });
+            let pin = assigned.pin.map(|pin| pin.name);
+            nodes.push(PlacedNode { name, host: host_table.id(assigned.host_index), port, shard, role, pin });
         }
         members.push((first..nodes.len()).collect());
     }

@@ -9,7 +9,7 @@ use crate::diagnostic::{Sources, Span, Spanned};
 use crate::model::Slots;
 use crate::spec::{PinRole, PinSpec};
 
-/// A valid pin.
+/// A validated entry of `pins`, which fixes a node's host, port, shard and role.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pin {
     /// The node's name.
@@ -21,20 +21,20 @@ pub(crate) struct Pin {
     pub role: PinRole,
     /// The slots, on a primary.
     pub slots: Option<Spanned<Slots>>,
-    pub(super) site: usize,
+    pub(super) host_index: usize,
 }
 
-/// The valid pins, by name. Each invalid one is a problem. Pins that could not be decoded are skipped, because they
-/// are already reported.
+/// The valid pins, by name. Invalid ones are reported in `problems`. Pins that could not be decoded are skipped,
+/// because they are already reported.
 pub(super) fn valid_pins(
     request: &PlacementRequest<'_>,
-    sites: &Sites,
+    host_table: &Sites,
     problems: &mut Vec<PlacementProblem>,
 ) -> Vec<Pin> {
     let mut claims = PinClaims::default();
     let mut pins = Vec::new();
     for (name, spec) in request.pins.iter() {
-        match validate_pin(request, sites, name, &spec.value, &mut claims) {
+        match validate_pin(request, host_table, name, &spec.value, &mut claims) {
             Ok(Some(mut pin)) => {
                 pin.slots = match pinned_slots(&spec.value, &pin, &pins) {
                     Ok(slots) => slots,
@@ -62,7 +62,7 @@ struct PinClaims {
 
 fn validate_pin(
     request: &PlacementRequest<'_>,
-    sites: &Sites,
+    host_table: &Sites,
     name: &Spanned<String>,
     spec: &PinSpec,
     claims: &mut PinClaims,
@@ -72,12 +72,12 @@ fn validate_pin(
     else {
         return Ok(None);
     };
-    let Some(site) = sites.named(&host.value) else {
+    let Some(host_index) = host_table.named(&host.value) else {
         return Err(Box::new(PlacementProblem::UnknownHost { pin: name.clone(), host: host.clone() }));
     };
     let shard = match u16::try_from(number.value) {
         Ok(shard) if (1..=request.shards).contains(&shard) => shard,
-        // Outside the bounds of the record: already reported.
+        // Decoding the spec has already reported shard numbers outside `1..=MAX_SHARDS`.
         _ if !(1..=i64::from(super::MAX_SHARDS)).contains(&number.value) => return Ok(None),
         _ => {
             let shard = Spanned::new(number.value, number.span);
@@ -88,7 +88,7 @@ fn validate_pin(
             }));
         }
     };
-    let endpoint = (sites.machine[site], port.value.0);
+    let endpoint = (host_table.machine[host_index], port.value.0);
     if let Some(other) = claims.ports.get(&endpoint) {
         let port = Spanned::new(port.value.0, port.span);
         return Err(Box::new(PlacementProblem::SamePort { pin: name.clone(), other: other.clone(), port }));
@@ -122,7 +122,7 @@ fn validate_pin(
         }
     }
     claims.ports.insert(endpoint, name.clone());
-    Ok(Some(Pin { name: name.clone(), port: port.value.0, shard, role: role.value, slots: None, site }))
+    Ok(Some(Pin { name: name.clone(), port: port.value.0, shard, role: role.value, slots: None, host_index }))
 }
 
 fn pinned_slots(
@@ -164,7 +164,7 @@ fn subspan(literal: Span, text: &str, range: &std::ops::Range<usize>) -> Span {
 
 /// Assigns names and ports to nodes.
 pub(super) struct PortAllocator<'a> {
-    sites: &'a Sites,
+    host_table: &'a Sites,
     next: Vec<u32>,
     ports: BTreeSet<(usize, u16)>,
     names: BTreeSet<String>,
@@ -174,18 +174,18 @@ pub(super) struct PortAllocator<'a> {
 impl<'a> PortAllocator<'a> {
     pub(super) fn new<'n>(
         request: &PlacementRequest<'_>,
-        sites: &'a Sites,
+        host_table: &'a Sites,
         nodes: impl Iterator<Item = &'n SitedNode>,
     ) -> Self {
         let mut allocator = PortAllocator {
-            sites,
-            next: vec![u32::from(request.port); sites.machines()],
+            host_table,
+            next: vec![u32::from(request.port); host_table.machines()],
             ports: BTreeSet::new(),
             names: BTreeSet::new(),
             exhausted: BTreeSet::new(),
         };
         for pin in nodes.filter_map(|node| node.pin.as_ref()) {
-            allocator.ports.insert((sites.machine[pin.site], pin.port));
+            allocator.ports.insert((host_table.machine[pin.host_index], pin.port));
             allocator.names.insert(pin.name.value.clone());
         }
         allocator
@@ -196,13 +196,13 @@ impl<'a> PortAllocator<'a> {
         if let Some(pin) = &node.pin {
             return (pin.name.value.clone(), pin.port);
         }
-        let machine = self.sites.machine[node.site];
+        let machine = self.host_table.machine[node.host_index];
         loop {
             let port = u16::try_from(self.next[machine]).unwrap_or(MAX_PORT);
             if self.next[machine] > u32::from(MAX_PORT) {
-                self.exhausted.insert(node.site);
+                self.exhausted.insert(node.host_index);
             }
-            let name = format!("{}-{port}", self.sites.name(node.site));
+            let name = format!("{}-{port}", self.host_table.name(node.host_index));
             self.next[machine] += 1;
             // After the last port, names may repeat; running out of ports is reported.
             let out_of_ports = self.next[machine] > u32::from(MAX_PORT) + 1;
@@ -214,7 +214,7 @@ impl<'a> PortAllocator<'a> {
 
     /// Hosts on which ports ran out.
     pub(super) fn exhausted(self) -> Vec<PlacementProblem> {
-        let host = |site: usize| PlacementProblem::NoPortsLeft { host: self.sites.name(site).to_owned() };
-        self.exhausted.iter().map(|&site| host(site)).collect()
+        let host = |host_index: usize| PlacementProblem::NoPortsLeft { host: self.host_table.name(host_index).to_owned() };
+        self.exhausted.iter().map(|&host_index| host(host_index)).collect()
     }
 }

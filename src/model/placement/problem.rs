@@ -67,14 +67,14 @@ pub(crate) enum PlacementProblem {
         /// All hosts of the deployment are one machine, which is clearly intended.
         only_machine: bool,
     },
-    /// All nodes of a shard in one zone although there are several.
+    /// All nodes of a shard in one zone although the cluster's hosts span several zones.
     SharedZone {
         /// The shard, counted from 1.
         shard: u16,
         /// The primary's host.
         primary: String,
     },
-    /// No ports left on a host; cluster nodes need one up to 55535.
+    /// No ports left on a host; a cluster node's port must be at most 55535, because its bus port is 10000 higher.
     NoPortsLeft { host: String },
 }
 
@@ -218,11 +218,11 @@ impl PlacementProblem {
 }
 
 /// Finds replicas on their primary's machine, and shards confined to one of several zones.
-pub(super) fn find_colocated(sites: &Sites, groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProblem>) {
-    let name = |node: &SitedNode| sites.name(node.site).to_owned();
+pub(super) fn find_colocated(host_table: &Sites, groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProblem>) {
+    let name = |node: &SitedNode| host_table.name(node.host_index).to_owned();
     for (group, shard) in groups.iter().zip(1..) {
         let Some((primary, replicas)) = group.split_first() else { continue };
-        let on_machine = |node: &&SitedNode| sites.machine[node.site] == sites.machine[primary.site];
+        let on_machine = |node: &&SitedNode| host_table.machine[node.host_index] == host_table.machine[primary.host_index];
         if let Some(replica) = replicas.iter().find(on_machine) {
             let pins = primary.pin.as_ref().zip(replica.pin.as_ref());
             problems.push(PlacementProblem::SharedMachine {
@@ -231,11 +231,11 @@ pub(super) fn find_colocated(sites: &Sites, groups: &[Vec<SitedNode>], problems:
                 replica: name(replica),
                 pins: pins
                     .map(|(primary_pin, replica_pin)| (primary_pin.name.clone(), replica_pin.name.clone())),
-                only_machine: sites.machines() == 1,
+                only_machine: host_table.machines() == 1,
             });
-        } else if sites.zones() > 1
+        } else if host_table.zones() > 1
             && !replicas.is_empty()
-            && replicas.iter().all(|node| sites.zone[node.site] == sites.zone[primary.site])
+            && replicas.iter().all(|node| host_table.zone[node.host_index] == host_table.zone[primary.host_index])
         {
             problems.push(PlacementProblem::SharedZone { shard, primary: name(primary) });
         }

@@ -13,9 +13,9 @@ pub(super) fn can_separate(totals: &[usize], shards: usize, shard_size: usize) -
     primaries_per_domain(totals, shards, shard_size).is_some()
 }
 
-/// The sites of each shard, its primary's first; `None` if the loads do not allow it.
+/// The hosts of each shard, its primary's first; `None` if the loads do not allow it.
 pub(super) fn separate(
-    sites: &Sites,
+    host_table: &Sites,
     domain: &[usize],
     loads: &[usize],
     shards: usize,
@@ -24,25 +24,25 @@ pub(super) fn separate(
     let totals = totals(domain, loads);
     let primary_counts = primaries_per_domain(&totals, shards, shard_size)?;
     let mut pool =
-        NodePool { sites, domain, remaining: loads.to_vec(), primaries_on_site: vec![0; sites.len()] };
-    let order: Vec<usize> = Sites::expand(&primary_counts).collect();
-    let mut groups: Vec<Vec<usize>> = order.iter().map(|&domain| vec![pool.primary(domain)]).collect();
-    let mut supply: Vec<usize> =
+        NodePool { host_table, domain, remaining: loads.to_vec(), primaries_on_site: vec![0; host_table.len()] };
+    let primary_domains: Vec<usize> = Sites::expand(&primary_counts).collect();
+    let mut groups: Vec<Vec<usize>> = primary_domains.iter().map(|&domain| vec![pool.primary(domain)]).collect();
+    let mut unassigned_replicas: Vec<usize> =
         totals.iter().zip(&primary_counts).map(|(total, primaries)| total - primaries).collect();
-    let mut slack: Vec<usize> = supply
+    let mut slack: Vec<usize> = unassigned_replicas
         .iter()
         .zip(&primary_counts)
         .map(|(remaining, primaries)| (shards - primaries) * (shard_size - 1) - remaining)
         .collect();
-    for (group, &primary_domain) in groups.iter_mut().zip(&order) {
-        let counts = spread(&mut supply, &slack, primary_domain, shard_size - 1);
+    for (group, &primary_domain) in groups.iter_mut().zip(&primary_domains) {
+        let counts = spread(&mut unassigned_replicas, &slack, primary_domain, shard_size - 1);
         for (domain, &taken) in counts.iter().enumerate() {
             if domain != primary_domain {
                 slack[domain] = (slack[domain] + taken).saturating_sub(shard_size - 1);
             }
             for _ in 0..taken {
-                let site = pool.replica(domain, group);
-                group.push(site);
+                let host_index = pool.replica(domain, group);
+                group.push(host_index);
             }
         }
     }
@@ -69,30 +69,30 @@ fn primaries_per_domain(totals: &[usize], shards: usize, shard_size: usize) -> O
 }
 
 /// How many replicas a shard gets from each domain except its primary's: first what the slack requires, then evenly.
-fn spread(supply: &mut [usize], slack: &[usize], primary_domain: usize, replicas: usize) -> Vec<usize> {
-    let mut counts = vec![0; supply.len()];
+fn spread(unassigned_replicas: &mut [usize], slack: &[usize], primary_domain: usize, replicas: usize) -> Vec<usize> {
+    let mut counts = vec![0; unassigned_replicas.len()];
     let mut unassigned = replicas;
-    for domain in (0..supply.len()).filter(|&domain| domain != primary_domain) {
-        let required = replicas.saturating_sub(slack[domain]).min(supply[domain]).min(unassigned);
+    for domain in (0..unassigned_replicas.len()).filter(|&domain| domain != primary_domain) {
+        let required = replicas.saturating_sub(slack[domain]).min(unassigned_replicas[domain]).min(unassigned);
         counts[domain] = required;
-        supply[domain] -= required;
+        unassigned_replicas[domain] -= required;
         unassigned -= required;
     }
     for _ in 0..unassigned {
-        let others = (0..supply.len()).filter(|&domain| domain != primary_domain && supply[domain] > 0);
-        let Some(next) = others.min_by_key(|&domain| (counts[domain], std::cmp::Reverse(supply[domain])))
+        let others = (0..unassigned_replicas.len()).filter(|&domain| domain != primary_domain && unassigned_replicas[domain] > 0);
+        let Some(next) = others.min_by_key(|&domain| (counts[domain], std::cmp::Reverse(unassigned_replicas[domain])))
         else {
             break;
         };
         counts[next] += 1;
-        supply[next] -= 1;
+        unassigned_replicas[next] -= 1;
     }
     counts
 }
 
 /// The nodes that are not yet assigned.
 struct NodePool<'a> {
-    sites: &'a Sites,
+    host_table: &'a Sites,
     domain: &'a [usize],
     remaining: Vec<usize>,
     primaries_on_site: Vec<usize>,
@@ -100,13 +100,13 @@ struct NodePool<'a> {
 
 impl NodePool<'_> {
     fn in_domain(&self, domain: usize) -> impl Iterator<Item = usize> {
-        (0..self.remaining.len()).filter(move |&site| self.domain[site] == domain && self.remaining[site] > 0)
+        (0..self.remaining.len()).filter(move |&host_index| self.domain[host_index] == domain && self.remaining[host_index] > 0)
     }
 
     fn primary(&mut self, domain: usize) -> usize {
         let best = self
             .in_domain(domain)
-            .min_by_key(|&site| (self.primaries_on_site[site], site))
+            .min_by_key(|&host_index| (self.primaries_on_site[host_index], host_index))
             .unwrap_or_default();
         self.primaries_on_site[best] += 1;
         self.take(best)
@@ -114,20 +114,20 @@ impl NodePool<'_> {
 
     /// Prefers a machine without a node of the shard.
     fn replica(&mut self, domain: usize, group: &[usize]) -> usize {
-        let colocated = |site: usize| {
+        let colocated = |host_index: usize| {
             let shares =
-                |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[site]).count();
-            (shares(&self.sites.machine), shares(&self.sites.zone))
+                |domain: &[usize]| group.iter().filter(|&&other| domain[other] == domain[host_index]).count();
+            (shares(&self.host_table.machine), shares(&self.host_table.zone))
         };
         let best = self
             .in_domain(domain)
-            .min_by_key(|&site| (colocated(site), std::cmp::Reverse(self.remaining[site]), site));
+            .min_by_key(|&host_index| (colocated(host_index), std::cmp::Reverse(self.remaining[host_index]), host_index));
         self.take(best.unwrap_or_default())
     }
 
-    fn take(&mut self, site: usize) -> usize {
-        self.remaining[site] = self.remaining[site].saturating_sub(1);
-        site
+    fn take(&mut self, host_index: usize) -> usize {
+        self.remaining[host_index] = self.remaining[host_index].saturating_sub(1);
+        host_index
     }
 }
 

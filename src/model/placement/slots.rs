@@ -24,13 +24,13 @@ impl FromStr for Slots {
         let mut ranges = Vec::new();
         let mut start = 0;
         for part in text.split(',') {
-            let bad = |reason| InvalidSlots { range: start..start + part.len(), reason };
+            let invalid = |reason| InvalidSlots { range: start..start + part.len(), reason };
             let (first, last) = part.split_once('-').unwrap_or((part, part));
             let (Some(first), Some(last)) = (parse_slot(first), parse_slot(last)) else {
-                return Err(bad("slots are numbers from 0 to 16383, such as `0-5460` or `0-99,200`"));
+                return Err(invalid("slots are numbers from 0 to 16383, such as `0-5460` or `0-99,200`"));
             };
             if first > last {
-                return Err(bad("a range must begin with the smaller number"));
+                return Err(invalid("a range must begin with the smaller number"));
             }
             ranges.push((SlotRange { first, last }, start..start + part.len()));
             start += part.len() + 1;
@@ -126,15 +126,15 @@ impl Slots {
         let mut rest = self.clone();
         (0..shares)
             .map(|share| {
-                let (taken, left) = rest.split((share + 1) * total / shares - share * total / shares);
-                rest = left;
+                let (taken, unassigned) = rest.split((share + 1) * total / shares - share * total / shares);
+                rest = unassigned;
                 taken
             })
             .collect()
     }
 }
 
-/// The split of `redis-cli --cluster create`, with the same single-precision arithmetic
+/// Divides the slots among shards as `redis-cli --cluster create` does, with the same single-precision arithmetic
 /// (`clusterManagerCommandCreate`, redis-cli.c of 7.0.15), so that both give the same result.
 pub(crate) fn even_slots(shards: u16) -> Vec<Slots> {
     let per_shard = f32::from(SLOT_COUNT) / f32::from(shards.max(1));
@@ -165,15 +165,15 @@ pub(super) fn assign(groups: &[Vec<SitedNode>], problems: &mut Vec<PlacementProb
     if pinned.iter().all(Option::is_none) {
         return even_slots(u16::try_from(groups.len()).unwrap_or(u16::MAX));
     }
-    let left = Slots::uncovered(pinned.iter().flatten());
+    let unassigned = Slots::uncovered(pinned.iter().flatten());
     let unpinned = pinned.iter().filter(|slots| slots.is_none()).count();
-    if unpinned == 0 && !left.0.is_empty() {
+    if unpinned == 0 && !unassigned.0.is_empty() {
         let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
         if let Some(pin) = pins.rev().find(|pin| pin.slots.is_some()) {
-            problems.push(PlacementProblem::Uncovered { slots: left.clone(), pin: pin.name.clone() });
+            problems.push(PlacementProblem::Uncovered { slots: unassigned.clone(), pin: pin.name.clone() });
         }
     }
-    let mut shares = left.split_evenly(unpinned).into_iter();
+    let mut shares = unassigned.split_evenly(unpinned).into_iter();
     let slots: Vec<Slots> =
         pinned.into_iter().map(|slots| slots.or_else(|| shares.next()).unwrap_or_default()).collect();
     for (shard, _) in (1..).zip(&slots).filter(|(_, slots)| slots.0.is_empty()) {
@@ -230,9 +230,9 @@ mod tests {
 
     #[test]
     fn the_remaining_slots_are_split_evenly() {
-        let left = Slots::uncovered(["10-99", "200-16379"].map(|text| text.parse().unwrap()).iter());
-        assert_eq!(left.to_string(), "0-9,100-199,16380-16383");
-        let shares: Vec<_> = left.split_evenly(3).iter().map(Slots::count).collect();
+        let unassigned = Slots::uncovered(["10-99", "200-16379"].map(|text| text.parse().unwrap()).iter());
+        assert_eq!(unassigned.to_string(), "0-9,100-199,16380-16383");
+        let shares: Vec<_> = unassigned.split_evenly(3).iter().map(Slots::count).collect();
         assert_eq!(shares, [38, 38, 38]);
         let none: [Slots; 0] = [];
         assert_eq!(Slots::default().split_evenly(2), [Slots::default(), Slots::default()]);

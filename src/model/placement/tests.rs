@@ -84,9 +84,9 @@ impl TestHosts {
 }
 
 /// Brute force: whether any assignment keeps all replicas out of their primary's failure domain.
-fn is_separable(left: &mut [usize], shards: usize, replicas: usize) -> bool {
+fn is_separable(remaining: &mut [usize], shards: usize, replicas: usize) -> bool {
     fn replicate(
-        left: &mut [usize],
+        remaining: &mut [usize],
         primary_domain: usize,
         from: usize,
         unassigned: usize,
@@ -94,28 +94,28 @@ fn is_separable(left: &mut [usize], shards: usize, replicas: usize) -> bool {
         replicas: usize,
     ) -> bool {
         if unassigned == 0 {
-            return is_separable(left, shards - 1, replicas);
+            return is_separable(remaining, shards - 1, replicas);
         }
-        (from..left.len()).any(|domain| {
-            if domain == primary_domain || left[domain] == 0 {
+        (from..remaining.len()).any(|domain| {
+            if domain == primary_domain || remaining[domain] == 0 {
                 return false;
             }
-            left[domain] -= 1;
-            let found = replicate(left, primary_domain, domain, unassigned - 1, shards, replicas);
-            left[domain] += 1;
+            remaining[domain] -= 1;
+            let found = replicate(remaining, primary_domain, domain, unassigned - 1, shards, replicas);
+            remaining[domain] += 1;
             found
         })
     }
     if shards == 0 {
         return true;
     }
-    (0..left.len()).any(|domain| {
-        if left[domain] == 0 {
+    (0..remaining.len()).any(|domain| {
+        if remaining[domain] == 0 {
             return false;
         }
-        left[domain] -= 1;
-        let found = replicate(left, domain, 0, replicas, shards, replicas);
-        left[domain] += 1;
+        remaining[domain] -= 1;
+        let found = replicate(remaining, domain, 0, replicas, shards, replicas);
+        remaining[domain] += 1;
         found
     })
 }
@@ -143,7 +143,8 @@ fn assert_valid(fleet: &TestHosts, placement: &Placement, shards: u16, replicas:
     }
 }
 
-/// Checks the claim in the module's documentation for a list with exactly one entry for each node.
+/// Asserts that replicas are kept off their primary's machine and zone whenever possible, for a host list with exactly
+/// one entry for each node.
 fn assert_separated_if_possible(fleet: &TestHosts, shards: u16, replicas: u16) {
     let placement = fleet.place_without_pins(shards, replicas);
     assert_valid(fleet, &placement, shards, replicas);
@@ -238,12 +239,12 @@ proptest! {
     }
 
     #[test]
-    fn uniform_clusters_are_balanced(zones in 1..5usize, each in 1..5usize, rounds in 1..4usize, replicas in 1..4u16) {
-        let hosts: Vec<_> = (0..zones * each).map(|host| (host, 1 + host / each)).collect();
+    fn uniform_clusters_are_balanced(zones in 1..5usize, hosts_per_zone in 1..5usize, rounds in 1..4usize, replicas in 1..4u16) {
+        let hosts: Vec<_> = (0..zones * hosts_per_zone).map(|host| (host, 1 + host / hosts_per_zone)).collect();
         let size = usize::from(replicas) + 1;
-        let shards = u16::try_from(zones * each * rounds).unwrap();
+        let shards = u16::try_from(zones * hosts_per_zone * rounds).unwrap();
         // Skip shards so large that separating their replicas needs an uneven split.
-        if size > zones * each || (size > zones && size > 2 && zones > 1) {
+        if size > zones * hosts_per_zone || (size > zones && size > 2 && zones > 1) {
             return Ok(());
         }
         let fleet = TestHosts::new(&hosts, (0..hosts.len()).collect());
@@ -264,14 +265,14 @@ proptest! {
 
     #[test]
     fn pins_stay_and_the_other_nodes_are_separated(
-        fleet in arbitrary_hosts(5), shards in 1..6u16, replicas in 1..4u16, more in 0..3u16,
+        fleet in arbitrary_hosts(5), shards in 1..6u16, replicas in 1..4u16, added_shards in 0..3u16,
         kept in proptest::collection::vec(any::<bool>(), 24),
     ) {
         let first = fleet.place_without_pins(shards, replicas);
         let text: String = first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep).map(|(n, _)| pin_line(&fleet, n, "")).collect();
         let spec = spec(&format!("[redis.c.pins]\n{text}"));
-        let second = fleet.place(shards + more, replicas, pins(&spec));
-        assert_valid(&fleet, &second, shards + more, replicas);
+        let second = fleet.place(shards + added_shards, replicas, pins(&spec));
+        assert_valid(&fleet, &second, shards + added_shards, replicas);
         for (node, _) in first.nodes.iter().zip(&kept).filter(|(_, keep)| **keep) {
             let same = second.nodes.iter().find(|other| other.name == node.name).unwrap();
             prop_assert_eq!((same.host, same.port, same.shard, same.role), (node.host, node.port, node.shard, node.role));

@@ -10,17 +10,17 @@ use crate::spec::PinRole;
 /// Missing nodes are added greedily. If one ends up on the same machine or in the same zone as its primary or
 /// replica, unpinned nodes are moved along an augmenting path to separate them.
 pub(super) fn place_unpinned(
-    sites: &Sites,
+    host_table: &Sites,
     shards: usize,
     shard_size: usize,
     pins: &[Pin],
 ) -> Vec<Vec<SitedNode>> {
-    let mut partial = PartialPlacement::new(sites, shards, shard_size, pins);
+    let mut partial = PartialPlacement::new(host_table, shards, shard_size, pins);
     for rank in 0..shard_size {
         for shard in 0..shards {
             if partial.nodes[shard][rank].is_none() {
-                let site = partial.best_site(shard, rank == 0);
-                partial.put(shard, rank, SitedNode { site, pin: None });
+                let host_index = partial.best_site(shard, rank == 0);
+                partial.put(shard, rank, SitedNode { host_index, pin: None });
             }
         }
     }
@@ -29,12 +29,12 @@ pub(super) fn place_unpinned(
 }
 
 struct PartialPlacement<'a> {
-    sites: &'a Sites,
+    host_table: &'a Sites,
     /// Whether each entry of the host list gets exactly one node.
     exact: bool,
-    /// By shard and rank; rank 0 is the primary.
+    /// Indexed by shard, then by rank (the position within the shard). Rank 0 is the primary.
     nodes: Vec<Vec<Option<SitedNode>>>,
-    /// The number of nodes on each site.
+    /// The number of nodes on each host.
     loads: Vec<usize>,
     in_zone: Vec<usize>,
     primaries_in_zone: Vec<usize>,
@@ -42,15 +42,15 @@ struct PartialPlacement<'a> {
 }
 
 impl<'a> PartialPlacement<'a> {
-    fn new(sites: &'a Sites, shards: usize, shard_size: usize, pins: &[Pin]) -> Self {
+    fn new(host_table: &'a Sites, shards: usize, shard_size: usize, pins: &[Pin]) -> Self {
         let mut partial = PartialPlacement {
-            sites,
-            exact: sites.entries() == shards * shard_size,
+            host_table,
+            exact: host_table.entries() == shards * shard_size,
             nodes: vec![vec![None; shard_size]; shards],
-            loads: vec![0; sites.len()],
-            in_zone: vec![0; sites.zones()],
-            primaries_in_zone: vec![0; sites.zones()],
-            primaries_on_machine: vec![0; sites.machines()],
+            loads: vec![0; host_table.len()],
+            in_zone: vec![0; host_table.zones()],
+            primaries_in_zone: vec![0; host_table.zones()],
+            primaries_on_machine: vec![0; host_table.machines()],
         };
         for pin in pins {
             let shard = usize::from(pin.shard) - 1;
@@ -59,57 +59,57 @@ impl<'a> PartialPlacement<'a> {
                 PinRole::Replica => (1..shard_size).find(|&rank| partial.nodes[shard][rank].is_none()),
             };
             if let Some(rank) = rank {
-                partial.put(shard, rank, SitedNode { site: pin.site, pin: Some(pin.clone()) });
+                partial.put(shard, rank, SitedNode { host_index: pin.host_index, pin: Some(pin.clone()) });
             }
         }
         partial
     }
 
     fn put(&mut self, shard: usize, rank: usize, node: SitedNode) {
-        let site = node.site;
-        self.loads[site] += 1;
-        self.in_zone[self.sites.zone[site]] += 1;
+        let host_index = node.host_index;
+        self.loads[host_index] += 1;
+        self.in_zone[self.host_table.zone[host_index]] += 1;
         if rank == 0 {
-            self.primaries_in_zone[self.sites.zone[site]] += 1;
-            self.primaries_on_machine[self.sites.machine[site]] += 1;
+            self.primaries_in_zone[self.host_table.zone[host_index]] += 1;
+            self.primaries_on_machine[self.host_table.machine[host_index]] += 1;
         }
         self.nodes[shard][rank] = Some(node);
     }
 
-    /// Weighted counts of the shard's other nodes on the site's machine and in its zone, for the node of rank
+    /// Weighted counts of the shard's other nodes on the host's machine and in its zone, for the node of rank
     /// `own_rank`. One primary-replica pair outweighs all replica-replica pairs.
-    fn colocation_cost(&self, shard: usize, own_rank: usize, site: usize) -> (usize, usize) {
+    fn colocation_cost(&self, shard: usize, own_rank: usize, host_index: usize) -> (usize, usize) {
         let (mut on_machine, mut in_zone) = (0, 0);
         for (rank, node) in self.nodes[shard].iter().enumerate() {
             let Some(node) = node.as_ref().filter(|_| rank != own_rank) else { continue };
             let weight = if rank == 0 || own_rank == 0 { self.nodes[shard].len() } else { 1 };
-            on_machine += usize::from(self.sites.machine[node.site] == self.sites.machine[site]) * weight;
-            in_zone += usize::from(self.sites.zone[node.site] == self.sites.zone[site]) * weight;
+            on_machine += usize::from(self.host_table.machine[node.host_index] == self.host_table.machine[host_index]) * weight;
+            in_zone += usize::from(self.host_table.zone[node.host_index] == self.host_table.zone[host_index]) * weight;
         }
         (on_machine, in_zone)
     }
 
-    fn is_full(&self, site: usize) -> bool {
-        self.exact && self.loads[site] >= self.sites.entry_counts[site]
+    fn is_full(&self, host_index: usize) -> bool {
+        self.exact && self.loads[host_index] >= self.host_table.entry_counts[host_index]
     }
 
     fn best_site(&self, shard: usize, is_primary: bool) -> usize {
         let rank = if is_primary { 0 } else { usize::MAX };
-        let best = (0..self.sites.len()).min_by_key(|&site| {
-            let (zone, machine) = (self.sites.zone[site], self.sites.machine[site]);
+        let best = (0..self.host_table.len()).min_by_key(|&host_index| {
+            let (zone, machine) = (self.host_table.zone[host_index], self.host_table.machine[host_index]);
             let primaries = if is_primary {
                 (self.primaries_in_zone[zone], self.primaries_on_machine[machine])
             } else {
                 (0, 0)
             };
-            let nodes_per_entry = self.loads[site] / self.sites.entry_counts[site].max(1);
+            let nodes_per_entry = self.loads[host_index] / self.host_table.entry_counts[host_index].max(1);
             (
-                self.is_full(site),
-                self.colocation_cost(shard, rank, site),
+                self.is_full(host_index),
+                self.colocation_cost(shard, rank, host_index),
                 primaries,
                 nodes_per_entry,
                 self.in_zone[zone],
-                site,
+                host_index,
             )
         });
         best.unwrap_or_default()
@@ -124,12 +124,12 @@ impl<'a> PartialPlacement<'a> {
             for shard in 0..self.nodes.len() {
                 for rank in 0..self.nodes[shard].len() {
                     if self.is_unpinned(shard, rank)
-                        && self.clashes(shard, rank, self.site(shard, rank), domain)
+                        && self.clashes(shard, rank, self.host_index(shard, rank), domain)
                     {
                         let before = (self.nodes.clone(), self.loads.clone(), self.count_pairs());
-                        let site = self.site(shard, rank);
-                        self.loads[site] -= 1;
-                        let mut visited = vec![false; self.sites.len()];
+                        let host_index = self.host_index(shard, rank);
+                        self.loads[host_index] -= 1;
+                        let mut visited = vec![false; self.host_table.len()];
                         if !self.relocate(shard, rank, domain, &mut visited) || self.count_pairs() >= before.2
                         {
                             (self.nodes, self.loads) = (before.0, before.1);
@@ -140,62 +140,62 @@ impl<'a> PartialPlacement<'a> {
         }
     }
 
-    /// Finds a new site for a node that gave up its old one. Other nodes may have to move.
+    /// Finds a new host for a node that gave up its old one. Other nodes may have to move.
     fn relocate(&mut self, shard: usize, rank: usize, domain: DomainLevel, visited: &mut [bool]) -> bool {
         let candidates: Vec<usize> =
-            (0..self.sites.len()).filter(|&site| !self.clashes(shard, rank, site, domain)).collect();
-        if let Some(&site) = candidates.iter().find(|&&site| !self.is_full(site)) {
-            self.move_to(shard, rank, site);
+            (0..self.host_table.len()).filter(|&host_index| !self.clashes(shard, rank, host_index, domain)).collect();
+        if let Some(&host_index) = candidates.iter().find(|&&host_index| !self.is_full(host_index)) {
+            self.move_to(shard, rank, host_index);
             return true;
         }
-        for site in candidates {
-            if std::mem::replace(&mut visited[site], true) {
+        for host_index in candidates {
+            if std::mem::replace(&mut visited[host_index], true) {
                 continue;
             }
-            for (other, other_rank) in self.unpinned_on(site) {
+            for (other, other_rank) in self.unpinned_on(host_index) {
                 if other == shard {
                     continue;
                 }
-                let old = self.site(shard, rank);
-                self.loads[site] -= 1;
-                self.move_to(shard, rank, site);
+                let old = self.host_index(shard, rank);
+                self.loads[host_index] -= 1;
+                self.move_to(shard, rank, host_index);
                 if self.relocate(other, other_rank, domain, visited) {
                     return true;
                 }
-                self.loads[site] -= 1;
-                self.move_to(other, other_rank, site);
+                self.loads[host_index] -= 1;
+                self.move_to(other, other_rank, host_index);
                 if let Some(node) = &mut self.nodes[shard][rank] {
-                    node.site = old;
+                    node.host_index = old;
                 }
             }
         }
         false
     }
 
-    fn move_to(&mut self, shard: usize, rank: usize, site: usize) {
-        self.loads[site] += 1;
+    fn move_to(&mut self, shard: usize, rank: usize, host_index: usize) {
+        self.loads[host_index] += 1;
         if let Some(node) = &mut self.nodes[shard][rank] {
-            node.site = site;
+            node.host_index = host_index;
         }
     }
 
-    fn site(&self, shard: usize, rank: usize) -> usize {
-        self.nodes[shard][rank].as_ref().map_or(0, |node| node.site)
+    fn host_index(&self, shard: usize, rank: usize) -> usize {
+        self.nodes[shard][rank].as_ref().map_or(0, |node| node.host_index)
     }
 
     fn is_unpinned(&self, shard: usize, rank: usize) -> bool {
         self.nodes[shard][rank].as_ref().is_some_and(|node| node.pin.is_none())
     }
 
-    fn unpinned_on(&self, site: usize) -> Vec<(usize, usize)> {
+    fn unpinned_on(&self, host_index: usize) -> Vec<(usize, usize)> {
         let all = (0..self.nodes.len())
             .flat_map(|shard| (0..self.nodes[shard].len()).map(move |rank| (shard, rank)));
-        all.filter(|&(shard, rank)| self.site(shard, rank) == site && self.is_unpinned(shard, rank)).collect()
+        all.filter(|&(shard, rank)| self.host_index(shard, rank) == host_index && self.is_unpinned(shard, rank)).collect()
     }
 
-    /// Whether putting the node on `site` would put a primary and its replica in the same failure domain.
-    fn clashes(&self, shard: usize, rank: usize, site: usize, domain: DomainLevel) -> bool {
-        let (on_machine, in_zone) = self.colocation_cost(shard, rank, site);
+    /// Whether putting the node on `host` would put a primary and its replica in the same failure domain.
+    fn clashes(&self, shard: usize, rank: usize, host_index: usize, domain: DomainLevel) -> bool {
+        let (on_machine, in_zone) = self.colocation_cost(shard, rank, host_index);
         let primary_weight = self.nodes[shard].len();
         match domain {
             DomainLevel::Machine => on_machine >= primary_weight,
@@ -203,13 +203,13 @@ impl<'a> PartialPlacement<'a> {
         }
     }
 
-    /// How many replicas share machine and zone with their primary.
+    /// The number of replicas on their primary's machine, and the number in their primary's zone.
     fn count_pairs(&self) -> (usize, usize) {
         let groups: Vec<Vec<usize>> =
-            self.nodes.iter().map(|group| group.iter().flatten().map(|node| node.site).collect()).collect();
+            self.nodes.iter().map(|group| group.iter().flatten().map(|node| node.host_index).collect()).collect();
         (
-            super::primaries::colocated_pairs(&self.sites.machine, &groups),
-            super::primaries::colocated_pairs(&self.sites.zone, &groups),
+            super::primaries::colocated_pairs(&self.host_table.machine, &groups),
+            super::primaries::colocated_pairs(&self.host_table.zone, &groups),
         )
     }
 }

@@ -21,20 +21,21 @@ pub fn replication_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     rules
 }
 
-/// The rules for what a sentinel sends to the servers that it watches (every `redisAsyncCommand` of sentinel.c of
+/// The rules for what a sentinel sends to the servers that it monitors (every `redisAsyncCommand` of sentinel.c of
 /// 6.0.16, 6.2.14, 7.0.15, 7.2.6 and Valkey 8.0.1: the same set), and ROLE, which the Sentinel page on redis.io also
-/// lists. 6.x treats the subcommands as first arguments. Coordinated failover (`SENTINEL FAILOVER name COORDINATED`,
-/// observed on Valkey 9.1.2) also sends CLIENT PAUSE and FAILOVER to a healthy primary, and CLIENT UNPAUSE afterwards.
-/// The only channel is the one that sentinels use to find each other.
+/// lists. Redis 6.x has no ACL subcommands, but reads `+client|kill` as "`CLIENT` with the first argument `kill`", so
+/// the same rules work there. Coordinated failover (`SENTINEL FAILOVER name COORDINATED`, observed on Valkey 9.1.2)
+/// also sends CLIENT PAUSE and FAILOVER to a healthy primary, and CLIENT UNPAUSE afterwards. The only channel is the
+/// one that sentinels use to find each other.
 pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if has_channels(version) {
         rules.extend([AclRule::ResetChannels, AclRule::Channel(b"__sentinel__:hello".to_vec())]);
     }
-    let plain = ["exec", "info", "multi", "ping", "publish", "role", "slaveof", "subscribe"];
-    rules.extend(plain.map(|name| allow(name, None)));
-    let subs = [("client", "kill"), ("client", "setname"), ("config", "rewrite"), ("script", "kill")];
-    rules.extend(subs.map(|(name, sub)| allow(name, Some(sub))));
+    let commands = ["exec", "info", "multi", "ping", "publish", "role", "slaveof", "subscribe"];
+    rules.extend(commands.map(|name| allow(name, None)));
+    let subcommands = [("client", "kill"), ("client", "setname"), ("config", "rewrite"), ("script", "kill")];
+    rules.extend(subcommands.map(|(name, sub)| allow(name, Some(sub))));
     if engine == Engine::Valkey && version >= Version::new(9, 0, 0) {
         rules.extend([
             allow("failover", None),
@@ -45,8 +46,9 @@ pub fn sentinel_rules(engine: Engine, version: Version) -> Vec<AclRule> {
     rules
 }
 
-/// The rules for the queries of `drift`: identity, role, all settings and users, and the nodes and state of a
-/// cluster. No channels, and keys only for `analyze`. 6.x treats the subcommands as first arguments.
+/// The rules for the queries of `drift`: identity, role, all settings and users, and the nodes and state of a cluster.
+/// They grant no channels, and grant keys only if `analyze` may sample them. Redis 6.x reads `+config|get` as "`CONFIG`
+/// with the first argument `get`", so the same rules work there.
 pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: bool) -> Vec<AclRule> {
     let mut rules = Vec::new();
     if has_channels(version) {
@@ -58,7 +60,7 @@ pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: b
         rules.extend([allow("cluster", Some("nodes")), allow("cluster", Some("info"))]);
     }
     if samples_keys {
-        // None of these shows a value. SLOWLOG would.
+        // None of these commands reveals a key's value. `SLOWLOG` is left out because it would.
         rules.push(AclRule::AllKeys);
         rules.extend(["scan", "ttl", "type"].map(|name| allow(name, None)));
         rules.extend(["encoding", "freq", "idletime"].map(|sub| allow("object", Some(sub))));
@@ -72,8 +74,8 @@ pub(crate) fn observer_rules(version: Version, in_cluster: bool, samples_keys: b
 /// "Allowing first-arg of a subcommand is not supported").
 pub(crate) fn sentinel_observer_rules() -> Vec<AclRule> {
     let mut rules = vec![AclRule::ResetChannels, allow("info", None), allow("acl", Some("list"))];
-    let subs = ["ckquorum", "config", "masters", "sentinels", "slaves"];
-    rules.extend(subs.map(|sub| allow("sentinel", Some(sub))));
+    let subcommands = ["ckquorum", "config", "masters", "sentinels", "slaves"];
+    rules.extend(subcommands.map(|sub| allow("sentinel", Some(sub))));
     rules
 }
 

@@ -41,7 +41,7 @@ pub struct UserInputs<'a> {
     pub replication: Option<&'a Login>,
     /// The user that the sentinels log in as.
     pub sentinel: Option<&'a Login>,
-    /// The user that drift logs in as.
+    /// The user that the `drift` command logs in as.
     pub observer: Option<&'a Login>,
     /// Whether the observer may sample keys.
     pub samples_keys: bool,
@@ -51,7 +51,7 @@ pub struct UserInputs<'a> {
     pub channels_open: Option<bool>,
     /// The password of the default user.
     pub requirepass: Option<&'a Spanned<SecretRef>>,
-    /// The deployment's name, for findings.
+    /// The deployment's name, for diagnostics.
     pub deployment: &'a str,
     pub sources: &'a Sources,
 }
@@ -63,8 +63,8 @@ pub struct UserInputs<'a> {
 /// `default` stays as it is without an ACL file: it has all permissions, with the password from `requirepass` if there
 /// is one. Rules that a server rejects are reported and left out.
 pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
-    let mut unowned = Diagnostics::default();
-    let derived = derived_users(inputs, &mut unowned);
+    let mut user_diagnostics = Diagnostics::default();
+    let derived = derived_users(inputs, &mut user_diagnostics);
     let mut users = Vec::new();
     for (name, spec) in inputs.declared.iter() {
         let passwords = spec.value.passwords.as_ref().map(|list| list.value.0.clone()).unwrap_or_default();
@@ -74,12 +74,12 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
             (Some(derived), None) => merge(&mut user, derived),
             (Some(derived), Some(rules)) => {
                 user.complete = false;
-                unowned.push(explicit_rules_conflict(derived, rules.span));
+                user_diagnostics.push(explicit_rules_conflict(derived, rules.span));
             }
             (None, Some(_)) => {
-                let before = unowned.len();
-                user.rules.extend(rules::read(inputs, name, &spec.value, &mut unowned));
-                user.complete = unowned.len() == before;
+                let before = user_diagnostics.len();
+                user.rules.extend(rules::read(inputs, name, &spec.value, &mut user_diagnostics));
+                user.complete = user_diagnostics.len() == before;
             }
             (None, None) => {
                 let grants = Grant::all(spec, inputs.deployment, inputs.keyspaces);
@@ -96,18 +96,18 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
     if let Some(first) = users.first().filter(|_| !inputs.declared.declares(DEFAULT_USER)) {
         let span = first.name.span;
         if inputs.declared.is_empty() {
-            // If replicas log in as the default user, their password becomes its password (`derived::shared` in
-            // lowering).
+            // If replicas log in as the default user, the replication password is also the default user's password
+            // (`derived::shared` in lowering).
             let replica_password =
                 inputs.replication.filter(|login| login.user.is_none()).map(|login| &login.password);
             users.push(builtin_default_user(inputs.target, inputs.requirepass.or(replica_password), span));
         } else {
             users.push(disabled_default_user(span));
-            unowned.extend(check_default_user_logins(inputs, span));
+            user_diagnostics.extend(check_default_user_logins(inputs, span));
         }
     }
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
-    for diagnostic in unowned {
+    for diagnostic in user_diagnostics {
         diagnostics.push(diagnostic.owned_by(inputs.deployment));
     }
     users
@@ -161,10 +161,10 @@ fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>
 fn check_default_user_logins(inputs: &UserInputs<'_>, users: Span) -> Vec<Diagnostic> {
     let logins =
         [(inputs.replication, "replicas log", "replication"), (inputs.sentinel, "the sentinels log", "auth")];
-    let named = |login: &Login| login.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER);
+    let has_non_default_user = |login: &Login| login.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER);
     let logins = logins.into_iter().filter_map(|(login, actor, key)| Some((login?, actor, key)));
     logins
-        .filter(|(login, ..)| !named(login))
+        .filter(|(login, ..)| !has_non_default_user(login))
         .map(|(login, actor, key)| {
             let title = format!("{actor} in as the default user, which is off");
             Diagnostic::new(builtin::CONTRADICTORY_SETTINGS, login.password.span, title)
@@ -243,7 +243,7 @@ fn merge(user: &mut User, other: &User) {
         }
     }
     for rule in other.rules.iter().skip(1) {
-        // Both begin with `resetchannels`. Repeating it would remove the channel of the other.
+        // Skip duplicate rules: a second `resetchannels` would revoke the channels granted so far.
         if !user.rules.iter().any(|known| known.value == rule.value) {
             user.rules.push(rule.clone());
         }

@@ -39,7 +39,7 @@ impl Permissions {
 #[derive(Debug, Clone)]
 pub struct AclSelector {
     pub all_keys: bool,
-    /// Key patterns: read, write, pattern.
+    /// Key patterns, as `(can_read, can_write, pattern)`.
     pub keys: Vec<(bool, bool, Vec<u8>)>,
     pub all_channels: bool,
     /// Channel patterns.
@@ -62,7 +62,7 @@ struct AclContext {
     channels_open: bool,
 }
 
-/// The permissions that rules give on a version. `channels_open` is the value of `acl-pubsub-default`.
+/// The permissions that rules give on a version. `channels_open` is true if `acl-pubsub-default` is `allchannels`.
 pub fn evaluate_rules<'r>(
     rules: impl IntoIterator<Item = &'r AclRule>,
     catalog: impl Into<Catalog>,
@@ -228,7 +228,7 @@ impl AclSelector {
             AclRule::AllDatabases => self.databases = None,
             AclRule::ResetDatabases => self.databases = Some(BTreeSet::new()),
             AclRule::Databases(list) => self.databases = Some(list.iter().copied().collect()),
-            // Passwords and `on` or `off` belong to the user.
+            // Passwords and `on` or `off` apply to the user as a whole, not to a selector.
             _ => {}
         }
     }
@@ -263,7 +263,7 @@ impl AclSelector {
         if has_subcommands && acl::command(self.context.catalog, name, Some(sub)).is_some() {
             self.set_bit(name, Some(sub), allow);
         } else if allow {
-            // On 6.x, this removes the whole command. Later versions keep it and ignore the argument.
+            // On 6.x, `+select +select|0` allows only `SELECT 0`. Later versions still allow every `SELECT`.
             if !has_subcommands {
                 self.set_bit(name, None, false);
             }

@@ -9,10 +9,10 @@ use crate::servers::text::SyntaxErrorKind;
 /// Why a server rejects a rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AclRuleError {
-    /// A word, command or subcommand that only later versions have.
+    /// An ACL keyword, command or subcommand that only later versions have.
     #[error("`{what}` needs version {}.{}", since.major, since.minor)]
     NeedsNewerVersion {
-        /// The rule without its sign.
+        /// The rule without its leading `+` or `-`.
         what: String,
         /// The first version that has it.
         since: Version,
@@ -20,7 +20,7 @@ pub enum AclRuleError {
     /// A command that the version no longer has.
     #[error("this version no longer has `{name}`")]
     RemovedCommand { name: String },
-    /// A word that only the other engine knows.
+    /// An ACL keyword that no version of this engine supports, such as Valkey's `db=` on Redis.
     #[error("this engine has no rule `{word}`")]
     OtherEngine { word: &'static str },
     /// No version has such a command or subcommand.
@@ -170,7 +170,7 @@ fn suggestion<T: fmt::Display>(similar: &[T]) -> Vec<String> {
     if quoted.is_empty() { Vec::new() } else { vec![format!("did you mean {}?", quoted.join(" or "))] }
 }
 
-/// The engine and version for titles.
+/// The engine and version for diagnostic titles, such as `Redis 7.2`.
 pub(super) fn product_version(engine: Engine, versions: VersionRange) -> String {
     format!("{} {versions}", engine.title())
 }

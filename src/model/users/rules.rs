@@ -9,14 +9,14 @@ use crate::servers::text;
 use crate::servers::text::acl::{AclRule, SpannedRule, read_rules};
 use crate::spec::{UserSpec, literal_secret};
 
-/// The valid rules, in order. Each invalid one is a finding.
+/// Returns the user's valid ACL rules in order, and reports each invalid one.
 pub(super) fn read(
     inputs: &UserInputs<'_>,
     user: &Spanned<String>,
     spec: &UserSpec,
     diagnostics: &mut Diagnostics,
 ) -> Vec<Spanned<AclRule>> {
-    let mut all: Vec<SpannedRule> = Vec::new();
+    let mut parsed_rules: Vec<SpannedRule> = Vec::new();
     let mut source_map = RuleSourceMap::default();
     let mut has_syntax_errors = false;
     for text in spec.rules.iter().flat_map(|rules| &rules.value.0) {
@@ -33,9 +33,9 @@ pub(super) fn read(
             );
             diagnostics.push(add_syntax_help(diagnostic, error.kind, word, inputs.target));
         }
-        all.extend(read.rules.into_iter().map(|rule| shifted(rule, offset)));
+        parsed_rules.extend(read.rules.into_iter().map(|rule| shifted(rule, offset)));
     }
-    all.retain(|rule| {
+    parsed_rules.retain(|rule| {
         let literal = matches!(rule.rule, AclRule::AddPassword(_) | AclRule::RemovePassword(_));
         if literal {
             let noun = format!("a password of `{}`", user.value);
@@ -43,7 +43,7 @@ pub(super) fn read(
         }
         !literal
     });
-    let mut rejected = rejected_rules(inputs, &all);
+    let mut rejected = rejected_rules(inputs, &parsed_rules);
     // Modules have their own categories, and commands with a dot in their names.
     let has_modules = inputs.target.build.modules != Modules::NONE;
     let may_be_from_module = |rejection: &validate::RejectedRule| match rejection.problem.unknown() {
@@ -76,19 +76,19 @@ pub(super) fn read(
         diagnostics.push(diagnostic);
     }
     if has_syntax_errors || !rejected.is_empty() {
-        // Partial permissions must not be rendered; the findings prevent that anyway.
-        all.retain(|rule| {
+        // Partial permissions must not be rendered; the diagnostics prevent that anyway.
+        parsed_rules.retain(|rule| {
             !rejected.iter().any(|rejection| rule.span.range().contains(&(rejection.span.start as usize)))
         });
     }
-    all.into_iter().map(|rule| Spanned::new(rule.rule, source_map.spec_span(rule.span))).collect()
+    parsed_rules.into_iter().map(|rule| Spanned::new(rule.rule, source_map.spec_span(rule.span))).collect()
 }
 
 /// The rules that the oldest or newest target version rejects.
 fn rejected_rules(inputs: &UserInputs<'_>, rules: &[SpannedRule]) -> Vec<validate::RejectedRule> {
-    let (target, open) = (inputs.target, channels_open(inputs));
-    let first = validate::validate_rules(rules, target, target.versions.first, open);
-    if first.is_empty() { validate::validate_rules(rules, target, target.versions.last, open) } else { first }
+    let (target, all_channels_by_default) = (inputs.target, channels_open(inputs));
+    let first = validate::validate_rules(rules, target, target.versions.first, all_channels_by_default);
+    if first.is_empty() { validate::validate_rules(rules, target, target.versions.last, all_channels_by_default) } else { first }
 }
 
 fn shifted(rule: SpannedRule, offset: u32) -> SpannedRule {
@@ -131,7 +131,7 @@ impl RuleSourceMap {
     }
 }
 
-/// Where the text begins in a literal, if it has no escapes.
+/// The offset of `text` in its quoted string literal. `None` if the literal has escapes, because positions then differ.
 fn content_offset(literal: &str, text: &str) -> Option<u32> {
     let quotes = ["\"\"\"\r\n", "\"\"\"\n", "'''\r\n", "'''\n", "\"\"\"", "'''", "\"", "'"];
     let quote = quotes.into_iter().find(|quote| literal.starts_with(quote))?;

@@ -6,7 +6,7 @@ use crate::testing::decode_spec;
 
 const BUILD: Build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
 
-/// The users of a deployment as lines without passwords, and the findings with the text that they point at.
+/// The users of a deployment as lines without passwords, and the diagnostics with the text that they point at.
 fn lower(
     engine: &str,
     version: &str,
@@ -188,14 +188,14 @@ fn permissions_are_derived() {
     );
     assert!(lower("redis", "6.0", login).0[1].contains("on +ping"));
     assert!(lower("valkey", "8.0", login).0[1].contains("+sync"));
-    // Declared only for its passwords.
+    // A derived user may also be declared, to give it additional passwords.
     let (users, found) =
         lower("redis", "7.2", &format!("{login}\nusers.sync.passwords = [{{ env = \"OLD\" }}]"));
     assert_eq!(found, []);
     assert!(users[1].ends_with("+role +info|keyspace (2 passwords)"), "{users:?}");
     let (_, found) = lower("redis", "7.2", &format!("{login}\nusers.sync.rules = \"+@all\""));
     assert_eq!((found[0].0, found[0].1.as_str(), found.len()), (builtin::DERIVED_BY_HAND, "\"+@all\"", 1));
-    // The same user for both: its rules must keep the channel that sentinels need.
+    // Replicas and sentinels log in as the same user: its rules must keep the channel that sentinels need.
     let (users, _) = lower("redis", "7.2", &format!("{login} # sentinel too"));
     let rules =
         read_rules(users[1].split(" (").next().unwrap().trim_start_matches("user sync ")).without_spans();
@@ -213,7 +213,7 @@ fn an_observer_does_not_change_the_default_user() {
     let (lines, diagnostics) = lower("redis", "7.2", observer);
     assert!(diagnostics.is_empty());
     assert_eq!(lines, ["user default on nopass ~* &* +@all (0 passwords)", observer_line]);
-    // The password of the replicas becomes its password. Only the ACL file makes the server require it.
+    // The password of the replicas becomes the default user's password. Only the ACL file makes the server require it.
     let replication = format!("{observer}\nreplication = {{ password = {{ env = \"R\" }} }}");
     let (lines, _) = lower("redis", "7.2", &replication);
     assert_eq!(lines, ["user default on ~* &* +@all (1 passwords)", observer_line]);

@@ -20,9 +20,9 @@ pub struct RejectedRule {
     pub problem: AclRuleError,
 }
 
-/// Every rule that a server of this version rejects in an ACL file, in order. `channels_open` is the value of
-/// `acl-pubsub-default`. Rules are checked as written by [`crate::servers::text::acl::write_rule`], so `%RW~a`, which
-/// 6.x does not know, counts as `~a`.
+/// Every rule that a server of this version rejects in an ACL file, in order. `channels_open` is true if
+/// `acl-pubsub-default` is `allchannels`. Rules are checked as written by [`crate::servers::text::acl::write_rule`], so
+/// `%RW~a`, which 6.x does not know, counts as `~a`.
 pub fn validate_rules(
     rules: &[SpannedRule],
     catalog: impl Into<Catalog>,

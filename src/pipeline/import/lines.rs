@@ -80,11 +80,11 @@ impl LineClassifier<'_> {
                 outcome => outcome,
             };
             // A single unknown word may be a password that slipped onto its own line.
-            let is_hidden = outcome == LineOutcome::Unknown && line.args.is_empty();
+            let redact_name = outcome == LineOutcome::Unknown && line.args.is_empty();
             reports.push(line_report(
                 *source,
                 line.name.span,
-                if is_hidden { "…".to_owned() } else { directive_name(line) },
+                if redact_name { "…".to_owned() } else { directive_name(line) },
                 outcome,
             ));
         }

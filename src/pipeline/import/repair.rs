@@ -8,11 +8,12 @@ use crate::import::{SpecDraft, set_path};
 use crate::spec::Date;
 use crate::spec::raw::{RawTable, RawValue};
 
-/// Rounds for errors that only appear once others are gone. Each node adds one more round.
+/// The base limit on repair rounds. Several are needed, because some errors only appear once others are gone. Each node
+/// adds one more round.
 const BASE_ROUNDS: usize = 8;
 
 /// Removes the settings that cause errors and returns their spans. Allows the lints that fire, since the servers
-/// already run that way. If a password line was lost, the lints about open servers stay on.
+/// already run that way. If a password line was lost, `open-server` and `open-user` stay enabled.
 pub(super) fn make_valid(
     draft: &mut SpecDraft,
     sources: &Sources,

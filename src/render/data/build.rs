@@ -18,11 +18,11 @@ use super::{DeploymentData, HostData, NodeData, SharedValue, TlsData, WatchData}
 pub(in crate::render) struct Architecture {
     /// The deployments of Redis, Valkey and memcached, by name.
     pub(in crate::render) deployments: Vec<GroupData>,
-    /// The sets of sentinels, by name.
+    /// The sentinel sets, by name.
     pub(in crate::render) sentinels: Vec<GroupData>,
 }
 
-/// A deployment or a set of sentinels.
+/// A deployment or a sentinel set.
 #[derive(Debug)]
 pub(in crate::render) struct GroupData {
     pub(in crate::render) kind: ArtifactEngine,

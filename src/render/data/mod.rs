@@ -1,7 +1,7 @@
 //! The data that custom templates receive.
 //!
 //! Each record is declared once with [`record!`](crate::render::data::record), which also generates its section of
-//! docs/templates.md. Within a [`FORMAT`], fields may be added, but are never removed or redefined.
+//! docs/templates.md. Within a [`FORMAT_VERSION`], fields may be added, but are never removed or redefined.
 
 mod build;
 mod client;

@@ -31,7 +31,7 @@ pub(super) fn diagnostic(custom: &TemplateDir, error: &Error, data: Option<&Valu
     Some(diagnostic)
 }
 
-/// The error and its causes, if they are the engine's own errors.
+/// The error, followed by those of its sources that are also minijinja errors.
 fn chain(error: &Error) -> Vec<&Error> {
     let mut chain = vec![error];
     let mut source = error.source();
@@ -60,7 +60,7 @@ fn first_line(text: &str, range: Range<usize>) -> Range<usize> {
     start..start + line.len()
 }
 
-/// A line counted from 1, without its line break.
+/// The byte range of the line with this 1-based number, without trailing whitespace.
 pub(super) fn line_range(text: &str, number: usize) -> Range<usize> {
     let mut start = 0;
     for (index, line) in text.split_inclusive('\n').enumerate() {

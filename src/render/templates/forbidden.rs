@@ -40,7 +40,7 @@ pub(super) fn guard(environment: &mut Environment<'_>) {
         environment.add_filter(name, fail);
     }
     environment.set_formatter(|out, state, value| match state.auto_escape() {
-        // It would be printed as a word that looks like a real value.
+        // minijinja would print `none` as a word, which would look like a real value in the rendered file.
         AutoEscape::None if value.is_none() => Err(Error::new(ErrorKind::InvalidOperation, NONE_MESSAGE)),
         AutoEscape::None if value.kind() == ValueKind::Bool => Ok(out.write_str(bool_text(value))?),
         AutoEscape::None => escape_formatter(out, state, value),

@@ -18,11 +18,11 @@ pub(super) struct TemplateUses<'t> {
     pub(super) tags: Vec<Spanned<&'t str>>,
     /// The templates that it includes, extends or imports.
     pub(super) templates: Vec<&'t str>,
-    /// Whether the name of such a template is computed.
+    /// Whether it includes, extends or imports a template whose name is only known at render time.
     pub(super) computes_names: bool,
     /// Calls of `loop.cycle` that may have no arguments, on which minijinja 3.1 panics.
     pub(super) empty_cycles: Vec<Span>,
-    /// Where it exceeds one of the limits. If so, it must not be compiled.
+    /// Where the template exceeds `MAX_TOKENS_PER_TAG` or `MAX_ELIF`. Such a template must not be compiled.
     pub(super) too_long: Option<Span>,
 }
 

@@ -11,7 +11,7 @@ use crate::render::conflicts::parents;
 use crate::render::manifest::versions;
 use crate::render::{Artifact, Bytes, MANIFEST};
 
-/// How an output directory differs from the rendered files. Only `new_manifest` is about the manifest.
+/// How an output directory differs from the rendered files. The file lists and counts exclude the manifest.
 #[derive(Debug, Default)]
 pub struct OutputComparison<'a> {
     /// Files that are missing or have different content.
@@ -65,7 +65,7 @@ pub struct VersionChange {
 }
 
 impl OutputComparison<'_> {
-    /// The paths of the changed files that exist with this origin.
+    /// The paths of the existing files that writing overwrites, limited to those whose current content has this origin.
     pub(crate) fn overwritten(&self, origin: FileOrigin) -> impl Iterator<Item = &str> {
         self.changed
             .iter()

@@ -1,5 +1,5 @@
-//! Access to the output directory. `cap_std` keeps every path inside it, even if it changes during a run. Symlinks that
-//! stay inside it are rejected here.
+//! Access to the output directory. `cap_std` keeps every path inside it, even if it changes during a run. `cap_std`
+//! rejects symlinks that escape the directory; this module rejects the rest.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -64,7 +64,7 @@ impl OutputDir {
         if !self.exists(path, FileType::file())? {
             return Ok(None);
         }
-        // In case it has just been replaced with a symlink or a pipe.
+        // The file may have been replaced with a symlink or a pipe since the check above, so do not follow or block.
         let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
         let file = self.handle.open_with(path, OpenOptions::new().read(true).custom_flags(flags));
         let content = file.and_then(|mut file| {

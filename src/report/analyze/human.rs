@@ -46,7 +46,7 @@ pub(super) fn render(report: &AnalyzeReport<'_>, options: HumanOptions) -> Strin
     page.text
 }
 
-/// Each item once, with the nodes that have it.
+/// Collects the distinct values that `items` returns, each with the names of the nodes it was returned for.
 fn group_nodes_by<T: PartialEq, I: IntoIterator<Item = T>>(
     report: &AnalyzeReport<'_>,
     items: impl Fn(&NodeAnalysis<'_>) -> I,
@@ -144,12 +144,12 @@ fn predictions(report: &AnalyzeReport<'_>, page: &mut TerminalText) {
             }
             _ => continue,
         };
-        let (rate, memory, survival) =
+        let (rate, memory, eviction_age) =
             (prediction.hit_rate, format_bytes(prediction.memory), prediction.survival);
         page.blank_line();
         page.paragraph(
             "",
-            &format!("{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {survival}s"),
+            &format!("{name}: hit rate {rate:.1}% with {memory}; an unread key survives about {eviction_age}s"),
             BOLD,
         );
         let list = |wanted: fn(&&HitRateEstimate) -> bool| {

@@ -136,7 +136,7 @@ fn describe_owner(directive: &Directive) -> String {
     }
 }
 
-/// `AppendOnlyMode` as `append only mode`.
+/// Turns the name of a group into a heading: `AppendOnlyMode` becomes `append only mode`.
 pub(super) fn group_title(group: DirectiveGroup) -> String {
     let mut text = String::new();
     for letter in format!("{group:?}").chars() {

@@ -4,14 +4,14 @@ use crate::live::{Error, LoginSource, PasswordSource, Route};
 use crate::spec::SecretRef;
 
 /// What to do, in one sentence.
-pub(in crate::report) fn advice(error: &Error, route: &Route) -> String {
-    next_step(error, route) + &error.explain_hint()
+pub(in crate::report) fn advice(error: &Error, connection: &Route) -> String {
+    next_step(error, connection) + &error.explain_hint()
 }
 
-fn next_step(error: &Error, route: &Route) -> String {
+fn next_step(error: &Error, connection: &Route) -> String {
     let help = match error {
         Error::NeedsLogin | Error::WrongLogin(_) | Error::Forbidden(_) => {
-            return login_advice(error, route.login.as_ref());
+            return login_advice(error, connection.login.as_ref());
         }
         Error::NoConnection(_) | Error::ConnectionLost(_) => {
             "check that it is running and that this machine can reach its port. To connect through a tunnel, use `--via`"

@@ -57,7 +57,7 @@ fn differences(report: &DriftReport<'_>, indexes: &[usize]) -> Vec<Diagnostic> {
 fn unchecked(report: &DriftReport<'_>, index: usize) -> Option<Diagnostic> {
     let NodeReport { node, outcome: Err(error), .. } = &report.nodes[index] else { return None };
     let mut diagnostic = Diagnostic::new(NOT_CHECKED, node.group_name().span, error.to_string());
-    diagnostic.help.extend(report.routes.get(index).map(|route| Help::from(advice(error, route))));
+    diagnostic.help.extend(report.routes.get(index).map(|connection| Help::from(advice(error, connection))));
     Some(diagnostic.on_nodes([node.name()]))
 }
 

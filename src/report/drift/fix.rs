@@ -68,7 +68,8 @@ impl DriftFix {
     }
 }
 
-/// First a command that lists a user's clients, then those that may disconnect them.
+/// The steps for a risky change to an ACL user: first list its connected clients, then run the commands that may
+/// disconnect them.
 fn after_check(
     report: &DriftReport<'_>,
     nodes: &[usize],
@@ -119,20 +120,20 @@ fn lines(
     nodes.iter().flat_map(node_lines).collect()
 }
 
-fn line(report: &NodeReport<'_>, route: Option<&Route>, command: &ServerCommand) -> Result<String, String> {
+fn line(report: &NodeReport<'_>, connection: Option<&Route>, command: &ServerCommand) -> Result<String, String> {
     let node = &report.node;
     let name = command.words.iter().take(2).map(String::as_str).collect::<Vec<_>>().join(" ");
     let no_user = || format!("run this again with `--user` and a user who may run {name}: the spec has none");
-    let route = route.ok_or_else(no_user)?;
+    let connection = connection.ok_or_else(no_user)?;
     let line = match node {
         AnyNode::Server(deployment, _) => {
-            client_line(report, &deployment.users, &deployment.target, route, command)
+            client_line(report, &deployment.users, &deployment.target, connection, command)
         }
-        AnyNode::Sentinel(set, _) => client_line(report, &set.users, &set.target, route, command),
-        AnyNode::Memcached(..) if !route.tls_options.is_empty() => {
+        AnyNode::Sentinel(set, _) => client_line(report, &set.users, &set.target, connection, command),
+        AnyNode::Memcached(..) if !connection.tls_options.is_empty() => {
             return Err(format!("send it `{}` over TLS", command.words.join(" ")));
         }
-        AnyNode::Memcached(..) => memcached_line(route, command),
+        AnyNode::Memcached(..) => memcached_line(connection, command),
     };
     let line = line.ok_or_else(no_user)?;
     // A line with control characters would look different in a terminal.
@@ -145,16 +146,16 @@ fn client_line(
     report: &NodeReport<'_>,
     users: &[User],
     target: &Target,
-    route: &Route,
+    connection: &Route,
     command: &ServerCommand,
 ) -> Option<String> {
     let node = &report.node;
-    let login = login(report, users, target, route.login.as_ref(), command)?;
-    let address = route.connect_address();
+    let login = login(report, users, target, connection.login.as_ref(), command)?;
+    let address = connection.connect_address();
     let mut words = vec![client_binary(target.engine).to_owned(), "-h".to_owned(), address.host];
     words.extend(["-p".to_owned(), address.port.to_string()]);
     words.extend(login.user.into_iter().flat_map(|user| ["--user".to_owned(), user]));
-    words.extend(route.tls_options.iter().cloned());
+    words.extend(connection.tls_options.iter().cloned());
     words.extend(command.password.as_ref().map(|_| "-x".to_owned()));
     let (first, rest) = command.words.split_first()?;
     let names = renamed_commands(node.setting("rename-command"));
@@ -217,7 +218,7 @@ fn login(
         let name = user.name.value.as_str();
         (Some(name) != current_login, name != DEFAULT_USER)
     };
-    // A user that is missing, or does not accept its password in the spec, cannot log in.
+    // A user that is missing, or whose password on the server differs from the spec's, cannot log in.
     let is_rejected = |user: &User| {
         report.differences().iter().any(|change| {
             let is_same_user = change.subject == Subject::User(user.name.value.clone());
@@ -247,8 +248,8 @@ fn may_run(user: &User, target: &Target, command: &ServerCommand) -> bool {
 }
 
 /// Builds a netcat command.
-fn memcached_line(route: &Route, command: &ServerCommand) -> Option<String> {
-    let address = route.connect_address();
+fn memcached_line(connection: &Route, command: &ServerCommand) -> Option<String> {
+    let address = connection.connect_address();
     let host = quote(&address.host).ok()?.into_owned();
     let command = quote(&command.words.join(" ")).ok()?.into_owned();
     Some(format!("printf '%s\\r\\n' {command} quit | nc {host} {}", address.port))

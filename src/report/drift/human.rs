@@ -11,7 +11,7 @@ use super::rows::{ALARM, BOLD, DriftRow, GREEN, RowDetail, TerminalText};
 use super::{DriftReport, HumanOptions, live, wanted};
 use crate::report::grouping::{SharedChanges, by_deployment, shared_changes};
 
-/// Above this, "all 12 nodes" is enough if a difference concerns all nodes of a deployment.
+/// If a difference affects every node of a deployment larger than this, "all N nodes" is printed without the names.
 const MAX_LISTED_NODES: usize = 8;
 
 pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String {
@@ -134,16 +134,16 @@ fn nodes(report: &DriftReport<'_>, group: &SharedChanges<'_>) -> String {
     }
 }
 
-/// The number of nodes in the deployment or set of a node.
+/// The number of nodes in the deployment or sentinel set that `node` belongs to.
 fn deployment_size(model: &Model, node: &AnyNode<'_>) -> usize {
     AnyNode::all(model).filter(|other| other.group_name().span == node.group_name().span).count()
 }
 
 fn address(report: &DriftReport<'_>, index: usize) -> String {
-    let Some(route) = report.routes.get(index) else { return String::new() };
-    match &route.via {
-        Some(via) => format!("{} via {via}", route.address),
-        None => route.address.to_string(),
+    let Some(connection) = report.routes.get(index) else { return String::new() };
+    match &connection.via {
+        Some(via) => format!("{} via {via}", connection.address),
+        None => connection.address.to_string(),
     }
 }
 
@@ -186,7 +186,7 @@ fn unchecked(report: &DriftReport<'_>, page: &mut TerminalText) {
             let heading = page.paint(ALARM, "could not be checked");
             page.line(&heading);
         }
-        let advice = report.routes.get(index).map(|route| advice(error, route));
+        let advice = report.routes.get(index).map(|connection| advice(error, connection));
         if last_advice.is_some() && last_advice != advice {
             print(page, last_advice.take());
         }

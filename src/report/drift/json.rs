@@ -48,18 +48,18 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
 
 fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
     let NodeReport { node, outcome, accepted: accepted_changes } = &report.nodes[index];
-    let route = report.routes.get(index);
+    let connection = report.routes.get(index);
     let error = outcome.as_ref().err().map(|error| ErrorJson {
         kind: error.kind().name(),
         message: error.to_string(),
-        help: route.map(|route| advice(error, route)),
+        help: connection.map(|connection| advice(error, connection)),
     });
     DriftNodeJson {
         deployment: node.group_dir(),
         node: node.id().to_string(),
         host: &report.model.host(node.host()).name.value,
-        address: route.map(|route| route.address.to_string()),
-        via: route.and_then(|route| route.via.as_ref()).map(ToString::to_string),
+        address: connection.map(|connection| connection.address.to_string()),
+        via: connection.and_then(|connection| connection.via.as_ref()).map(ToString::to_string),
         observed: outcome.is_ok(),
         error,
         differences: report.nodes[index]

@@ -107,7 +107,7 @@ impl TerminalText {
         self.paragraph(&" ".repeat(INDENT), text, Style::new());
     }
 
-    /// Columns for the rows that fit. The others do not use columns, and do not make them wider.
+    /// Computes the column widths from the rows that fit on one line. Wider rows are printed on several lines instead.
     pub(super) fn columns<'r>(&self, rows: impl Iterator<Item = &'r DriftRow> + Clone) -> ColumnWidths {
         let all = self.measure_columns(rows.clone());
         self.measure_columns(rows.filter(|row| self.fits(row, all)))

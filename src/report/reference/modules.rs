@@ -35,7 +35,7 @@ fn has_modules() -> Value {
 pub(super) fn profiles_condition() -> Value {
     let Some(known_names) = Dialect::Any.known_names() else { return json!({}) };
     let conditions = [Engine::Redis, Engine::Valkey].map(|engine| {
-        // "Some entry has modules" is "not every entry has none".
+        // JSON Schema cannot say "some deployment has modules", so this says "not all deployments lack modules".
         let any_has_modules = json!({ "not": { "additionalProperties": { "not": has_modules() } } });
         json!({ "required": [engine.name()], "properties": { engine.name(): any_has_modules } })
     });
@@ -46,7 +46,7 @@ pub(super) fn profiles_condition() -> Value {
     json!({ "if": { "anyOf": conditions }, "else": { "properties": profiles } })
 }
 
-/// The keys of a record whose `config` tables must not have unknown settings.
+/// Schemas that reject unknown settings, one for each field of the record that contains a `config` table.
 fn closed_properties(record: &Record, known_names: &str) -> Map<String, Value> {
     let fields = record.fields.iter();
     fields

@@ -177,7 +177,7 @@ impl SchemaBuilder {
             merge(&mut value, json!({ "minimum": min, "maximum": max }));
         }
         if value.get("$ref").is_some() {
-            // This draft ignores keywords next to a reference.
+            // JSON Schema draft 7 ignores keywords next to `$ref`, so wrap it before adding a description.
             value = json!({ "allOf": [value] });
         }
         with_description(&description(field), value)
@@ -234,7 +234,7 @@ impl SchemaBuilder {
     }
 }
 
-/// The keys of the language that share a table with settings.
+/// The spec's own keys, such as `quorum`, that appear in the same table as this dialect's server settings.
 fn sibling_keys(dialect: Dialect) -> Vec<&'static str> {
     match dialect {
         Dialect::Watch => WatchSpec::RECORD.fields.iter().map(|field| field.key).collect(),

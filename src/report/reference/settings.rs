@@ -23,7 +23,8 @@ pub(super) enum Dialect {
     Sentinel,
     /// Settings of any server: deployments of every engine can use a profile.
     Any,
-    /// Sentinel's settings for one watched primary, for Redis and Valkey. They share a table with keys of the language.
+    /// Sentinel's settings for one monitored primary, for Redis and Valkey. They share a table with the spec's own
+    /// keys, such as `quorum`.
     Watch,
 }
 

@@ -88,7 +88,7 @@ pub enum ValueKind {
     Memory(NumericRange),
     /// A number of bytes or a percentage (of maxmemory), up to `max_percent`.
     MemoryOrPercent { numeric: NumericRange, max_percent: u8 },
-    /// An octal number. The bounds are plain numbers.
+    /// An octal number. The bounds apply to the parsed value.
     Octal(NumericRange),
     Text {
         /// Whether an empty string means "not set".
@@ -113,7 +113,8 @@ pub enum ValueKind {
 #[serde(from = "RawEnumWord")]
 pub struct EnumWord {
     pub word: &'static str,
-    /// The word that the server prints for it. It differs if words share a number (`relative` prints `yes`).
+    /// The keyword that `CONFIG GET` returns for it. It differs if two keywords are synonyms: `oom-score-adj relative`
+    /// is returned as `yes`.
     pub prints: &'static str,
     /// The build feature that it needs (`supervised systemd`).
     pub needs: Option<Feature>,
@@ -323,12 +324,12 @@ pub enum Repeat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WithoutFeature {
-    /// It does not know the name: fatal at start.
+    /// The server does not recognize the directive, and refuses to start.
     #[default]
     Unknown,
-    /// It accepts and shows it, without effect.
+    /// The server accepts the directive and `CONFIG GET` returns it, but it has no effect.
     NoEffect,
-    /// It accepts and shows it, but refuses to turn it on (`activedefrag yes`).
+    /// The server accepts the directive and `CONFIG GET` returns it, but enabling it (`activedefrag yes`) is an error.
     OffOnly,
 }
 
@@ -336,7 +337,7 @@ pub enum WithoutFeature {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SettingOwner {
-    /// The team, through the spec's `config`.
+    /// Set by the operator, in a `config` table of the spec.
     #[default]
     Operator,
     /// Derived by the compiler from the topology, the hosts and the users.

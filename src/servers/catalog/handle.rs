@@ -6,8 +6,8 @@ use std::hash::{Hash, Hasher};
 use super::tables::Tables;
 use super::version::{Engine, Target};
 
-/// The facts about an engine: the built-in ones, optionally merged with those of a spec. An engine converts to its
-/// built-in facts, a target to the facts that it uses.
+/// The facts about an engine: the built-in ones, optionally merged with those learned from a server. Converting from an
+/// `Engine` gives the built-in catalog; converting from a `Target` gives that target's catalog.
 #[derive(Clone, Copy)]
 pub struct Catalog {
     engine: Engine,

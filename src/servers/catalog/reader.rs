@@ -97,7 +97,8 @@ impl DataReader {
         decode_revisions(name, self.revisions(name, fields(entry))?)
     }
 
-    /// Every entry that the engine has, sorted by name. The fields of `details` apply to all versions.
+    /// Reads every entry that the engine has, sorted by name. `details` names the fields that are the same in all
+    /// versions.
     pub(super) fn entries<D: Deserialize<'static>, F: Deserialize<'static>>(
         &self,
         details: &[&str],
@@ -173,8 +174,8 @@ impl DataReader {
         let mut revisions = Vec::new();
         let newest = since.last().copied();
         for mut since in since {
-            // A change that was backported to patch releases of older minor versions is not in all releases of the next
-            // minor.
+            // Several `since` versions mean a backport. Each but the newest only covers the rest of its own minor
+            // version, because the first releases of the next minor version may lack the change.
             let next_minor = Version::new(since.major, since.minor + 1, 0);
             let end = if Some(since) == newest { until } else { Some(next_minor) };
             since = since.max(self.first);

@@ -44,7 +44,7 @@ fn counts_match_running_servers() {
         (Engine::Valkey, "8.1.1", (223, 227, 176)),
         (Engine::Valkey, "9.0.0", (234, 235, 185)),
         (Engine::Valkey, "9.1.2", (239, 237, 187)),
-        // Patch by patch from the tags of config.c.
+        // These counts come from reading config.c at each release tag, not from running servers.
         (Engine::Redis, "6.0.0", (137, 141, 107)),
         (Engine::Redis, "6.0.16", (147, 151, 113)),
         (Engine::Redis, "6.2.0", (159, 163, 124)),

@@ -42,7 +42,7 @@ pub struct Revision<F: 'static> {
     pub(super) facts: F,
 }
 
-/// For entries that have no `D` or no `F` fields.
+/// Stands in for `D` or `F` when an entry has no version-independent or no per-revision fields.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NoFields {}

@@ -395,7 +395,7 @@ mod tests {
     proptest! {
         #[test]
         fn items_cover_every_byte(args in proptest::collection::vec("[-mvoSex=a]{0,6}", 0..5)) {
-            // Items are in order and cover every argument, except the dashes of bundles.
+            // Items are in order and cover every argument, except the dash of short options such as `-vv`.
             let items = read_argv(&args, SPECS);
             let mut seen = vec![false; args.len()];
             for item in &items {

@@ -24,7 +24,7 @@ pub struct EnvEntry {
     pub name: Word,
     /// The value without its quotes; the span includes them. It can have several lines.
     pub value: Word,
-    /// The words of an unbraced `$NAME` in `ExecStart=`, with their spans in the file.
+    /// The arguments that systemd splits the value into when `ExecStart=` uses it as `$NAME`, with their spans.
     pub words: Vec<Word>,
 }
 
@@ -217,7 +217,7 @@ pub(crate) fn write_split_variable<A: AsRef<str>>(name: &str, args: &[A]) -> Res
     write_variable(name, &words.join(" "))
 }
 
-/// A word that [`split_mapped`] reads back.
+/// Quotes `arg` if needed, so that systemd reads it as one argument when it expands the variable.
 fn quote_word(arg: &str) -> String {
     let special = |c: char| c.is_ascii_whitespace() || matches!(c, '"' | '\'' | '\\');
     if !arg.is_empty() && !arg.contains(special) {

@@ -110,7 +110,7 @@ fn classify_line(line: &[u8]) -> MemcachedLineKind {
         b"" | b"0" => MemcachedLineKind::Blank,
         [b'-', b'd' | b'h', ..] => MemcachedLineKind::Dropped,
         [b'-', ..] => MemcachedLineKind::Arguments,
-        // The script tests the name for truth, and "0" is false in Perl.
+        // The script only treats a line as a directive if its first word is truthy, and "0" is false in Perl.
         [b'0', next, ..] if is_space(*next) => MemcachedLineKind::Arguments,
         _ if line.iter().any(|&byte| is_space(byte)) => MemcachedLineKind::Directive,
         _ => MemcachedLineKind::Arguments,

@@ -28,8 +28,9 @@ pub(crate) fn write_setting(name: &str, value: &str) -> Result<String, Unreprese
     Ok(format!("{name} = {value}"))
 }
 
-/// The name with dots between its parts: `net/core/somaxconn` is `net.core.somaxconn`. The first separator decides
-/// what the others mean.
+/// The name with dots between its parts: `net/core/somaxconn` is `net.core.somaxconn`. If the first separator is a
+/// slash,
+/// slashes and dots are swapped, as systemd does.
 pub(crate) fn dotted(name: &str) -> String {
     let slashed = name.find(['.', '/']).is_some_and(|offset| name[offset..].starts_with('/'));
     let swap = |c| match c {

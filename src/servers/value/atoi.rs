@@ -64,10 +64,10 @@ pub(super) fn read_strtoul(numeric: NumericRange, text: &[u8]) -> NumberResult<u
 pub(super) fn strtod(text: &[u8]) -> Option<(f64, &[u8])> {
     let text = until_nul(text);
     let start = text.iter().position(|&byte| !is_space(byte)).unwrap_or(text.len());
-    let signed = start + usize::from(matches!(text.get(start), Some(b'-' | b'+')));
+    let after_sign = start + usize::from(matches!(text.get(start), Some(b'-' | b'+')));
     let negative = text.get(start) == Some(&b'-');
-    let (value, length) = magnitude(&text[signed..])?;
-    Some((if negative { -value } else { value }, &text[signed + length..]))
+    let (value, length) = magnitude(&text[after_sign..])?;
+    Some((if negative { -value } else { value }, &text[after_sign + length..]))
 }
 
 /// The number without its sign, and its length in bytes.
@@ -100,9 +100,9 @@ fn magnitude(text: &[u8]) -> Option<(f64, usize)> {
         return None;
     }
     if matches!(text.get(end), Some(b'e' | b'E')) {
-        let signed = end + 1 + usize::from(matches!(text.get(end + 1), Some(b'-' | b'+')));
-        if signed <= text.len() && digits(signed) > 0 {
-            end = signed + digits(signed);
+        let after_sign = end + 1 + usize::from(matches!(text.get(end + 1), Some(b'-' | b'+')));
+        if after_sign <= text.len() && digits(after_sign) > 0 {
+            end = after_sign + digits(after_sign);
         }
     }
     let value = std::str::from_utf8(&text[..end]).ok()?.parse().ok()?;

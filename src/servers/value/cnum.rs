@@ -41,17 +41,17 @@ pub(super) fn is_space(byte: u8) -> bool {
 pub(super) fn strtoll(text: &[u8], base: u8) -> CNumber<'_> {
     let text = until_nul(text);
     let start = text.iter().position(|&b| !is_space(b)).unwrap_or(text.len());
-    let (negative, signed) = match text.get(start) {
+    let (negative, digits_start) = match text.get(start) {
         Some(b'-') => (true, start + 1),
         Some(b'+') => (false, start + 1),
         _ => (false, start),
     };
-    let digits = text[signed..].iter().take_while(|&&b| b.is_ascii_digit() && b - b'0' < base).count();
+    let digits = text[digits_start..].iter().take_while(|&&b| b.is_ascii_digit() && b - b'0' < base).count();
     if digits == 0 {
         return CNumber { value: 0, rest: text, digits: false, overflow: false };
     }
-    let end = signed + digits;
-    let magnitude = text[signed..end].iter().try_fold(0_i128, |sum, &b| {
+    let end = digits_start + digits;
+    let magnitude = text[digits_start..end].iter().try_fold(0_i128, |sum, &b| {
         let next = sum * i128::from(base) + i128::from(b - b'0');
         (next <= i128::from(u64::MAX)).then_some(next)
     });

@@ -71,7 +71,8 @@ impl ParseContext<'_> {
         self.facts.needs.filter(|feature| !self.build.has(*feature))
     }
 
-    /// The arity error for a directive that the server matches by name and argument count.
+    /// The arity error for a directive that the server matches by name and argument count. With the wrong count, the
+    /// server treats it like an unknown directive ("Bad directive or wrong number of arguments").
     pub(super) fn unmatched_arity<T>(self, wanted: &'static str, args: &[&[u8]]) -> Result<T, ValueError> {
         Err(wrong_arity(wanted, args, self.server.unmatched_stage(args.len())))
     }

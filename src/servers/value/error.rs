@@ -41,7 +41,7 @@ pub enum ValueError {
     NotABool,
     #[error("it must be one of {}", .words.join(", "))]
     NotInEnum {
-        /// The words, in the server's order.
+        /// The allowed values, in the order in which the server lists them.
         words: Vec<&'static str>,
     },
     #[error("`{0}` and `{1}` cannot be used together")]
@@ -156,7 +156,7 @@ fn format_bound(bound: i128, octal: bool) -> String {
 
 impl ValueError {
     /// When the rejection happens. An unknown name, or one with a wrong number of arguments, stops the parser, except
-    /// if the line is kept for modules (Redis 8.0).
+    /// if the server queues the line as a possible module setting (Redis 8.0).
     pub fn stage(&self) -> FailureStage {
         match self {
             ValueError::NotInThisVersion { stage }

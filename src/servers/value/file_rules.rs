@@ -134,18 +134,18 @@ pub fn file_rules(settings: &impl FileValues, target: &Target) -> Vec<StartupErr
 
 /// The first thing that is missing for TLS, in the order of the server's checks. Part of [`file_rules`].
 pub(crate) fn tls_startup_error(settings: &impl FileValues, target: &Target) -> Option<StartupError> {
-    let peers = settings.is_on("tls-replication") || settings.is_on("tls-cluster");
-    if !peers && settings.port("tls-port", 0) == 0 {
+    let tls_between_nodes = settings.is_on("tls-replication") || settings.is_on("tls-cluster");
+    if !tls_between_nodes && settings.port("tls-port", 0) == 0 {
         return None;
     }
-    let checks_clients = settings.value("tls-auth-clients") != Some(&Value::Word("no"));
+    let verifies_client_certs = settings.value("tls-auth-clients") != Some(&Value::Word("no"));
     let has_ca = settings.is_set("tls-ca-cert-file") || settings.is_set("tls-ca-cert-dir");
     if !target.build.tls {
         Some(StartupError::TlsNotBuilt)
     } else if !settings.is_set("tls-cert-file") || !settings.is_set("tls-key-file") {
         Some(StartupError::TlsWithoutCertificate)
     } else {
-        ((checks_clients || peers) && !has_ca).then_some(StartupError::TlsWithoutCa)
+        ((verifies_client_certs || tls_between_nodes) && !has_ca).then_some(StartupError::TlsWithoutCa)
     }
 }
 

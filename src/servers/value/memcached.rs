@@ -146,7 +146,7 @@ fn check_bounds(number: f64, above: Option<f64>, max: Option<f64>) -> Result<(),
     }))
 }
 
-/// `atoi` with an optional final `k` or `m`, in 32 bits.
+/// Parses a size with `atoi` and an optional `k` or `m` suffix. The multiplication wraps at 32 bits.
 fn read_size(
     numeric: crate::servers::catalog::NumericRange,
     text: &str,
@@ -170,7 +170,7 @@ fn read_size(
     Ok((bytes.to_string(), misread))
 }
 
-/// A file, a size and an optional bucket (`storage_conf_parse`).
+/// Parses the value of `ext_path`, `FILE:SIZE[:BUCKET]`, like memcached's `storage_conf_parse`.
 fn read_storage(text: &str, version: Version) -> Result<(String, Option<Misread>), ValueError> {
     let buckets: &[&str] = if version < BUCKETS_SINCE {
         &["default"]

@@ -69,9 +69,9 @@ pub fn option_conflicts(options: &[(&str, &str)], version: Version) -> Vec<Optio
         }
     }
     let threads = set.number("threads").try_into().unwrap_or(1);
-    let locks = crate::servers::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
-    if set.has("hashpower") && set.number("hashpower") <= locks.into() {
-        let message = format!("`hashpower` must be higher than {locks} with this number of `threads`");
+    let item_lock_power = crate::servers::catalog::memcached::limits().item_lock_power(threads).unwrap_or(0);
+    if set.has("hashpower") && set.number("hashpower") <= item_lock_power.into() {
+        let message = format!("`hashpower` must be higher than {item_lock_power} with this number of `threads`");
         conflicts.push(conflict(&["hashpower", "threads"], message));
     }
     let (hot, warm) = (set.number("hot_lru_pct"), set.number("warm_lru_pct"));

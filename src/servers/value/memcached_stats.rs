@@ -20,14 +20,14 @@ pub fn printed_option(facts: &OptionFacts, value: Option<&str>) -> Option<String
         StatFormat::Words(words) => {
             words.iter().find(|(word, _)| *word == text).map(|(_, printed)| (*printed).to_owned())
         }
-        // If a switch is given, the row shows the opposite of its default.
+        // If a switch is given, `stats settings` shows the opposite of its default.
         StatFormat::Fixed(given) if value.is_some() || text == "on" => Some(given.to_owned()),
         StatFormat::Fixed(given) => opposite(given).map(str::to_owned),
         StatFormat::Unsafe => None,
     }
 }
 
-/// Turns the value of a row back into the value of the option, if possible.
+/// Converts a value from `stats settings` back into the value of the option, if possible.
 pub(crate) fn option_value_from_stat(facts: &OptionFacts, row: &str) -> String {
     let converted = facts.stat.and_then(|stat| match stat.format {
         StatFormat::Multiplied(factor) => {

@@ -28,7 +28,7 @@ pub(super) struct ParsedSize {
     /// The 64 bits of the result.
     pub(super) bits: u64,
     pub(super) misread: Option<Misread>,
-    /// Whether the digits alone do not fit.
+    /// Whether the number overflows even before it is multiplied by its unit.
     saturates: bool,
 }
 
@@ -118,7 +118,7 @@ pub(super) fn read_memory(
                 ValueError::NotASize
             });
         }
-        // A signed field that allows negative numbers reads the upper half of 64 bits as negative.
+        // A signed field that allows negative numbers reads sizes of 2^63 and above as negative.
         if numeric.min < 0 && size.signed() < 0 {
             let number = i128::from(size.signed());
             check_range(number, numeric)?;

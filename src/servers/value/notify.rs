@@ -34,7 +34,7 @@ impl KeyspaceEvents {
             .collect()
     }
 
-    /// What `CONFIG GET` prints if `A` expands to `all`.
+    /// Formats the set like `CONFIG GET`. `all` has the letters that the alias `A` stands for in this version.
     pub fn printed(self, all: &str) -> String {
         if !self.has(KeyspaceEvents::from_letters(all.as_bytes())) {
             return self.letters();

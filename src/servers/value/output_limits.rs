@@ -96,7 +96,7 @@ impl fmt::Display for OutputLimits {
     }
 }
 
-/// A single line, completed with the defaults.
+/// Parses one line. Client classes that it does not mention get their default limits.
 pub(super) fn read_output_limits(
     context: ParseContext<'_>,
     strict: bool,

@@ -207,7 +207,7 @@ pub fn check_sentinel_rewrite<A: AsRef<[u8]>>(
     };
     for (index, (kind, arg)) in facts.args.iter().zip(args).enumerate() {
         let arg = arg.as_ref();
-        // A line without effect is not written.
+        // Sentinel omits the line when it rewrites its file if the value is the empty default.
         let unset = arg.is_empty() && facts.default == Some("");
         let bare = matches!(
             kind.kind,

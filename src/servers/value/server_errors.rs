@@ -65,7 +65,7 @@ fn enum_error(is_before_7: bool, words: &[&str]) -> String {
     text
 }
 
-/// Whether the newest server is a Valkey that says "primary".
+/// Whether the target's newest version is Valkey 8 or later, whose messages say "primary" instead of "master".
 fn is_valkey_8(target: &Target) -> bool {
     target.engine == Engine::Valkey && target.versions.last >= Version::new(8, 0, 0)
 }

@@ -136,9 +136,9 @@ fn every_default_round_trips() {
                 let test_build = folded.validations[0]
                     .rejection()
                     .is_some_and(|(_, r)| matches!(r, ValueError::TestBuildsOnly { .. }));
-                let file =
+                let config_set_only =
                     folded.validations[0].rejection().is_some_and(|(_, r)| *r == ValueError::NotInAFile);
-                if unreadable || test_build || file || ["preload-file", "replicaof"].contains(&directive.name)
+                if unreadable || test_build || config_set_only || ["preload-file", "replicaof"].contains(&directive.name)
                 {
                     continue;
                 }
@@ -160,7 +160,7 @@ fn ranges_are_validated_for_every_patch() {
     let validation = validate_directive(redis("save"), &["900 1"], &minor(Engine::Redis, 7, 0));
     assert_eq!(validation.verdict, Verdict::Rejected, "7.0.0 does not split a single argument");
     assert_eq!(validation.rejection().unwrap().0, VersionRange::exactly(Version::new(7, 0, 0)));
-    // A switch became an enum in 6.0.7, but `yes` is still valid.
+    // This boolean setting became an enum in 6.0.7, but `yes` is still valid.
     assert_eq!(
         validate_directive(redis("tls-auth-clients"), &["yes"], &minor(Engine::Redis, 6, 0)).verdict,
         Verdict::Accepted
@@ -177,7 +177,7 @@ fn ranges_are_validated_for_every_patch() {
     let validation = validate_directive(redis("maxmemory"), &["1gb"], &minor(Engine::Redis, 6, 0));
     assert_eq!((validation.verdict, validation.value()), (Verdict::Accepted, Some(&Value::Bytes(1 << 30))));
 
-    // It is only clamped from 6.2.2 on, but no patch rejects it.
+    // `hz` is only clamped from 6.2.2 on, but no patch rejects it.
     let validation = validate_directive(redis("hz"), &["1000"], &minor(Engine::Redis, 6, 2));
     assert_eq!(validation.verdict, Verdict::Reinterpreted);
 }
@@ -298,16 +298,16 @@ fn detects_combinations_that_prevent_startup() {
     let bus = StartupError::ClusterBusPort { port: 60_000, max: 55_535 };
     let cluster = [("cluster-enabled", on), ("port", port(60_000))];
     assert_eq!(errors(&cluster, "7.2.6"), [bus]);
-    let named = [cluster.as_slice(), &[("cluster-port", port(7000))]].concat();
-    assert_eq!(errors(&named, "7.2.6"), []);
-    assert_eq!(errors(&named, "6.2.16"), [bus]);
+    let with_cluster_port = [cluster.as_slice(), &[("cluster-port", port(7000))]].concat();
+    assert_eq!(errors(&with_cluster_port, "7.2.6"), []);
+    assert_eq!(errors(&with_cluster_port, "6.2.16"), [bus]);
     assert_eq!(errors(&[("port", port(0))], "7.2.6"), [StartupError::ListensNowhere]);
     assert_eq!(errors(&[("port", port(0)), ("unixsocket", text("/s"))], "7.2.6"), []);
     assert_eq!(errors(&[("port", port(5)), ("tls-port", port(5))], "7.2.6").len(), 2);
 }
 
 #[test]
-fn unknown_names() {
+fn unknown_directives_fail_depending_on_version_and_modules() {
     let plain = |version| exactly(Engine::Redis, version);
     let with_modules =
         Target { build: Build { modules: Modules::ANY, ..FULL_BUILD }, ..exactly(Engine::Redis, "8.0.2") };

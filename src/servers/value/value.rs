@@ -21,7 +21,7 @@ pub enum Value {
     Bool(bool),
     /// An enum value, as printed by the server.
     Word(&'static str),
-    /// Distinct flag names in the server's order. Never empty, because the empty set has its own name.
+    /// Distinct flag names in the server's order. Never empty, because "no flags" is a keyword too, such as `default`.
     Flags(Vec<&'static str>),
     /// A number in the directive's unit.
     Integer(i128),

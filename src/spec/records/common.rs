@@ -98,7 +98,7 @@ record! {
     }
 }
 
-/// Server settings. They are typed later, when engine and version are known.
+/// Server settings. Their values are parsed later, when the engine and version are known.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct ConfigTable {
     /// The settings, sorted by name.

@@ -145,10 +145,10 @@ record! {
     }
 }
 
-/// Which sentinels watch a deployment, and with which settings.
+/// Which sentinels monitor a deployment, and with which settings.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SentinelTable {
-    /// The set of sentinels.
+    /// The name of the sentinel set.
     pub set: Option<Spanned<String>>,
     /// How many sentinels must agree that the primary is down.
     pub quorum: Option<Spanned<i64>>,

@@ -1,4 +1,4 @@
-//! A set of sentinels, shared by the deployments that it watches.
+//! A sentinel set, shared by the deployments that it monitors.
 
 use super::common::{BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, TlsSpec};
 use super::service::ServiceSpec;

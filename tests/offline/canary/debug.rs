@@ -20,11 +20,11 @@ impl SecretSource for CanarySpec {
 }
 
 #[track_caller]
-fn assert_debug_is_redacted(what: &str, value: &dyn Debug) {
+fn assert_debug_is_redacted(description: &str, value: &dyn Debug) {
     for text in [format!("{value:?}"), format!("{value:#?}")] {
         if let Some(leak) = find_leak(text.as_bytes(), &[Canary(1)]) {
             let lines = text.lines().filter(|line| find_leak(line.as_bytes(), &[]).is_some()).take(5);
-            panic!("{what} shows {leak}: {:#?}", lines.collect::<Vec<_>>());
+            panic!("{description} shows {leak}: {:#?}", lines.collect::<Vec<_>>());
         }
     }
 }

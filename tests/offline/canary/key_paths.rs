@@ -30,46 +30,47 @@ pub(crate) fn declared(engine: Engine, versions: VersionRange) -> BTreeSet<KeyPa
     paths
 }
 
-/// The kind of value at a path.
+/// How a key holds secrets: as one secret reference, or as a table of directives, some of which are secret.
 #[derive(Clone, Copy, Debug)]
 enum SecretKind {
     Reference,
     Directives(Scope),
 }
 
-/// The server that directives belong to.
+/// Which directives a table contains: those of a `config` table, or Sentinel's settings for a monitored primary.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Scope {
     Config,
     WatchedPrimary,
 }
 
-fn fields(fields: &[Field], path: &mut KeyPath, found: &mut dyn FnMut(&[String], SecretKind)) {
+fn fields(fields: &[Field], path: &mut KeyPath, visit: &mut dyn FnMut(&[String], SecretKind)) {
     for field in fields {
         path.push(field.key.to_owned());
-        walk(&(field.shape)(), path, found);
+        walk(&(field.shape)(), path, visit);
         path.pop();
     }
 }
 
-/// There is no wildcard, so that every new shape needs a decision whether it may contain secrets.
-fn walk(shape: &Shape, path: &mut KeyPath, found: &mut dyn FnMut(&[String], SecretKind)) {
+/// Calls `visit` for every key under `shape` that can hold a secret. The `match` has no wildcard arm, so whoever adds a
+/// `Shape` must decide whether it can contain secrets.
+fn walk(shape: &Shape, path: &mut KeyPath, visit: &mut dyn FnMut(&[String], SecretKind)) {
     match shape {
-        Shape::OneKey(_) => found(path, SecretKind::Reference),
-        Shape::Record(record) => fields(record.fields, path, found),
+        Shape::OneKey(_) => visit(path, SecretKind::Reference),
+        Shape::Record(record) => fields(record.fields, path, visit),
         Shape::WithSentinelSettings(record) => {
-            fields(record.fields, path, found);
-            found(path, SecretKind::Directives(Scope::WatchedPrimary));
+            fields(record.fields, path, visit);
+            visit(path, SecretKind::Directives(Scope::WatchedPrimary));
         }
-        Shape::Config => found(path, SecretKind::Directives(Scope::Config)),
+        Shape::Config => visit(path, SecretKind::Directives(Scope::Config)),
         // List items have the key path of their list.
-        Shape::List(item) => walk(item, path, found),
+        Shape::List(item) => walk(item, path, visit),
         Shape::Names(item) => {
             path.push("*".to_owned());
-            walk(item, path, found);
+            walk(item, path, visit);
             path.pop();
         }
-        Shape::Either(choices) => choices.iter().for_each(|choice| walk(choice, path, found)),
+        Shape::Either(choices) => choices.iter().for_each(|choice| walk(choice, path, visit)),
         Shape::Scalar(_) | Shape::Words(_) | Shape::Lints(_) | Shape::KernelSettings => {}
     }
 }

@@ -52,9 +52,9 @@ struct CaseCounter(usize);
 
 impl CaseCounter {
     #[track_caller]
-    fn assert_no_leak(&mut self, compiled: &Compiled, what: &str) {
+    fn assert_no_leak(&mut self, compiled: &Compiled, description: &str) {
         self.0 += 1;
-        assert_no_leak(compiled, what);
+        assert_no_leak(compiled, description);
     }
 }
 
@@ -81,14 +81,14 @@ type Render = fn(&Diagnostics, &Sources, &PrintOptions<'_>) -> String;
 
 /// Checks the findings in every format for secrets.
 #[track_caller]
-fn assert_no_leak(compiled: &Compiled, what: &str) {
-    assert!(!compiled.diagnostics.is_empty(), "{what}: nothing is found");
+fn assert_no_leak(compiled: &Compiled, description: &str) {
+    assert!(!compiled.diagnostics.is_empty(), "{description}: nothing is found");
     let secrets = compiled.secrets();
     for (render, color) in [(human::render as Render, false), (human::render, true), (json::render, false)] {
         let options = PrintOptions { color, redact: &secrets };
         let text = render(&compiled.diagnostics, &compiled.sources, &options);
         if let Some(leak) = find_leak(text.as_bytes(), &[CANARY]) {
-            panic!("{what}: shows {leak}:\n{text}");
+            panic!("{description}: shows {leak}:\n{text}");
         }
     }
 }
@@ -111,7 +111,7 @@ fn references(text: &str) -> Vec<Reference> {
         let before = text[..index].trim_end_matches(['[', ' ', '=']);
         let from =
             before.rfind(|c: char| !c.is_ascii_alphanumeric() && c != '-').map_or(0, |index| index + 1);
-        // The key of the second item of a list is before the first item.
+        // Skip list items after the first, because no key directly precedes them.
         if !before.ends_with(',') {
             found.push(Reference { key: from..before.len(), value: index..end });
         }
@@ -134,7 +134,7 @@ fn distinct_references(canary_spec: &CanarySpec) -> Vec<Reference> {
     all
 }
 
-/// Replaces a reference with a form of the secret, and checks the findings.
+/// Replaces a secret reference with a literal secret written as `form`, and asserts that no diagnostic shows it.
 #[track_caller]
 fn try_form(cases: &mut CaseCounter, canary_spec: &CanarySpec, reference: &Reference, form: &str) {
     let mut text = canary_spec.text.clone();
@@ -216,7 +216,7 @@ fn redacted_under_misspelled_keys() {
     }
 }
 
-/// Mistakes around a secret that is written correctly itself.
+/// The secret is a well-formed TOML string, but there is a syntax error directly before or after it.
 #[test]
 fn redacted_next_to_syntax_errors() {
     let mut cases = CaseCounter(0);
@@ -264,7 +264,7 @@ fn redacted_after_wrong_separators() {
     }
 }
 
-/// In lower layers (TOML and JSON), if the layer above has a reference or another literal.
+/// A literal secret in a TOML or JSON file that the spec extends is redacted, whether or not the spec overrides it.
 #[test]
 fn redacted_in_layers() {
     let mut cases = CaseCounter(0);
@@ -314,8 +314,8 @@ fn redacted_in_layers() {
     }
 }
 
-/// In a layer whose tables the spec replaces or removes: `check` finds each secret, and `why` shows none, neither as a
-/// value nor in quoted lines.
+/// The secrets are in a base layer, under keys that the spec overrides or unsets. `check` still reports each one, and
+/// `why` shows none, neither as a value nor in source excerpts.
 #[test]
 fn redacted_in_removed_tables() {
     let canary_spec = CanarySpec::newest().next().unwrap();
@@ -344,7 +344,7 @@ fn redacted_in_removed_tables() {
     }
 }
 
-/// In ACL rules, where secrets are not allowed at all.
+/// Passwords inside ACL rules (`>password`) are not allowed, and the diagnostics about them are redacted.
 #[test]
 fn redacted_in_acl_rules() {
     let mut cases = CaseCounter(0);
@@ -377,7 +377,7 @@ fn redacted_in_acl_rules() {
     }
 }
 
-/// The commands that print findings or parts of a model.
+/// No command that prints diagnostics or parts of the model shows a literal secret.
 #[test]
 fn redacted_by_every_command() {
     for canary_spec in CanarySpec::newest().take(1) {
@@ -408,7 +408,7 @@ fn redacted_by_every_command() {
     }
 }
 
-/// In the spec's custom templates, rendered like in `check`.
+/// Errors from parsing or rendering a custom template do not show secrets written in that template.
 #[test]
 fn redacted_in_templates() {
     let mut cases = CaseCounter(0);
@@ -438,7 +438,8 @@ fn redacted_in_templates() {
     }
 }
 
-/// The exception in docs/secrets.md: a template that parses and mentions no secret.
+/// The limitation documented in docs/secrets.md: a secret is shown if its template parses and contains no word (such as
+/// `password`) that suggests a secret.
 #[test]
 fn secrets_that_cannot_be_detected() {
     let canary_spec = CanarySpec::newest().next().unwrap();
@@ -449,7 +450,7 @@ fn secrets_that_cannot_be_detected() {
     assert!(CANARY.is_in(text.as_bytes()), "docs/secrets.md can say better now:\n{text}");
 }
 
-/// The result for a spec with this line in the template of an artifact.
+/// Compiles the spec with an additional custom template that consists of `line`, and tries to render that template.
 fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     let templates = canary_spec.dir.path().join("templates");
     let text = format!("{}\n", line.replace('@', &CANARY.value()));

@@ -1,5 +1,5 @@
-//! Secrets must not leak. Specs have unique values in every place for a secret. The tests search for them in
-//! everything that the binary prints and writes, and in every program that rendered scripts run.
+//! Secrets must not leak. The test specs use a canary (a unique, searchable value) for every secret. The tests search
+//! for the canaries in everything that the binary prints and writes.
 
 mod commands;
 mod debug;
@@ -27,7 +27,7 @@ fn a_canary_is_found_in_every_encoding() {
         escaped(&|byte| format!("\\{byte:o}")),
         format!("{:?}", value.as_bytes()),
         value.chars().rev().collect(),
-        // `c4n4ry0007b1rd` after zero, one and two bytes.
+        // `c4n4ry0007b1rd` in Base64, at each alignment: preceded by zero, one and two other bytes.
         "YzRuNHJ5MDAwN2IxcmQ=".to_owned(),
         "eGM0bjRyeTAwMDdiMXJk".to_owned(),
         "eHhjNG40cnkwMDA3YjFyZA==".to_owned(),

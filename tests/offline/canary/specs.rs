@@ -25,7 +25,7 @@ pub(crate) struct CanarySpec {
 }
 
 impl CanarySpec {
-    /// The spec of an engine and minor.
+    /// Writes a spec for this engine and version range, and its secret files, into a new temporary directory.
     pub(crate) fn new(engine: Engine, versions: VersionRange) -> Self {
         let dir = TempDir::with_prefix("cachewright-secrets-").unwrap();
         let mut canary_spec = CanarySpec {
@@ -42,7 +42,7 @@ impl CanarySpec {
         canary_spec
     }
 
-    /// One for every supported minor of every engine with secrets.
+    /// One spec for every supported minor version of Redis and Valkey.
     pub(crate) fn all() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().flat_map(|engine| {
             catalog::supported_minors(engine)
@@ -51,7 +51,7 @@ impl CanarySpec {
         })
     }
 
-    /// The newest of each engine.
+    /// One spec each for the newest versions of Redis and Valkey.
     pub(crate) fn newest() -> impl Iterator<Item = CanarySpec> {
         [Engine::Redis, Engine::Valkey].into_iter().map(|engine| {
             CanarySpec::new(
@@ -70,7 +70,7 @@ impl CanarySpec {
         command.envs(self.variables.iter().map(|(name, canary)| (name, canary.value())));
     }
 
-    /// The secret for a reference, as named in manifests.
+    /// The canary that a reference resolves to. `reference` is `env:NAME` or `file:PATH`, as in the manifest.
     pub(crate) fn canary_for(&self, reference: &str) -> Canary {
         let variable = |name| self.variables.iter().find(|(known, _)| known == name);
         let file = |path| self.files.iter().find(|(known, _)| known == Path::new(path));
@@ -153,35 +153,35 @@ impl CanarySpec {
         }
         text += &self.directives(&names, &format!("{engine}.plain.config"));
         text += &self.directives(&names, &format!("{engine}.noded.nodes.h1.config"));
-        let watched = |name: &str, set: &str, port: u16| {
+        let monitored_deployment = |name: &str, sentinel_set: &str, port: u16| {
             format!(
                 "[{engine}.{name}]\nversion = \"{versions}\"\ntopology = \"sentinel\"\ninitial-primary = \"h1\"\n\
-                 replicas = [\"h2\", \"h3\"]\nport = {port}\nsentinel.set = \"{set}\"\nsentinel.quorum = 2\n"
+                 replicas = [\"h2\", \"h3\"]\nport = {port}\nsentinel.set = \"{sentinel_set}\"\nsentinel.quorum = 2\n"
             )
         };
-        // Redis before 6.2.2 does not support passwords for keys.
+        // Redis before 6.2.2 does not support passphrases for TLS private keys.
         let has_key_passwords = names.iter().any(|name| name.starts_with("tls-"));
         let tls = |secret: String| {
             format!(
                 "tls = {{ cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\", key-file-password = {secret} }}\n"
             )
         };
-        text += &watched("whole", "whole", 6004);
+        text += &monitored_deployment("whole", "whole", 6004);
         text += &format!("replication = {{ user = \"replica\", password = {} }}\n", self.new_secret_ref());
         text += &format!("observer = {{ user = \"watcher\", password = {} }}\n", self.new_secret_ref());
         if has_key_passwords {
             text += &tls(self.new_secret_ref());
         }
-        let two = [self.new_secret_ref(), self.new_secret_ref()];
-        text += &format!("users.app = {{ passwords = [{}], rules = \"~* +@read\" }}\n", two.join(", "));
+        let app_passwords = [self.new_secret_ref(), self.new_secret_ref()];
+        text += &format!("users.app = {{ passwords = [{}], rules = \"~* +@read\" }}\n", app_passwords.join(", "));
         text += &format!("users.one = {{ passwords = {}, rules = \"~* +@read\" }}\n", self.new_secret_ref());
-        let set = |name: &str, port: u16| {
+        let sentinel_set = |name: &str, port: u16| {
             format!(
                 "[sentinels.{name}]\nengine = \"{engine}\"\nversion = \"{versions}\"\n\
                  hosts = [\"h1\", \"h2\", \"h3\"]\nport = {port}\n"
             )
         };
-        text += &set("whole", 26001);
+        text += &sentinel_set("whole", 26001);
         text += &format!("auth = {{ user = \"sentinel\", password = {} }}\n", self.new_secret_ref());
         // Sentinels of 6.0 have no ACL users.
         if versions.first >= SENTINEL_USERS_SINCE {
@@ -190,19 +190,20 @@ impl CanarySpec {
         if has_key_passwords {
             text += &tls(self.new_secret_ref());
         }
-        // Sentinel's own settings, by name. Replicas log in with the same password as Sentinel.
+        // Set Sentinel's secret directives directly, instead of through `auth`. Replicas authenticate with the same
+        // password as Sentinel.
         let shared = self.new_secret_ref();
-        text += &watched("named", "named", 6005);
+        text += &monitored_deployment("named", "named", 6005);
         text += &format!("replication.password = {shared}\n");
         for name in keys_in(&[engine.name(), "*", "sentinel"]) {
             text += &format!("sentinel.{name} = {shared}\n");
         }
-        text += &set("named", 26002);
+        text += &sentinel_set("named", 26002);
         text += &self.directives(&for_sentinels, "sentinels.named.config");
-        text += &set("noded", 26003);
+        text += &sentinel_set("noded", 26003);
         text += &format!("auth.password = {}\n", self.new_secret_ref());
         text += &self.directives(&for_sentinels, "sentinels.noded.nodes.h1.config");
-        text += &watched("third", "noded", 6006);
+        text += &monitored_deployment("third", "noded", 6006);
         text += &format!("replication.password = {}\n", self.new_secret_ref());
         text
     }

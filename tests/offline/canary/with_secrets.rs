@@ -34,8 +34,8 @@ fn manifest(canary_spec: &CanarySpec) -> BTreeMap<String, ManifestEntry> {
         for slot in file["secrets"].as_array().into_iter().flatten() {
             if slot["filled"] == Value::Bool(true) {
                 let canary = canary_spec.canary_for(slot["secret"].as_str().unwrap());
-                let user = slot["place"].as_str().unwrap().starts_with("user ");
-                if user {
+                let is_acl_password = slot["place"].as_str().unwrap().starts_with("user ");
+                if is_acl_password {
                     listed.hashed.insert(canary)
                 } else {
                     listed.plain.insert(canary)
@@ -84,10 +84,10 @@ fn secrets_are_only_where_the_manifest_says() {
 fn differences_are_shown_without_secrets() {
     for mut canary_spec in CanarySpec::newest() {
         let check = [&RENDER[..], &["--check", "--color", "always"]].concat();
-        let without = ["render", "spec.toml", "-o", "out", "--check"];
+        let check_without_secrets = ["render", "spec.toml", "-o", "out", "--check"];
         assert_eq!(run(&canary_spec, &RENDER), Some(0));
         assert_eq!(run(&canary_spec, &check), Some(0));
-        assert_eq!(run(&canary_spec, &without), Some(1), "against references");
+        assert_eq!(run(&canary_spec, &check_without_secrets), Some(1), "against references");
         canary_spec.rotate();
         assert_eq!(run(&canary_spec, &check), Some(1), "with other secrets");
         assert_eq!(run(&canary_spec, &RENDER), Some(0));
@@ -95,8 +95,8 @@ fn differences_are_shown_without_secrets() {
         let text = text.replace("+@read", "+@write").replace("quorum = 2", "quorum = 1");
         std::fs::write(canary_spec.spec(), text).unwrap();
         assert_eq!(run(&canary_spec, &check), Some(1), "with other settings");
-        assert_eq!(run(&canary_spec, &without), Some(1));
-        // Remove the signs that they contain secrets: with a public mode, or without the manifest.
+        assert_eq!(run(&canary_spec, &check_without_secrets), Some(1));
+        // Remove the two hints that a file contains secrets: first its private mode, then the manifest.
         let out = canary_spec.dir.path().join("out");
         for path in tree(&out).keys() {
             std::fs::set_permissions(out.join(path), PermissionsExt::from_mode(0o644)).unwrap();
@@ -104,11 +104,11 @@ fn differences_are_shown_without_secrets() {
         assert_eq!(run(&canary_spec, &check), Some(1));
         std::fs::remove_file(out.join("manifest.json")).unwrap();
         assert_eq!(run(&canary_spec, &check), Some(1));
-        assert_eq!(run(&canary_spec, &without), Some(1));
+        assert_eq!(run(&canary_spec, &check_without_secrets), Some(1));
     }
 }
 
-/// Even with an open umask, a killed run leaves no secrets that others can read.
+/// Even with umask 000, a killed run leaves no secrets that other users can read.
 #[test]
 fn a_killed_run_leaves_no_readable_secrets() {
     let canary_spec = CanarySpec::newest().next().unwrap();
@@ -125,7 +125,7 @@ fn a_killed_run_leaves_no_readable_secrets() {
         command.args(["-c", "umask 000; exec \"$0\" \"$@\"", BINARY]);
         command.args(RENDER).current_dir(canary_spec.dir.path());
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        // As soon as there are files, then a little later each time.
+        // Wait until the output directory exists, then kill the process a little later in each round.
         while !out.exists() && child.try_wait().unwrap().is_none() {
             std::thread::yield_now();
         }

@@ -79,7 +79,7 @@ fn memcached_files_round_trip(corpus: &Corpus) {
     }
 }
 
-/// The options of memcached 1.6.18 with a value, short and long; the others have none.
+/// The short and long names of the memcached 1.6.18 options that take a value.
 const WITH_VALUE: &[(char, &str)] = &[
     ('a', "unix-mask"),
     ('p', "port"),

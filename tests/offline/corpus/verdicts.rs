@@ -10,13 +10,13 @@ use cachewright::servers::text::conf::ConfDoc;
 
 use crate::support::corpus::Corpus;
 
-/// Debian's build of the server that gave the verdicts.
+/// The `Target` of the server whose verdicts were recorded: Debian's build of Redis 7.0.15.
 fn target() -> Target {
     let build = Build { tls: true, defrag: false, systemd: true, modules: Modules::NONE };
     Target::new(Engine::Redis, "7.0.15".parse().unwrap(), build)
 }
 
-/// The file as the server got it. Lines keep their numbers.
+/// Repeats the edits that were made to the file when the server's verdict was recorded. Line numbers do not change.
 fn as_recorded(mut bytes: Vec<u8>) -> ConfDoc {
     let doc = ConfDoc::parse(bytes.clone());
     for (index, line) in doc.directives() {

@@ -151,7 +151,7 @@ fn a_symlinked_directory_does_not_lead_out_of_the_checkout() {
     checkout.assert_prints("check prod/shop.toml", 2, "it is outside");
     checkout.assert_prints("check prod/shop.toml --allow-path prod", 2, "is a symbolic link");
     checkout.run_in("..", "check repo/prod/shop.toml", 2);
-    // A checkout from an archive.
+    // The same holds without `.git`, as in a checkout that was unpacked from an archive.
     std::fs::remove_dir_all(checkout.path(".git")).unwrap();
     checkout.assert_prints("check prod/shop.toml", 2, "it is outside");
 }

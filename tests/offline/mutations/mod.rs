@@ -19,7 +19,7 @@ use specs::Spec;
 
 /// How often each token is mutated, with different random letters each time; `CACHEWRIGHT_ROUNDS` overrides it.
 const ROUNDS: u64 = 1;
-/// The sampling rate of mutations, except in long runs.
+/// Only one in this many mutations is tested, except with `scripts/test --long`.
 const SAMPLE_ONE_IN: usize = 7;
 /// One mistake may cause one additional finding.
 const MAX_DIAGNOSTICS: usize = 2;
@@ -100,9 +100,9 @@ fn describe(spec: &Spec, mutation: &Mutation, compiled: &Compiled) -> String {
         spec.main, mutation.path, mutation.description, mutation.expected_lines
     );
     for finding in compiled.diagnostics.iter().take(6) {
-        let at = finding.span().map(|span| compiled.sources.locate(span).to_string());
-        let (at, rule) = (at.unwrap_or_default(), finding.rule.name);
-        write!(details, "\n    {at} {rule} {}", finding.title).unwrap();
+        let location = finding.span().map(|span| compiled.sources.locate(span).to_string());
+        let (location, rule) = (location.unwrap_or_default(), finding.rule.name);
+        write!(details, "\n    {location} {rule} {}", finding.title).unwrap();
     }
     details
 }

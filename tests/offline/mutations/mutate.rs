@@ -1,4 +1,4 @@
-//! Makes one token wrong. Every mutation is wrong by construction.
+//! Generates copies of a spec file in which one token is changed so that the spec is certain to be invalid.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -19,7 +19,7 @@ pub(crate) struct Mutation {
     pub(crate) text: String,
     /// A description of the change, for messages.
     pub(crate) description: String,
-    /// The lines that a finding may cover, counted from 1, by file. One is enough.
+    /// The 1-based lines where the error may be reported, by file. A diagnostic must cover at least one of them.
     pub(crate) expected_lines: BTreeMap<String, BTreeSet<usize>>,
 }
 
@@ -27,11 +27,11 @@ pub(crate) struct Mutation {
 enum KeyKind {
     /// A built-in key or the name of a setting.
     BuiltIn,
-    /// A name that others refer to: of a host, a profile, a set of sentinels.
+    /// A name that others refer to: of a host, a profile, a sentinel set.
     Declared,
     /// The name of a deployment.
     Deployment,
-    /// The name of a node, from a closed list.
+    /// The name of a node, which must be one of the deployment's nodes.
     Node,
     /// Any name, with no restrictions.
     Free,
@@ -47,7 +47,7 @@ fn key_kind(path: &[&str]) -> KeyKind {
     }
 }
 
-/// Whether a value names a host, a profile, a set of sentinels, a deployment or a template.
+/// Whether a value names a host, a profile, a sentinel set, a deployment or a template.
 fn is_reference(path: &[&str]) -> bool {
     matches!(
         path,
@@ -125,17 +125,18 @@ struct Mutator<'a> {
 }
 
 impl Mutator<'_> {
-    fn push(&mut self, kind: &'static str, range: Range<usize>, with: &str) {
+    fn push(&mut self, kind: &'static str, range: Range<usize>, replacement: &str) {
         let mut text = self.text.to_owned();
-        text.replace_range(range.clone(), with);
+        text.replace_range(range.clone(), replacement);
         let line = |at: usize| text[..at].matches('\n').count() + 1;
-        let lines = line(range.start)..=line(range.start + with.len());
-        let description = format!("`{}` -> `{with}`", &self.text[range.clone()]);
+        let lines = line(range.start)..=line(range.start + replacement.len());
+        let description = format!("`{}` -> `{replacement}`", &self.text[range.clone()]);
         let expected_lines = BTreeMap::from([(self.path.to_owned(), lines.collect())]);
         self.list.push(Mutation { kind, path: self.path.to_owned(), text, description, expected_lines });
     }
 
-    /// Allows findings at the headers of a table, in any file, and at the keys of the root.
+    /// Adds the headers of `table` in every file to the latest mutation's `expected_lines`. For the root table, which
+    /// has no header, adds the first lines of the main file.
     fn allow_table_headers(&mut self, table: &[&str]) {
         let Some(last) = self.list.last_mut() else { return };
         for (path, text) in &self.spec.texts {
@@ -153,7 +154,7 @@ impl Mutator<'_> {
         }
     }
 
-    /// Allows findings at every line that contains a word in quotes or as a name.
+    /// Adds every line that mentions `word` to the latest mutation's `expected_lines`.
     fn allow_mentions(&mut self, word: &str) {
         let Some(last) = self.list.last_mut() else { return };
         for (path, text) in &self.spec.texts {
@@ -171,19 +172,19 @@ impl Mutator<'_> {
     fn misspelt(&mut self, word: &str) -> Option<String> {
         for _ in 0..8 {
             let mut letters: Vec<char> = word.chars().collect();
-            let at = self.random.below(letters.len());
+            let index = self.random.below(letters.len());
             let letter = char::from(b'a' + u8::try_from(self.random.below(26)).unwrap());
             match self.random.below(4) {
                 0 if letters.len() > 2 => {
-                    letters.remove(at);
+                    letters.remove(index);
                 }
-                1 if at + 1 < letters.len() => letters.swap(at, at + 1),
-                2 => letters.insert(at, letter),
-                _ => letters[at] = letter,
+                1 if index + 1 < letters.len() => letters.swap(index, index + 1),
+                2 => letters.insert(index, letter),
+                _ => letters[index] = letter,
             }
             let other: String = letters.into_iter().collect();
-            let name = other.starts_with(|c: char| c.is_ascii_alphanumeric());
-            if name && other != word && !is_known_key(&other) && !self.names.contains(&other) {
+            let is_valid_name = other.starts_with(|c: char| c.is_ascii_alphanumeric());
+            if is_valid_name && other != word && !is_known_key(&other) && !self.names.contains(&other) {
                 return Some(other);
             }
         }
@@ -211,29 +212,29 @@ impl Mutator<'_> {
             }
         }
         if path.last() == Some(&"rules") && entry.value_type == ValueType::Text {
-            let at = entry.value.clone();
-            let text = &self.text[at.clone()];
+            let span = entry.value.clone();
+            let text = &self.text[span.clone()];
             let rule = ["+@read", "+get", "+@all"].iter().find_map(|rule| text.find(rule)).unwrap();
-            self.push("acl", at.start + rule..at.start + rule + 4, "+@rx");
+            self.push("acl", span.start + rule..span.start + rule + 4, "+@rx");
         }
     }
 
     fn is_overridden(&self, path: &[&str]) -> bool {
-        let above = &self.spec.texts[self.spec.main];
+        let main_text = &self.spec.texts[self.spec.main];
         self.path != self.spec.main
-            && entries(above).iter().any(|entry| entry.path() == path && entry.value_type != ValueType::Table)
+            && entries(main_text).iter().any(|entry| entry.path() == path && entry.value_type != ValueType::Table)
     }
 
-    fn key(&mut self, path: &[&str], at: Range<usize>) {
-        let word = self.text[at.clone()].to_owned();
+    fn key(&mut self, path: &[&str], span: Range<usize>) {
+        let word = self.text[span.clone()].to_owned();
         let Some(other) = self.misspelt(&word) else { return };
         match key_kind(path) {
-            KeyKind::BuiltIn => self.push("misspelt key", at, &other),
+            KeyKind::BuiltIn => self.push("misspelt key", span, &other),
             KeyKind::Declared if self.declared_once(path) => {
-                self.push("misspelt declaration", at, &other);
+                self.push("misspelt declaration", span, &other);
                 self.allow_mentions(&word);
             }
-            KeyKind::Node => self.push("misspelt node", at, &other),
+            KeyKind::Node => self.push("misspelt node", span, &other),
             _ => {}
         }
     }
@@ -259,10 +260,11 @@ impl Mutator<'_> {
         let path = part.path();
         match key_kind(&path) {
             KeyKind::Deployment => {
-                // In one of several headers: its keys then belong to an invalid deployment.
-                let several = all.iter().filter(|other| other.path == part.path).count() > 1;
-                let elsewhere = self.spec.texts.len() > 1;
-                if (several || elsewhere)
+                // A misspelled deployment name is only an error if another header or layer still has the original name.
+                // The keys under this header then form a new, incomplete deployment.
+                let has_several_headers = all.iter().filter(|other| other.path == part.path).count() > 1;
+                let has_layers = self.spec.texts.len() > 1;
+                if (has_several_headers || has_layers)
                     && let Some(other) = self.misspelt(&word)
                 {
                     self.push("deployment", part.at.clone(), &other);
@@ -307,26 +309,26 @@ impl Mutator<'_> {
 
     fn punctuation(&mut self, json: bool) {
         let token_offsets = token_offsets(self.text);
-        for &at in &token_offsets.punctuation {
-            let c = &self.text[at..=at];
-            let line_start = self.text[..at].rfind('\n').map_or(0, |at| at + 1);
-            let line_end = self.text[at..].find('\n').map_or(self.text.len(), |end| at + end);
+        for &offset in &token_offsets.punctuation {
+            let c = &self.text[offset..=offset];
+            let line_start = self.text[..offset].rfind('\n').map_or(0, |offset| offset + 1);
+            let line_end = self.text[offset..].find('\n').map_or(self.text.len(), |end| offset + end);
             let comment = self.text[line_start..line_end].split_once('#').map_or("", |(_, comment)| comment);
             if comment.contains(['"', ']', '}']) && !json {
                 // A bracket in the comment may close an open one.
                 continue;
             }
-            let before_closing = self.text[at + 1..].trim_start().starts_with([']', '}']);
+            let before_closing = self.text[offset + 1..].trim_start().starts_with([']', '}']);
             if !(c == "," && before_closing && !json) {
-                self.push("deleted mark", at..at + 1, "");
+                self.push("deleted mark", offset..offset + 1, "");
             }
-            self.push("doubled mark", at..at, c);
+            self.push("doubled mark", offset..offset, c);
         }
-        for at in token_offsets.boundaries {
+        for offset in token_offsets.boundaries {
             let stray = *self.random.pick(&[
                 "@", "$", ";", "!", "?", "%", "^", "&", "*", "(", ")", "~", "|", "/", "\\", "<", ">",
             ]);
-            self.push("stray character", at..at, stray);
+            self.push("stray character", offset..offset, stray);
         }
     }
 }
@@ -378,7 +380,7 @@ fn bad_values(path: &[&str], value_type: ValueType) -> Vec<(&'static str, &'stat
     bad
 }
 
-/// Values that no version accepts or reads as written.
+/// Values of a setting that every server version either rejects or silently reinterprets.
 fn bad_settings(name: &str) -> &'static [&'static str] {
     match name {
         "maxmemory" => &["\"4qb\"", "-1", "\"99999999999gb\"", "\"${MEMORY}\""],

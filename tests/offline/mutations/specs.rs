@@ -29,7 +29,7 @@ const SPECS: [(&str, &[&str]); 10] = [
     ("templates/init/memcached.toml", &[]),
 ];
 
-/// The directory of the spec with templates.
+/// The template directory of the only example that has custom templates.
 const TEMPLATES: &str = "examples/templates/templates";
 
 fn root() -> &'static Path {

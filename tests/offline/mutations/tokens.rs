@@ -33,7 +33,7 @@ impl TomlEntry {
     }
 }
 
-/// One part of a `[header]`.
+/// One dot-separated segment of a table header, such as `sessions` in `[redis.sessions]`.
 #[derive(Debug, Clone)]
 pub(crate) struct HeaderPart {
     pub(crate) path: Vec<String>,
@@ -48,7 +48,7 @@ impl HeaderPart {
     }
 }
 
-/// Everything in a TOML text except comments.
+/// All key-value pairs and array items of a TOML document.
 pub(crate) fn entries(text: &str) -> Vec<TomlEntry> {
     let table = DeTable::parse(text).unwrap();
     let mut entries = Vec::new();
@@ -61,7 +61,7 @@ fn walk(table: &DeTable<'_>, path: &mut Vec<String>, inline: bool, text: &str, o
         path.push(key.get_ref().to_string());
         let is_inline_table = text[value.span()].starts_with('{');
         if matches!(value.get_ref(), DeValue::Table(_)) && !is_inline_table {
-            // Its keys are in headers.
+            // A table that a header or dotted key defines is not an entry itself, but its contents are.
             if let DeValue::Table(table) = value.get_ref() {
                 walk(table, path, false, text, out);
             }
@@ -139,25 +139,25 @@ pub(crate) fn token_offsets(text: &str) -> TokenOffsets {
     let mut token_offsets = TokenOffsets::default();
     let (mut in_string, mut in_comment, mut was_in_word) = (false, false, false);
     // These specs only use double quotes, without escapes.
-    for (at, c) in text.char_indices() {
+    for (offset, c) in text.char_indices() {
         if in_comment {
             in_comment = c != '\n';
             continue;
         }
         match c {
             '"' => {
-                token_offsets.punctuation.push(at);
-                token_offsets.boundaries.push(if in_string { at + 1 } else { at });
+                token_offsets.punctuation.push(offset);
+                token_offsets.boundaries.push(if in_string { offset + 1 } else { offset });
                 in_string = !in_string;
             }
             _ if in_string => {}
             '#' => in_comment = true,
-            '[' | ']' | '{' | '}' | '=' | ',' | ':' => token_offsets.punctuation.push(at),
+            '[' | ']' | '{' | '}' | '=' | ',' | ':' => token_offsets.punctuation.push(offset),
             _ => {}
         }
         let in_word = !in_string && (c.is_ascii_alphanumeric() || matches!(c, '-' | '_'));
         if in_word != was_in_word && c != '"' && !in_string && !in_comment {
-            token_offsets.boundaries.push(at);
+            token_offsets.boundaries.push(offset);
         }
         was_in_word = in_word;
     }

@@ -37,8 +37,8 @@ fn every_kind_of_difference() {
 
 fn extra_deployment(name: &str, nodes: usize, port: u16) -> String {
     let text = deployment(name, nodes, 10);
-    let at = text.find("[redis.").unwrap();
-    format!("{}port = {port}\n", &text[at..])
+    let table_start = text.find("[redis.").unwrap();
+    format!("{}port = {port}\n", &text[table_start..])
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn no_secret_is_shown() {
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
         assert_no_leak(workspace.check(&second_spec));
         std::fs::remove_dir_all(workspace.out()).unwrap();
-        // The reverse: only the new files have them.
+        // The reverse case: only the newly rendered files contain secrets.
         assert_eq!(workspace.render(&first_spec).code, Some(0));
         assert_no_leak(with_secrets(&second_spec, true));
         std::fs::remove_dir_all(workspace.out()).unwrap();
@@ -173,7 +173,7 @@ fn check_needs_a_dir() {
     assert_eq!(run.code, Some(2));
 }
 
-/// Even if somebody wrote them into a readable file.
+/// Secrets are hidden even if somebody added them by hand to a world-readable file.
 #[test]
 fn secrets_are_not_shown_however_they_are_written() {
     let workspace = Workspace::new();
@@ -186,7 +186,7 @@ fn secrets_are_not_shown_however_they_are_written() {
     for file in ["redis.conf", "redis-s-6379.service"] {
         std::fs::write(workspace.out().join("s/a-6379").join(file), lines).unwrap();
     }
-    // Its format is unknown.
+    // The format of a custom artifact is unknown, so it cannot be redacted and its diff is not shown.
     std::fs::write(workspace.out().join("s/a-6379/x"), "hunter2\n").unwrap();
     for file in ["redis.conf", "redis-s-6379.service", "x"] {
         let path = workspace.out().join("s/a-6379").join(file);

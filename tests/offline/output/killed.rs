@@ -16,7 +16,7 @@ fn start(workspace: &Workspace, spec: &Path) -> Child {
 
 /// When a run is killed.
 enum KillPoint {
-    /// After some time.
+    /// This long after the process was spawned.
     After(Duration),
     /// Some time after it has started to move files into place.
     Moving(Duration),
@@ -42,13 +42,14 @@ fn kill(workspace: &Workspace, spec: &Path, kill_point: &KillPoint) -> bool {
     child.wait().unwrap().signal().is_some()
 }
 
-/// Every file matches one of the renderings, and files that all of them have exist.
+/// Asserts that each file in `current` equals its version in one of `renders`, and that no file common to all `renders`
+/// is missing.
 #[track_caller]
-fn assert_old_or_new(current: &Tree, all: &[&Tree]) {
+fn assert_old_or_new(current: &Tree, renders: &[&Tree]) {
     for (path, file) in current.iter().filter(|(path, _)| !path.starts_with(WORK_DIR)) {
-        assert!(all.iter().any(|tree| tree.get(path) == Some(file)), "{path} is neither old nor new");
+        assert!(renders.iter().any(|tree| tree.get(path) == Some(file)), "{path} is neither old nor new");
     }
-    for path in all[0].keys().filter(|path| all.iter().all(|tree| tree.contains_key(*path))) {
+    for path in renders[0].keys().filter(|path| renders.iter().all(|tree| tree.contains_key(*path))) {
         assert!(current.contains_key(path), "{path} is gone");
     }
 }
@@ -64,7 +65,7 @@ fn a_killed_run_leaves_every_file_old_or_new() {
         .enumerate()
         .map(|(number, text)| workspace.spec(&format!("{number}.toml"), text))
         .collect();
-    let clean: Vec<Tree> = specs.iter().map(|spec| workspace.fresh_render(spec)).collect();
+    let fresh_renders: Vec<Tree> = specs.iter().map(|spec| workspace.fresh_render(spec)).collect();
     let started = Instant::now();
     workspace.render_ok(&specs[0]);
     let run_micros = u64::try_from(started.elapsed().as_micros()).unwrap();
@@ -88,19 +89,19 @@ fn a_killed_run_leaves_every_file_old_or_new() {
             killed += usize::from(kill(&workspace, &specs[next], &kill_point));
             touched.push(next);
             let tree = workspace.tree();
-            assert_old_or_new(&tree, &touched.iter().map(|spec| &clean[*spec]).collect::<Vec<_>>());
+            assert_old_or_new(&tree, &touched.iter().map(|spec| &fresh_renders[*spec]).collect::<Vec<_>>());
             left_work_dir += usize::from(workspace.out().join(WORK_DIR).exists());
             let visible: Tree = tree.into_iter().filter(|(path, _)| !path.starts_with(WORK_DIR)).collect();
-            let is_consistent = clean.contains(&visible);
+            let is_consistent = fresh_renders.contains(&visible);
             mixed += usize::from(!is_consistent);
-            // The check shows whether it matches the spec.
+            // `render --check` exits with 1 exactly if the directory differs from the spec's complete output.
             let code = workspace.check(&specs[next]).code;
-            assert_eq!(code, Some(i32::from(visible != clean[next])));
+            assert_eq!(code, Some(i32::from(visible != fresh_renders[next])));
         }
         // The next run always succeeds, with the same spec or another one.
         current = rng.usize(..4);
         workspace.render_ok(&specs[current]);
-        assert_eq!(workspace.tree(), clean[current]);
+        assert_eq!(workspace.tree(), fresh_renders[current]);
     }
     eprintln!("{killed} runs killed, {left_work_dir} left their work, {mixed} a mixture of old and new");
 }
@@ -109,10 +110,10 @@ fn a_killed_run_leaves_every_file_old_or_new() {
 fn concurrent_runs_leave_one_complete_output() {
     let workspace = Workspace::new();
     let specs = [workspace.spec("one.toml", &spec(40, 10)), workspace.spec("two.toml", &spec(30, 20))];
-    let clean = [workspace.fresh_render(&specs[0]), workspace.fresh_render(&specs[1])];
+    let fresh_renders = [workspace.fresh_render(&specs[0]), workspace.fresh_render(&specs[1])];
     let (mut done, mut refused) = (0, 0);
     let mut rounds = 0;
-    // Until some of them conflict.
+    // Repeat until at least one run has been refused because another one held the lock.
     while rounds < 10 || refused == 0 {
         rounds += 1;
         assert!(rounds < 200, "{done} runs, and none met another");
@@ -130,7 +131,7 @@ fn concurrent_runs_leave_one_complete_output() {
             }
         }
         let tree = workspace.tree();
-        assert!(clean.contains(&tree), "neither of the two: {:?}", tree.keys().collect::<Vec<_>>());
+        assert!(fresh_renders.contains(&tree), "neither of the two: {:?}", tree.keys().collect::<Vec<_>>());
     }
     eprintln!("{done} runs, {refused} refused");
     assert!(done >= rounds, "in each round, at least one finishes");

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::support::cli::{Run, cachewright, capture};
 
-/// The work directory of a run.
+/// The subdirectory of the output directory in which `render` stages files.
 const WORK_DIR: &str = ".cachewright";
 
 /// A directory with specs and an output directory.
@@ -36,7 +36,7 @@ impl Workspace {
         self.path("out")
     }
 
-    /// Writes a spec, and returns its path.
+    /// Writes a file (usually a spec) into the workspace, and returns its path.
     fn spec(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
         std::fs::write(&path, text).unwrap();

@@ -12,20 +12,20 @@ fn unchanged_files_are_not_written_again() {
     let workspace = Workspace::new();
     let spec_path = workspace.spec("one.toml", &spec(2, 10));
     workspace.render_ok(&spec_path);
-    let stamp = |path: &str| {
+    let inode_and_mtime = |path: &str| {
         let metadata = std::fs::metadata(workspace.out().join(path)).unwrap();
         (metadata.ino(), metadata.mtime_nsec(), metadata.mtime())
     };
     let paths = [CONF, "manifest.json"];
-    let before = paths.map(stamp);
+    let before = paths.map(inode_and_mtime);
     let run = workspace.render_ok(&spec_path);
-    assert_eq!(paths.map(stamp), before);
+    assert_eq!(paths.map(inode_and_mtime), before);
     assert!(run.err.starts_with("0 files written to ") && run.err.contains("unchanged"), "{}", run.err);
     // A change to one node does not affect the other.
     let node = format!("{}[redis.s.nodes.a-6380.config]\nhz = 20\n", spec(2, 10));
     workspace.render_ok(&workspace.spec("two.toml", &node));
-    assert_eq!(stamp(CONF), before[0]);
-    assert_ne!(stamp("manifest.json"), before[1]);
+    assert_eq!(inode_and_mtime(CONF), before[0]);
+    assert_ne!(inode_and_mtime("manifest.json"), before[1]);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn files_of_another_spec_are_not_replaced() {
         }
     }
     assert_eq!(workspace.tree(), before);
-    // The advice about renamed specs works.
+    // Following the error's advice for a renamed spec (editing the name in the manifest) lets the render succeed.
     let manifest = workspace.out().join("manifest.json");
     let text = std::fs::read_to_string(&manifest).unwrap();
     std::fs::write(&manifest, text.replace("\"spec\": \"t\"", "\"spec\": \"u\"")).unwrap();
@@ -202,8 +202,8 @@ fn files_can_become_dirs_and_the_reverse() {
     let workspace = Workspace::new();
     std::fs::create_dir(workspace.path("templates")).unwrap();
     std::fs::write(workspace.path("templates/x.j2"), "{{ node.name }}\n").unwrap();
-    let with = |name: &str, path: &str| workspace.spec(name, &super::with_artifact(path));
-    let (flat, deep) = (with("flat.toml", "x"), with("deep.toml", "x/y"));
+    let artifact_spec = |name: &str, path: &str| workspace.spec(name, &super::with_artifact(path));
+    let (flat, deep) = (artifact_spec("flat.toml", "x"), artifact_spec("deep.toml", "x/y"));
     for (from, to) in [(&flat, &deep), (&deep, &flat)] {
         let _ = std::fs::remove_dir_all(workspace.out());
         workspace.render_ok(from);
@@ -217,8 +217,8 @@ fn files_can_become_dirs_and_the_reverse() {
         // Unmanaged and edited files are kept.
         std::fs::remove_dir_all(workspace.out()).unwrap();
         workspace.render_ok(from);
-        let theirs = if *from == flat { "s/a-6379/x" } else { "s/a-6379/x/theirs" };
-        std::fs::write(workspace.out().join(theirs), "mine\n").unwrap();
+        let user_file = if *from == flat { "s/a-6379/x" } else { "s/a-6379/x/theirs" };
+        std::fs::write(workspace.out().join(user_file), "mine\n").unwrap();
         let before = workspace.tree();
         let run = workspace.render(to);
         assert_eq!(run.code, Some(2), "{run:?}");

@@ -19,7 +19,7 @@ fn example(workspace: &Workspace) -> std::path::PathBuf {
     to
 }
 
-/// The output of a command for a spec and a directory.
+/// Renders `spec` into a new temporary directory with `command`, and returns the files.
 fn rendered(workspace: &Workspace, command: &mut Command, spec: &Path) -> Tree {
     let dir = tempfile::tempdir_in(workspace.dir.path()).unwrap();
     let run = capture(command.arg("render").arg(spec).arg("-o").arg(dir.path()));

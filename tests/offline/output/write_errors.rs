@@ -53,7 +53,7 @@ fn the_output_dir_may_be_a_symlink() {
     symlink(workspace.path("real"), workspace.out()).unwrap();
     workspace.render_ok(&spec_path);
     assert_eq!(tree(&workspace.path("real")), workspace.fresh_render(&spec_path));
-    // A broken link does not count.
+    // A dangling symlink is rejected.
     std::fs::remove_dir_all(workspace.path("real")).unwrap();
     assert_fails(&workspace.render(&spec_path), &["symbolic link"]);
 }
@@ -63,7 +63,7 @@ fn removing_does_not_follow_links() {
     let workspace = Workspace::new();
     let spec_path = workspace.spec("one.toml", &spec(2, 10));
     workspace.render_ok(&spec_path);
-    // The old files, behind a link.
+    // Move the rendered files elsewhere, and leave a symlink to them in their place.
     std::fs::rename(workspace.out().join("s"), workspace.path("kept")).unwrap();
     symlink(workspace.path("kept"), workspace.out().join("s")).unwrap();
     let kept = tree(&workspace.path("kept"));
@@ -159,7 +159,7 @@ fn a_dir_that_cannot_be_written_stays_as_it_is() {
     set_mode(&workspace.out(), 0o555);
     assert_fails(&render(), &["cannot write", "Permission denied"]);
     assert_eq!(workspace.tree(), before);
-    // Only a subdirectory: other files are not moved either.
+    // If only one subdirectory is read-only, the files in writable directories are not replaced either.
     set_mode(&workspace.out(), 0o777);
     set_mode(&workspace.out().join("s/a-6380"), 0o555);
     set_mode(&workspace.out().join("s/a-6379"), 0o777);
@@ -227,7 +227,7 @@ fn a_full_disk_leaves_everything_as_it_was_as_root() {
     let second_spec = workspace.spec("two.toml", &spec(4, 20));
     assert_eq!(render(&second_spec).code, Some(0));
     assert_eq!(tree(&out), workspace.fresh_render(&second_spec));
-    // If there was nothing before, nothing is left.
+    // If the output directory did not exist before the failed run, it does not exist afterwards.
     std::fs::remove_dir_all(&out).unwrap();
     assert_fails(&render(&large), &["No space left on device"]);
     assert!(!out.exists());

@@ -7,7 +7,7 @@ use super::validator::{Schema, layer};
 use crate::support::random_spec;
 use crate::support::tls::Certificates;
 
-/// Specs for each minor version.
+/// The number of random specs for each minor version.
 const CASES: u64 = 25;
 
 #[test]
@@ -15,7 +15,7 @@ fn random_valid_specs_satisfy_the_schema() {
     let schema = Schema::new();
     let build = Build { tls: true, defrag: true, systemd: false, modules: Modules::NONE };
     let certificates = Certificates::generate();
-    let (mut accepted, mut wrong) = (0, Vec::new());
+    let (mut accepted, mut mismatches) = (0, Vec::new());
     for engine in [Engine::Redis, Engine::Valkey] {
         for minor in supported_minors(engine) {
             for seed in 1..=CASES {
@@ -26,7 +26,7 @@ fn random_valid_specs_satisfy_the_schema() {
                 accepted += 1;
                 let errors = schema.errors(&layer("a.toml", &spec.text).unwrap());
                 if !errors.is_empty() {
-                    wrong.push(format!(
+                    mismatches.push(format!(
                         "{engine} {}, seed {seed}, {}: {errors:#?}",
                         minor.range, spec.topology
                     ));
@@ -35,6 +35,6 @@ fn random_valid_specs_satisfy_the_schema() {
         }
     }
     eprintln!("{accepted} specs");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
     assert!(accepted > 200, "only {accepted} specs were sound");
 }

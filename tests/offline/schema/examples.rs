@@ -9,7 +9,7 @@ fn is_layer(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "toml" || extension == "json")
 }
 
-/// Every file of some directories that is a layer.
+/// Every TOML and JSON file under `examples` and `templates/init`.
 fn layers() -> Vec<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut dirs = vec![root.join("examples"), root.join("templates/init")];
@@ -46,7 +46,7 @@ fn every_passing_example_of_a_rule_satisfies_the_schema() {
     for rule in Rule::offline() {
         let example = rule.passing();
         let texts = example.layers.into_iter().chain([("shop.toml".to_owned(), example.spec)]);
-        // There are templates next to layers.
+        // An example's files can include templates, to which the schema does not apply.
         for (path, text) in texts.filter(|(path, _)| is_layer(Path::new(path))) {
             let errors = schema.errors(&layer(&path, &text).unwrap());
             assert!(errors.is_empty(), "{} {path}: {errors:#?}", rule.name);

@@ -25,7 +25,7 @@ struct Stats {
 fn one_wrong_token_is_rejected_only_where_check_refuses_it() {
     let schema = Schema::new();
     let mut kinds: BTreeMap<&str, Stats> = BTreeMap::new();
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for spec in specs::all() {
         for path in spec.texts.keys() {
             for mutation in mutations(&spec, path, &mut Random::new(1)) {
@@ -37,16 +37,16 @@ fn one_wrong_token_is_rejected_only_where_check_refuses_it() {
                 }
                 stats.rejected += 1;
                 if accepted(&spec.with(path, mutation.text).compile()) {
-                    wrong.push(format!("{path}: {}: {:?}", mutation.description, schema.errors(&layer)));
+                    mismatches.push(format!("{path}: {}: {:?}", mutation.description, schema.errors(&layer)));
                 }
             }
         }
     }
     eprintln!("{kinds:?}");
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(mismatches.is_empty(), "{mismatches:#?}");
     let rejected_percent = |kind| 100 * kinds[kind].rejected / kinds[kind].tried;
     assert!(kinds["misspelt key"].tried > 300 && rejected_percent("misspelt key") == 100, "{kinds:?}");
-    // For a schema, dates are strings, and only the catalog knows the existing versions.
+    // The schema cannot reject all of these: it sees TOML dates as strings, and does not know which versions exist.
     assert!(rejected_percent("wrong type") >= 80 && rejected_percent("out of range") >= 80, "{kinds:?}");
 }
 

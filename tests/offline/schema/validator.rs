@@ -16,7 +16,7 @@ impl Schema {
         Schema { validator: compiled(&document), document }
     }
 
-    /// A single definition.
+    /// Builds a validator for the subschema at `#/definitions/{pointer}`.
     pub(crate) fn definition(&self, pointer: &str) -> Validator {
         assert!(
             self.document.pointer(&format!("/definitions/{pointer}")).is_some(),

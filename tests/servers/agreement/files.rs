@@ -54,7 +54,7 @@ const FILES: &[&[&str]] = &[
     &["replica-read-only yes", "slave-read-only no"],
 ];
 
-/// The differences between the verdicts, and the number of tested files.
+/// Returns the number of tested files, and a message for each file on which we and the server disagree.
 pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) {
     let mut mismatches = Vec::new();
     for lines in FILES {
@@ -64,7 +64,7 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
         }
         launch.write("users.acl", "");
         let lines: Vec<String> = lines.iter().map(|line| expand_placeholders(line, &launch)).collect();
-        let ours = predicted_error(&lines, target);
+        let predicted = predicted_error(&lines, target);
         // If the file sets a port, the harness cannot check readiness there.
         let has_custom_address = lines
             .iter()
@@ -73,28 +73,28 @@ pub(crate) fn compare(server: &Server, target: &Target) -> (usize, Vec<String>) 
         if has_custom_address {
             launch = launch.ready_on_log("eady to accept connections");
         }
-        let theirs = match launch.try_start() {
+        let actual = match launch.try_start() {
             Err(failure) => Some(failure.reason()),
-            Ok(instance) => ours.as_deref().and_then(|ours| wait_for_crash(&instance, ours)),
+            Ok(instance) => predicted.as_deref().and_then(|predicted| wait_for_crash(&instance, predicted)),
         };
-        if ours.is_some() != theirs.is_some() {
-            mismatches.push(format!("{lines:?}: we say {ours:?}, the server {theirs:?}"));
+        if predicted.is_some() != actual.is_some() {
+            mismatches.push(format!("{lines:?}: we say {predicted:?}, the server {actual:?}"));
         }
     }
     (FILES.len(), mismatches)
 }
 
-/// Whether a server crashes as expected after its first response: this happens at its first background work, which
-/// may come later.
-fn wait_for_crash(instance: &RunningServer, ours: &str) -> Option<String> {
-    let crashes = ours.contains("CrashesTheServer");
+/// If `predicted` is a crash, waits for it and returns a description. The crash happens in the server's first
+/// background task, which may run after its first reply.
+fn wait_for_crash(instance: &RunningServer, predicted: &str) -> Option<String> {
+    let crashes = predicted.contains("CrashesTheServer");
     let gone = || instance.try_command(&["PING"]).is_err().then(|| "gone after its first answer".to_owned());
     if crashes { wait::try_until(wait::TIMEOUT, gone) } else { None }
 }
 
 fn expand_placeholders(line: &str, launch: &Launch<'_>) -> String {
     let dir = launch.dir().display().to_string();
-    // An unused port above the one of the harness.
+    // `PORT` becomes a port adjacent to the one that the harness reserved.
     line.replace("DIR", &dir).replace("PORT", &(launch.port_number() ^ 1).to_string())
 }
 
@@ -110,7 +110,7 @@ fn predicted_error(lines: &[String], target: &Target) -> Option<String> {
         let args = line.args.iter().map(|arg| arg.value.clone()).collect();
         by_name.entry(known.name).or_default().push(args);
     }
-    // For 6.x, a pattern without a match is a missing file.
+    // 6.x does not expand globs in `include`, so it treats the pattern as the name of a missing file.
     if lines.iter().any(|line| line.starts_with("include ")) && target.versions.first.major < 7 {
         return Some("a file that does not exist".to_owned());
     }

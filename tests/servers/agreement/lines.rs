@@ -30,8 +30,8 @@ pub(crate) struct LineCase {
 /// while accepted ones share a few runs.
 const SAMPLE_ONE_IN: usize = 32;
 
-/// The lines to test on the server with this index.
-pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<LineCase> {
+/// Builds the config lines to test on `server`. `sample_offset` selects which of the rejected lines are included.
+pub(crate) fn lines(server: &Server, target: &Target, sample_offset: usize) -> Vec<LineCase> {
     let version = target.versions.first;
     let mut texts = Vec::new();
     for directive in directives(target.engine) {
@@ -48,7 +48,7 @@ pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<Line
         for value in values_for_kind(facts).into_iter().chain(generic_values(facts)) {
             texts.push(format!("{} {value}", facts.name));
         }
-        // Other names use the same parser.
+        // Aliases use the same parser, so one value for each name is enough.
         for name in names().chain(std::iter::once(directive.name)) {
             texts.push(format!("{} {}", name.to_uppercase(), sample(facts)));
             texts.push(name.to_owned());
@@ -65,12 +65,12 @@ pub(crate) fn lines(server: &Server, target: &Target, offset: usize) -> Vec<Line
     texts.dedup();
     let lines = texts.into_iter().map(|text| line(text, target)).enumerate();
     lines
-        .filter(|(number, line)| line.parse_error.is_none() || is_sampled(*number, SAMPLE_ONE_IN, offset))
+        .filter(|(number, line)| line.parse_error.is_none() || is_sampled(*number, SAMPLE_ONE_IN, sample_offset))
         .map(|(_, line)| line)
         .collect()
 }
 
-/// Generic values. For directives with side effects when parsed, only wrong numbers of arguments.
+/// Returns `GENERIC_VALUES`, or nothing for directives that have side effects when the server parses them.
 fn generic_values(facts: &DirectiveFacts) -> impl Iterator<Item = String> + use<> {
     let has_side_effects = matches!(
         facts.kind,
@@ -149,7 +149,7 @@ fn line(text: String, target: &Target) -> LineCase {
         .rejection()
         .map(|(_, reason)| reason)
         .filter(|reason| reason.stage() == FailureStage::Parse);
-    // Modules validate their settings after the file.
+    // Module settings are validated after the whole file is parsed, so a bad value is not a parse error.
     let reason = reason.filter(|_| {
         args.is_empty() || directive.group != DirectiveGroup::Modules || directive.name == "loadmodule"
     });

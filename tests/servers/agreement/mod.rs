@@ -23,9 +23,9 @@ const MIN_CASES: usize = 10;
 #[ignore = "needs servers: run scripts/test"]
 fn the_parsers_agree() {
     let mut disagreements = 0;
-    for (offset, server) in servers().enumerate() {
+    for (sample_offset, server) in servers().enumerate() {
         let target = target(server);
-        let lines = lines(server, &target, offset);
+        let lines = lines(server, &target, sample_offset);
         let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
         let verdicts = probe::each_line(server, &texts);
         let mismatches: Vec<String> =
@@ -69,9 +69,9 @@ fn disagreement(line: &LineCase, verdict: &ParseResult) -> Option<String> {
 #[ignore = "needs servers: run scripts/test"]
 fn the_servers_print_our_canonical_form() {
     let mut disagreements = 0;
-    for (offset, server) in servers().enumerate() {
+    for (sample_offset, server) in servers().enumerate() {
         let target = target(server);
-        let report = start::compare(server, &target, &lines(server, &target, offset), offset);
+        let report = start::compare(server, &target, &lines(server, &target, sample_offset), sample_offset);
         assert!(report.tried >= MIN_CASES, "{server}: only {} values tried", report.tried);
         println!(
             "{server}: {} values started in {} runs, {} printed differently",

@@ -52,7 +52,7 @@ const EXCLUDED: &[(&str, &str)] = &[
 const SAMPLE_ONE_IN: usize = 4;
 
 /// Starts the server with accepted values and compares what it prints.
-pub(crate) fn compare(server: &Server, target: &Target, lines: &[LineCase], offset: usize) -> Report {
+pub(crate) fn compare(server: &Server, target: &Target, lines: &[LineCase], sample_offset: usize) -> Report {
     let mut queues: BTreeMap<&'static str, Vec<(&LineCase, Vec<u8>)>> = BTreeMap::new();
     for line in lines {
         if let Some((directive, expected)) = expectation(line, target) {
@@ -61,7 +61,7 @@ pub(crate) fn compare(server: &Server, target: &Target, lines: &[LineCase], offs
     }
     let rounds = queues.values().map(Vec::len).max().unwrap_or(0);
     let mut report = Report::default();
-    for round in (0..rounds).filter(|round| is_sampled(*round, SAMPLE_ONE_IN, offset)) {
+    for round in (0..rounds).filter(|round| is_sampled(*round, SAMPLE_ONE_IN, sample_offset)) {
         let batch: Vec<_> =
             queues.iter().filter_map(|(name, queue)| Some((*name, queue.get(round)?))).collect();
         compare_batch(server, target, &batch, &mut report);

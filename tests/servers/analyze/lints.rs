@@ -10,10 +10,10 @@ fn lints_set_the_level_and_the_exit_code() {
         let instance = server.launch().start();
         run(&instance, "SETRANGE report 2000000 x");
         run(&instance, "CONFIG SET min-replicas-to-write 1");
-        let default = "writes-refused=critical big-keys=medium";
+        let default_findings = "writes-refused=critical big-keys=medium";
         // `lints.NAME` belongs to the deployment, whose table comes last in the spec.
         for (lints, exit, expected) in [
-            ("", 1, default),
+            ("", 1, default_findings),
             ("[lints]\nwrites-refused = 'warn'\ntuning = 'allow'", 1, "writes-refused=warning"),
             ("[lints]\nwrites-refused = 'allow'\nbig-keys = 'warn'", 0, "big-keys=high"),
             (
@@ -21,7 +21,7 @@ fn lints_set_the_level_and_the_exit_code() {
                 1,
                 "big-keys=critical",
             ),
-            ("lints.health = { level = 'allow', reason = 'expired', until = 2020-01-01 }", 1, default),
+            ("lints.health = { level = 'allow', reason = 'expired', until = 2020-01-01 }", 1, default_findings),
         ] {
             let (_dir, spec) = spec_for(&instance, lints);
             let (code, result) = analyze(&[&spec]);

@@ -49,20 +49,20 @@ fn samples_change_neither_the_hit_rate_nor_idle_times() {
 #[ignore = "needs servers: run scripts/test"]
 fn rates_come_from_two_readings_and_samples_from_a_replica() {
     let server = Servers::get(Engine::Valkey, "9");
-    let set = replicated(server, 1, &[]);
-    repeat(&set.primary, 5000, "GET #");
-    repeat(&set.primary, 500, "SET # x");
+    let replica_set = replicated(server, 1, &[]);
+    repeat(&replica_set.primary, 5000, "GET #");
+    repeat(&replica_set.primary, 500, "SET # x");
     under_load(
-        || repeat(&set.primary, 500, "GET #"),
+        || repeat(&replica_set.primary, 500, "GET #"),
         || {
             wait::until("only recent reads count", || {
-                let (_, result) = analyze(&[&url(&set.primary), &url(&set.replicas[0])]);
+                let (_, result) = analyze(&[&url(&replica_set.primary), &url(&replica_set.replicas[0])]);
                 result["metrics"]["hitRate"] == 100
                     && result["nodes"][1]["metrics"]["replicationLagSeconds"].is_number()
             });
         },
     );
-    let scanned = [&set.primary, &set.replicas[0]]
+    let scanned = [&replica_set.primary, &replica_set.replicas[0]]
         .map(|node| node.text(&["INFO", "commandstats"]).contains("cmdstat_scan"));
     assert_eq!(scanned, [false, true]);
 }
@@ -95,15 +95,15 @@ fn the_observer_needs_each_permission_and_sees_no_values() {
         run(&node, "SET key value");
         let (_dir, spec) =
             spec_for(&node, "observer = { user = \"o\", password = { env = \"PW\" }, analyze = true }\n");
-        let tool = |args: &[&str]| succeed(command_with(args).env("PW", "hunter2"));
-        let users = tool(&["render", &spec, "pages/a/users.acl", "--with-secrets"]);
+        let run_cli = |args: &[&str]| succeed(command_with(args).env("PW", "hunter2"));
+        let users = run_cli(&["render", &spec, "pages/a/users.acl", "--with-secrets"]);
         let rules = users.lines().find_map(|line| line.strip_prefix("user o ")).unwrap();
-        let without = |permission: &str| {
+        let analyze_without_permission = |permission: &str| {
             let policy = if permission == "+object|freq" { "allkeys-lfu" } else { "allkeys-lru" };
             run(&node, &format!("CONFIG SET maxmemory-policy {policy}"));
             let rest: Vec<&str> = rules.split(' ').filter(|rule| *rule != permission).collect();
             run(&node, &format!("ACL SETUSER o reset {}", rest.join(" ")));
-            tool(&["analyze", &spec, "--for=100ms"])
+            run_cli(&["analyze", &spec, "--for=100ms"])
         };
         for permission in [
             "~*",
@@ -115,13 +115,13 @@ fn the_observer_needs_each_permission_and_sees_no_values() {
             "+object|encoding",
             "+object|freq",
         ] {
-            let text = without(permission);
+            let text = analyze_without_permission(permission);
             assert!(
                 text.contains(&format!("the user lacks `{permission}`")),
                 "{rules}: {permission}: {text}"
             );
         }
-        assert!(!without("").contains("not measured"));
+        assert!(!analyze_without_permission("").contains("not measured"));
         node.set_login(Some("o"), "hunter2");
         for command in [["GET", "key"], ["DUMP", "key"], ["SLOWLOG", "GET"], ["DEL", "key"]] {
             assert_eq!(node.try_command(&command).unwrap_err().code(), Some("NOPERM"));

@@ -1,4 +1,4 @@
-//! `analyze` on real servers that are driven into each state, and the other views of a fleet.
+//! Tests `analyze` on real servers that are driven into each state, and the graph, monitoring and MCP integrations.
 
 mod integrations;
 mod lints;
@@ -26,7 +26,7 @@ fn url(instance: &RunningServer) -> String {
     format!("--url={scheme}://{}", instance.socket())
 }
 
-/// The exit code and the first deployment.
+/// Runs `cachewright analyze`, and returns its exit code and the JSON report of the first deployment.
 fn analyze(args: &[&str]) -> (i32, Value) {
     let output = command_with(&["analyze", "--for=200ms", "--format=json"]).args(args).output().unwrap();
     let document = serde_json::from_slice::<Value>(&output.stdout);
@@ -64,7 +64,7 @@ fn assert_healthy(instance: &RunningServer) {
     assert!(wait::try_until(wait::TIMEOUT, healthy).is_some(), "{:#}", analyze(&[&url(instance)]).1);
 }
 
-/// Runs a command for each number, which replaces `#`.
+/// Pipelines `command` `times` times, with `#` replaced by the iteration number.
 fn repeat(instance: &RunningServer, times: u32, command: &str) {
     let mut commands = redis::pipe();
     for number in 0..times {
@@ -89,7 +89,7 @@ fn under_load(mut load: impl FnMut(), test: impl FnOnce() + Send) {
     });
 }
 
-/// A directory with `shop.toml`, a spec for this server with more lines at its end.
+/// Writes `shop.toml`, a spec for this server with `extra` appended. Returns its directory and its path.
 fn spec_for(instance: &RunningServer, extra: &str) -> (tempfile::TempDir, String) {
     let (dir, server) = (tempfile::tempdir().unwrap(), instance.server());
     let (engine, version, port) = (server.engine.name(), server.version, instance.port());

@@ -69,7 +69,7 @@ fn full_busy_and_loading_servers_are_reported() {
         assert_fires(&node, "busy-script", "SCRIPT KILL");
         run(&node, "SCRIPT KILL");
         assert_healthy(&node);
-        // A loading server answers after every 2 MB.
+        // While it loads an RDB file, a server only handles clients after every 2 MB that it reads.
         repeat(&node, 40, "SETRANGE # 2100000 x");
         run(&node, "SAVE");
         let lines = [format!("dir {}", node.dir().display()), "key-load-delay 500000".to_owned()];
@@ -85,17 +85,17 @@ fn full_busy_and_loading_servers_are_reported() {
 #[ignore = "needs servers: run scripts/test"]
 fn replica_and_sentinel_failures_are_reported() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let mut set = replicated(server, 1, &[]);
-        let mut monitors = sentinels(server, &set, "shop", 2, 2);
-        [&set.primary, &set.replicas[0], &monitors[0]].into_iter().for_each(assert_healthy);
-        monitors.pop();
-        set.replicas[0].signal("STOP");
-        assert_eq!(assert_fires(&monitors[0], "no-quorum", "`shop`"), 1);
-        assert_fires(&set.primary, "replica-lagging", "behind");
-        set.replicas[0].signal("CONT");
-        set.primary.crash();
-        assert_fires(&set.replicas[0], "replication-broken", "no link");
-        assert_fires(&monitors[0], "primary-down", "`shop`");
+        let mut replica_set = replicated(server, 1, &[]);
+        let mut sentinel_nodes = sentinels(server, &replica_set, "shop", 2, 2);
+        [&replica_set.primary, &replica_set.replicas[0], &sentinel_nodes[0]].into_iter().for_each(assert_healthy);
+        sentinel_nodes.pop();
+        replica_set.replicas[0].signal("STOP");
+        assert_eq!(assert_fires(&sentinel_nodes[0], "no-quorum", "`shop`"), 1);
+        assert_fires(&replica_set.primary, "replica-lagging", "behind");
+        replica_set.replicas[0].signal("CONT");
+        replica_set.primary.crash();
+        assert_fires(&replica_set.replicas[0], "replication-broken", "no link");
+        assert_fires(&sentinel_nodes[0], "primary-down", "`shop`");
     });
 }
 
@@ -138,14 +138,14 @@ fn a_certificate_expires_in_two_days() {
 fn a_set_has_two_primaries_and_then_none() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let start = |port| server.launch().port(port).line("repl-diskless-sync-delay 0").start();
-        let mut set: Vec<_> = Port::reserve_range(2, false).into_iter().map(start).collect();
-        let (_dir, spec) = spec_for(&set[0], "initial-primary = \"a\"\nsurvives = \"nothing\"\n");
+        let mut replica_set: Vec<_> = Port::reserve_range(2, false).into_iter().map(start).collect();
+        let (_dir, spec) = spec_for(&replica_set[0], "initial-primary = \"a\"\nsurvives = \"nothing\"\n");
         let text = std::fs::read_to_string(&spec).unwrap();
         std::fs::write(&spec, text.replace("standalone\"\nhosts", "replicated\"\nreplicas")).unwrap();
         assert_fires_with(&[&spec], "several-primaries", "2 nodes");
-        run(&set[1], &format!("REPLICAOF 127.0.0.1 {}", set[0].port()));
+        run(&replica_set[1], &format!("REPLICAOF 127.0.0.1 {}", replica_set[0].port()));
         super::wait::until("it is healthy", || super::analyze(&[&spec]).0 == 0);
-        set[0].crash();
+        replica_set[0].crash();
         assert_fires_with(&[&spec], "no-primary", "all writes fail");
     });
 }

@@ -113,7 +113,7 @@ fn memory_is_unused_after_a_week() {
     assert_eq!(diagnostic.help[0].suggestion, Some(Suggestion::set("maxmemory", "256mb")));
 }
 
-/// Sends a command to memcached for each number, which replaces `#`.
+/// Sends `command` to memcached `times` times, with `#` replaced by the iteration number.
 fn send(node: &RunningServer, times: u32, command: &str) {
     let mut stream = TcpStream::connect(node.socket()).unwrap();
     let all: String = (0..times).map(|number| command.replace('#', &number.to_string())).collect();

@@ -81,8 +81,8 @@ impl Host {
         shims: &Shims,
         environment: &[(&str, String)],
     ) -> RunningServer {
-        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[index].number());
-        let mut launch = self.server.launch().via_script(script).at(socket);
+        let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, self.ports[index].number());
+        let mut launch = self.server.launch().via_script(script).at(socket_addr);
         launch = launch.env("PATH", &shims.bin().display().to_string());
         for (name, value) in environment {
             launch = launch.env(name, value);
@@ -99,7 +99,7 @@ fn secrets_file() -> String {
     secrets().iter().map(|(name, value)| format!("{name}={value}\n")).collect()
 }
 
-/// Checks what other users can see of a process.
+/// Asserts that the server's command line, environment and log contain no secret.
 #[track_caller]
 fn assert_no_leak(instance: &RunningServer) {
     let process = PathBuf::from(format!("/proc/{}", instance.pid()));
@@ -132,12 +132,12 @@ fn start_and_bootstrap_scripts_leak_no_secret() {
         write(&host.data(1).join("secrets.env"), secrets_file().as_bytes(), 0o600);
         let replica = host.start(1, &host.rendered(1).join("start.sh"), &shims, &[]);
         let sentinel = server.launch_sentinel().via_script(root.join("etc/sentinels-main/here/start.sh"));
-        // It cannot remove unknown secrets from the environment: see docs/secrets.md.
-        let own = secrets().into_iter().filter(|(name, _)| *name == "SENTINEL");
-        let sentinel = own.fold(sentinel, |launch, (name, value)| launch.env(name, &value));
-        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel.number());
-        let sentinel = sentinel.env("PATH", &path).at(socket).start();
-        let started = shims.assert_no_leak(&[], &["awk", "mv", "sha256sum"]);
+        // `start.sh` only removes its own node's secrets from the environment (see docs/secrets.md), so pass no others.
+        let sentinel_secrets = secrets().into_iter().filter(|(name, _)| *name == "SENTINEL");
+        let sentinel = sentinel_secrets.fold(sentinel, |launch, (name, value)| launch.env(name, &value));
+        let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, host.sentinel.number());
+        let sentinel = sentinel.env("PATH", &path).at(socket_addr).start();
+        let count_before_bootstrap = shims.assert_no_leak(&[], &["awk", "mv", "sha256sum"]);
         let output = Command::new("sh")
             .arg(root.join("etc/fleet/bootstrap.sh"))
             .args(["--user", "admin", "--wait", "40"])
@@ -150,9 +150,9 @@ fn start_and_bootstrap_scripts_leak_no_secret() {
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&printed));
         assert_eq!(find_leak(&printed, &[ADMIN, REPLICA]), None);
         // The client reads its password from `REDISCLI_AUTH`, so other programs of that script also have it.
-        let ran = shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
-        assert!(ran > started);
-        println!("{server}: {ran} programs of scripts were looked at");
+        let program_count = shims.assert_no_leak(&["REDISCLI_AUTH"], &[client.file_name().unwrap().to_str().unwrap()]);
+        assert!(program_count > count_before_bootstrap);
+        println!("{server}: {program_count} programs of scripts were looked at");
         [&primary, &replica, &sentinel].into_iter().for_each(assert_no_leak);
         // The servers do use these secrets.
         let conf = format!("{}.conf", server.engine.name());
@@ -203,9 +203,9 @@ fn the_container_entry_point_leaks_no_secret() {
         let entry_point = repo_path("examples/container/entrypoint.sh");
         let instance = host.start(0, &entry_point, &shims, &environment);
         // All programs have the environment of the container until the server starts.
-        let ran =
+        let program_count =
             shims.assert_no_leak(&["APP"], if is_root { &["setpriv", "sha256sum"] } else { &["sha256sum"] });
-        println!("{server}: {ran} programs of the entry point were looked at");
+        println!("{server}: {program_count} programs of the entry point were looked at");
         assert_no_leak(&instance);
         assert_secret_files_are_private(root);
     }

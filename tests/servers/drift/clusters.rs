@@ -40,7 +40,7 @@ fn owner(node: &RunningServer, slot: u16) -> Option<String> {
     nodes.iter().find(serves).map(|node| node.id.clone())
 }
 
-/// Marks a slot as moving on both nodes.
+/// Marks a slot as `IMPORTING` on `to` and as `MIGRATING` on `from`.
 fn begin_migration(from: &RunningServer, to: &RunningServer, slot: u16) {
     let slot = slot.to_string();
     to.command(&["CLUSTER", "SETSLOT", &slot, "IMPORTING", &id(from)]);
@@ -56,25 +56,25 @@ fn finish_migration(from: &RunningServer, to: &RunningServer, primaries: &[&Runn
     }
 }
 
-/// Every connection is up, and every node reports a complete cluster. On a busy machine, both can be wrong for a
-/// moment.
-fn is_healthy(fleet: &[RunningServer]) -> bool {
-    fleet.iter().all(|node| {
+/// Whether every replication link is up and every node reports `cluster_state:ok`. On a busy machine, either can be
+/// false for a moment.
+fn is_healthy(instances: &[RunningServer]) -> bool {
+    instances.iter().all(|node| {
         let is_ok = node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == "cluster_state:ok");
         is_ok && node.info("master_link_status").is_none_or(|state| state == "up")
     })
 }
 
-/// The suggested script fixes every difference.
-fn run_suggested_script(site: &Site, server: &Server) {
-    for difference in drift(site, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
+/// Asserts that every difference suggests `move-slots.sh`, runs that script, and asserts that no drift remains.
+fn run_suggested_script(fleet: &Site, server: &Server) {
+    for difference in drift(fleet, &DriftOptions::default()).into_values().flat_map(Result::unwrap) {
         let is_advised =
             matches!(&difference.action, Some(Action::Manual(text)) if text.contains("all/move-slots.sh"));
         assert!(is_advised, "{difference:?}");
     }
-    let (code, output) = site.run_script(server, "all/move-slots.sh", None);
+    let (code, output) = fleet.run_script(server, "all/move-slots.sh", None);
     assert_eq!(code, Some(0), "{server}: {output}");
-    assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}: {output}");
+    assert_eq!(differences(fleet, &DriftOptions::default()), [""; 0], "{server}: {output}");
 }
 
 #[test]
@@ -82,19 +82,19 @@ fn run_suggested_script(site: &Site, server: &Server) {
 fn moved_slots_are_drift_but_failovers_are_not() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let ports = Port::reserve_range(2, true);
-        let site = render(&spec(server, ports[0].number()));
-        let deployment = &site.model.deployments[0];
-        let mut fleet = start_all(&site, server, deployment);
-        let before_bootstrap = differences(&site, &DriftOptions::default());
+        let fleet = render(&spec(server, ports[0].number()));
+        let deployment = &fleet.model.deployments[0];
+        let mut instances = start_all(&fleet, server, deployment);
+        let before_bootstrap = differences(&fleet, &DriftOptions::default());
         assert_eq!(before_bootstrap.len(), 6, "{server}: {before_bootstrap:?}");
-        let (code, output) = site.bootstrap(server, "all", None);
+        let (code, output) = fleet.bootstrap(server, "all", None);
         assert_eq!(code, Some(0), "{server}: {output}");
-        wait_for_cluster(&fleet);
-        wait::until("the cluster is healthy", || is_healthy(&fleet));
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
+        wait_for_cluster(&instances);
+        wait::until("the cluster is healthy", || is_healthy(&instances));
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         // A failover within a shard.
-        let replica = fleet.iter().find(|node| node.info("role").as_deref() == Some("slave")).unwrap();
+        let replica = instances.iter().find(|node| node.info("role").as_deref() == Some("slave")).unwrap();
         wait::until("the replica is in sync", || replica.info("master_link_status").as_deref() == Some("up"));
         // 6.0 waits forever for a primary whose stream has not started (`mf_master_offset` of 0).
         wait::until("the stream has started", || {
@@ -108,31 +108,31 @@ fn moved_slots_are_drift_but_failovers_are_not() {
         });
         assert!(promoted, "{server}: the replica does not lead: {}", replica.log());
         let settled = || {
-            fleet.iter().all(|node| owner(node, 0) == owner(&fleet[0], 0))
-                && fleet.iter().filter(|node| node.info("role").as_deref() == Some("slave")).count() == 3
+            instances.iter().all(|node| owner(node, 0) == owner(&instances[0], 0))
+                && instances.iter().filter(|node| node.info("role").as_deref() == Some("slave")).count() == 3
         };
         wait::until("all agree", settled);
-        wait::until("the cluster is healthy", || is_healthy(&fleet));
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, after a failover");
+        wait::until("the cluster is healthy", || is_healthy(&instances));
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, after a failover");
 
-        // A slot while it moves, and after that.
+        // A slot is reported as drift both during its migration and after it.
         let primaries: Vec<&RunningServer> =
-            fleet.iter().filter(|node| node.info("role").as_deref() == Some("master")).collect();
+            instances.iter().filter(|node| node.info("role").as_deref() == Some("master")).collect();
         let slot = 100_u16;
         let from = primaries.iter().find(|node| owner(node, slot) == Some(id(node))).unwrap();
         let to = primaries.iter().find(|node| id(node) != id(from)).unwrap();
         begin_migration(from, to, slot);
-        let open = differences(&site, &DriftOptions::default());
-        assert_eq!(open.len(), 2, "{server}: {open:?}");
-        assert!(open.iter().all(|line| line.contains("changed slots 100: not moving -> moving")), "{open:?}");
-        run_suggested_script(&site, server);
+        let during_migration = differences(&fleet, &DriftOptions::default());
+        assert_eq!(during_migration.len(), 2, "{server}: {during_migration:?}");
+        assert!(during_migration.iter().all(|line| line.contains("changed slots 100: not moving -> moving")), "{during_migration:?}");
+        run_suggested_script(&fleet, server);
         begin_migration(from, to, slot);
         finish_migration(from, to, &primaries, slot);
-        wait::until("all know of the move", || fleet.iter().all(|node| owner(node, slot) == Some(id(to))));
-        let moved = differences(&site, &DriftOptions::default());
+        wait::until("all know of the move", || instances.iter().all(|node| owner(node, slot) == Some(id(to))));
+        let moved = differences(&fleet, &DriftOptions::default());
         assert_eq!(moved.len(), 1, "{server}: {moved:?}");
         assert!(moved[0].contains("changed slots 100: shard"), "{moved:?}");
-        run_suggested_script(&site, server);
+        run_suggested_script(&fleet, server);
 
         // A shard whose only replica moved to another one.
         let primary_of = |node: &RunningServer| {
@@ -140,18 +140,18 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             let own = text.lines().find(|line| line.contains("myself"))?;
             own.split(' ').nth(3).filter(|id| *id != "-").map(str::to_owned)
         };
-        let replica = fleet.iter().find(|node| primary_of(node).is_some()).unwrap();
+        let replica = instances.iter().find(|node| primary_of(node).is_some()).unwrap();
         let own = primary_of(replica).unwrap();
-        let other = fleet.iter().find(|node| primary_of(node).is_none() && id(node) != own).unwrap();
+        let other = instances.iter().find(|node| primary_of(node).is_none() && id(node) != own).unwrap();
         let replicate = |primary: &str| {
             replica.command(&["CLUSTER", "REPLICATE", primary]);
-            wait::until("the cluster is healthy", || is_healthy(&fleet));
+            wait::until("the cluster is healthy", || is_healthy(&instances));
         };
         replicate(&id(other));
-        let alone = differences(&site, &DriftOptions::default());
-        assert!(alone.len() == 1 && alone[0].contains(": changed cluster: shard "), "{server}: {alone:?}");
+        let after_replica_move = differences(&fleet, &DriftOptions::default());
+        assert!(after_replica_move.len() == 1 && after_replica_move[0].contains(": changed cluster: shard "), "{server}: {after_replica_move:?}");
         replicate(&own);
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, the replica is back");
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, the replica is back");
 
         // A node that is not in the spec.
         let unknown = server
@@ -159,32 +159,32 @@ fn moved_slots_are_drift_but_failovers_are_not() {
             .port(Port::reserve_for_cluster())
             .lines(["cluster-enabled yes", "cluster-node-timeout 5000"])
             .start();
-        let (host, port) = (fleet[0].socket().ip().to_string(), fleet[0].port().to_string());
+        let (host, port) = (instances[0].socket().ip().to_string(), instances[0].port().to_string());
         let known = || {
             let all = "cluster_known_nodes:7";
             let knows =
                 |node: &RunningServer| node.text(&["CLUSTER", "INFO"]).lines().any(|line| line.trim() == all);
-            fleet.iter().all(knows).then_some(())
+            instances.iter().all(knows).then_some(())
         };
         // CLUSTER MEET is dropped if there is no response within the node timeout.
         let met = (0..5).any(|_| {
             unknown.command(&["CLUSTER", "MEET", &host, &port]);
             wait::try_until(Duration::from_secs(6), known).is_some()
         });
-        assert!(met, "{server}: not all know it: {}", fleet[0].text(&["CLUSTER", "NODES"]));
-        let extra = differences(&site, &DriftOptions::default());
+        assert!(met, "{server}: not all know it: {}", instances[0].text(&["CLUSTER", "NODES"]));
+        let extra = differences(&fleet, &DriftOptions::default());
         assert_eq!(extra.len(), 1, "{server}: {extra:?}");
         assert!(extra[0].contains("not-in-spec node at 127.0.0.1:"), "{extra:?}");
 
         // A slot that is moving to a node that is down.
-        let position = |matches: &dyn Fn(&RunningServer) -> bool| fleet.iter().position(matches).unwrap();
+        let position = |matches: &dyn Fn(&RunningServer) -> bool| instances.iter().position(matches).unwrap();
         let from = position(&|node| owner(node, slot) == Some(id(node)));
-        let to = position(&|node| primary_of(node).is_none() && id(node) != id(&fleet[from]));
-        begin_migration(&fleet[from], &fleet[to], slot);
-        fleet.remove(to).stop();
+        let to = position(&|node| primary_of(node).is_none() && id(node) != id(&instances[from]));
+        begin_migration(&instances[from], &instances[to], slot);
+        instances.remove(to).stop();
         let wanted = format!("slots 100: not moving -> moving to {}", deployment.nodes[to].id);
-        let open = differences(&site, &DriftOptions::default());
-        assert!(open.iter().any(|line| line.ends_with(&wanted)), "{server}: {wanted}: {open:?}");
+        let during_migration = differences(&fleet, &DriftOptions::default());
+        assert!(during_migration.iter().any(|line| line.ends_with(&wanted)), "{server}: {wanted}: {during_migration:?}");
         println!("{server} ({}): a cluster swapped, moved and met", server.catalog_version());
     });
 }

@@ -91,7 +91,7 @@ fn the_permissions_on_the_page_are_sufficient_and_necessary() {
         }
         let mut connection = log_in_with(&rules);
         send_server_requests(&mut connection).unwrap_or_else(|error| panic!("{server}: {error}"));
-        // None of them changes a server.
+        // The documented permissions do not allow commands that modify a server.
         for words in [
             &["CONFIG", "SET", "hz", "20"][..],
             &["ACL", "SETUSER", "x"],

@@ -1,4 +1,5 @@
-//! Nodes that hang, close the connection, send garbage or cannot respond: each only affects its own line.
+//! Nodes that hang, close the connection, send garbage or cannot respond. Each is reported as an error for that node,
+//! without affecting the others.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -126,7 +127,7 @@ fn errors_are_distinguished() {
 #[ignore = "needs servers: run scripts/test"]
 fn errors_of_real_servers() {
     for server in Servers::redis_and_valkey() {
-        // It needs a login.
+        // A server that requires authentication.
         let locked = server.launch().line("requirepass right").login(None, "right").start();
         assert_eq!(error(locked.port()), Error::NeedsLogin, "{server}");
         let password = |text: &str| Some(Credentials { user: None, password: Sensitive(text.into()) });
@@ -136,7 +137,7 @@ fn errors_of_real_servers() {
         let right = ConnectOptions { login: password("right"), ..server_at(locked.port()) };
         assert!(observe(&right, LONG_TIMEOUTS).is_ok(), "{server}");
 
-        // A password for a server without one: it responds, and its users show that it is open.
+        // Sending a password to a server that requires none is not an error.
         let open = server.launch().line("lua-time-limit 100").start();
         let unneeded_login = ConnectOptions { login: password("needless"), ..server_at(open.port()) };
         let state = observe(&unneeded_login, LONG_TIMEOUTS);
@@ -161,7 +162,7 @@ fn errors_of_real_servers() {
         assert_eq!(error_with_timeouts(open.port(), SHORT_TIMEOUTS), Error::Timeout, "{server}");
         open.signal("CONT");
 
-        // CONFIG has another name, which is used.
+        // If `CONFIG` is renamed, the settings can only be read when `renamed_commands` has the new name.
         let renamed = server.launch().line("rename-command CONFIG hidden").start();
         let state = observe(&server_at(renamed.port()), LONG_TIMEOUTS).unwrap();
         assert!(state.settings.is_err(), "{server}");
@@ -184,7 +185,7 @@ fn timeouts_run_in_parallel() {
     let silent = fake_server(move |stream| held.lock().unwrap().push(stream));
     let nodes = 40;
     let hosts = vec!["\"a\""; nodes].join(", ");
-    let site = render(&format!(
+    let fleet = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [redis.dead]\nversion = \"7.0\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = 7000\n"
     ));
@@ -192,12 +193,13 @@ fn timeouts_run_in_parallel() {
     let via = (7000..).take(nodes).map(|port| (format!("127.0.0.1:{port}"), to.clone())).collect();
     let started = Instant::now();
     let reported =
-        differences(&site, &DriftOptions { via, limits: SHORT_TIMEOUTS, ..DriftOptions::default() });
+        differences(&fleet, &DriftOptions { via, limits: SHORT_TIMEOUTS, ..DriftOptions::default() });
     assert_eq!(reported.iter().filter(|line| line.ends_with(&Error::Timeout.to_string())).count(), nodes);
     assert!(started.elapsed() < SHORT_TIMEOUTS.reply * 20, "{:?}", started.elapsed());
 }
 
-/// Two nodes that are the same server: it is unclear which one, so no differences are reported.
+/// If the addresses of two nodes lead to the same server, it is unknown which node that server is. Both get an error
+/// instead of differences.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn one_server_does_not_count_as_two() {
@@ -205,19 +207,19 @@ fn one_server_does_not_count_as_two() {
         let engine = server.engine.name();
         let ports = Port::reserve_range(2, false);
         let first = ports[0].number();
-        let site = render(&format!(
+        let fleet = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.two]\ntopology = \"standalone\"\nhosts = [\"a\", \"a\"]\nport = {first}\n{}",
             version_and_build(server)
         ));
-        let deployment = &site.model.deployments[0];
-        let _instance = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let deployment = &fleet.model.deployments[0];
+        let _instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
         let to = format!("127.0.0.1:{first}").parse().unwrap();
         let options = DriftOptions {
             via: [(format!("127.0.0.1:{}", first + 1), to)].into(),
             ..DriftOptions::default()
         };
-        let reported = differences(&site, &options);
+        let reported = differences(&fleet, &options);
         assert_eq!(reported.len(), 2, "{server}: {reported:?}");
         assert!(
             reported.iter().all(|line| line.contains("it is the same server as")),

@@ -7,40 +7,41 @@ use crate::support::servers::Server;
 use crate::support::site::Site;
 use crate::support::tools::tool;
 
-/// The file of a site's spec, with the layer that gives every node a directory.
+/// The file name of the layer that extends a local fleet's spec and gives every node a data directory.
 pub(crate) const SPEC: &str = "on-this-machine.toml";
 
 /// The variables with passwords in the specs of these tests.
 const VARIABLES: [&str; 10] =
     ["P", "M", "ADMIN", "OLD", "NEW", "S", "REPLICA", "SENTINEL", "WATCH", "OBSERVER"];
 
-/// The suggested commands for a site, as shell lines.
-pub(crate) fn suggested(site: &Site, args: &[&str]) -> Vec<String> {
-    let report = report(site, args);
+/// The commands that `drift` suggests for a fleet, as shell lines.
+pub(crate) fn suggested(fleet: &Site, args: &[&str]) -> Vec<String> {
+    let report = report(fleet, args);
     commands(&report).unwrap_or_else(|| panic!("{report}"))
 }
 
-/// The commands to run after checking the clients, with the command that lists them.
-pub(crate) fn after_check(site: &Site, args: &[&str]) -> Vec<String> {
-    let report = report(site, args);
+/// The shell lines of each risky fix: the command that lists the affected clients, then the commands that apply the
+/// fix.
+pub(crate) fn after_check(fleet: &Site, args: &[&str]) -> Vec<String> {
+    let report = report(fleet, args);
     let texts = fixes(&report, "by-hand").unwrap_or_else(|| panic!("{report}"));
     let parts = texts.iter().filter_map(|text| text.split_once("\nthen run:\n"));
     let lines = parts.flat_map(|(check, then)| check.lines().skip(1).chain(then.lines()));
     lines.map(str::to_owned).collect()
 }
 
-fn report(site: &Site, args: &[&str]) -> String {
+fn report(fleet: &Site, args: &[&str]) -> String {
     let mut cli = with_passwords(cachewright());
-    cli.arg("drift").arg(site.root().join(SPEC)).args(["--format", "json"]).args(args);
+    cli.arg("drift").arg(fleet.root().join(SPEC)).args(["--format", "json"]).args(args);
     String::from_utf8(cli.output().unwrap().stdout).unwrap()
 }
 
-/// The commands in a report as JSON.
+/// Extracts the suggested commands from a JSON report.
 pub(crate) fn commands(report: &str) -> Option<Vec<String>> {
     fixes(report, "command")
 }
 
-/// The fixes of a kind in a report as JSON.
+/// Extracts the text of each fix of this `kind` from a JSON report.
 fn fixes(report: &str, kind: &str) -> Option<Vec<String>> {
     let report: serde_json::Value = serde_json::from_str(report).ok()?;
     let nodes = report["nodes"].as_array()?.iter();
@@ -49,7 +50,7 @@ fn fixes(report: &str, kind: &str) -> Option<Vec<String>> {
     fixes.map(|fix| fix["text"].as_str().map(str::to_owned)).collect()
 }
 
-/// Runs printed lines with the client of a server.
+/// Runs suggested commands in a shell, with the server's own CLI client in `PATH`, and asserts that they succeed.
 #[track_caller]
 pub(crate) fn run(server: &Server, lines: &str) {
     let dir = tempfile::tempdir().unwrap();

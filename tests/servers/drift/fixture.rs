@@ -1,4 +1,4 @@
-//! A rendered site, its servers, and their drift.
+//! Helpers that render a spec as a local fleet, and compute the drift of its running servers.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::support::servers::{Server, Version};
 use crate::support::site::Site;
 use crate::support::spec_files::SpecFiles;
 
-/// The first lines of a deployment's table: its version and the build of the packages.
+/// The `version` and `build` lines of a deployment's table that describe an installed server binary.
 pub(crate) fn version_and_build(server: &Server) -> String {
     let Version(major, minor, _) = server.version;
     let tls = server.has_tls();
@@ -28,17 +28,17 @@ pub(crate) fn render(spec: &str) -> Site {
     let path = Path::new("/drift/spec.toml");
     let spec_files = SpecFiles::default().with(path, spec.to_owned());
     match Site::render(&spec_files, path, Some(Passwords::default())) {
-        Ok(site) => {
+        Ok(fleet) => {
             // For tests that run the CLI.
-            std::fs::write(site.root().join("spec.toml"), spec).unwrap();
-            std::fs::write(site.root().join(fixes::SPEC), &site.layer).unwrap();
-            site
+            std::fs::write(fleet.root().join("spec.toml"), spec).unwrap();
+            std::fs::write(fleet.root().join(fixes::SPEC), &fleet.layer).unwrap();
+            fleet
         }
         Err(reason) => panic!("{reason}\n{spec}"),
     }
 }
 
-/// How to reach the nodes of a site, if it differs from the spec.
+/// Overrides for how `drift` connects to the nodes, and for the current time.
 #[derive(Default)]
 pub(crate) struct DriftOptions {
     pub(crate) login: Option<(Option<String>, String)>,
@@ -50,13 +50,13 @@ pub(crate) struct DriftOptions {
 }
 
 /// The drift of every checked node, by node name.
-pub(crate) fn drift(site: &Site, options: &DriftOptions) -> BTreeMap<String, Result<Vec<Change>, String>> {
-    drift_with(site, options, None)
+pub(crate) fn drift(fleet: &Site, options: &DriftOptions) -> BTreeMap<String, Result<Vec<Change>, String>> {
+    drift_with(fleet, options, None)
 }
 
 /// Like [`drift`], with copies of the hosts' files.
 pub(crate) fn drift_with(
-    site: &Site,
+    fleet: &Site,
     options: &DriftOptions,
     copies: Option<HostFileReader<'_>>,
 ) -> BTreeMap<String, Result<Vec<Change>, String>> {
@@ -77,11 +77,11 @@ pub(crate) fn drift_with(
         timeouts: options.limits,
         concurrency: 16,
     };
-    let nodes: Vec<AnyNode<'_>> = AnyNode::all(&site.model).collect();
-    let observed = live::observe(&site.model, &nodes, &access, || ());
+    let nodes: Vec<AnyNode<'_>> = AnyNode::all(&fleet.model).collect();
+    let observed = live::observe(&fleet.model, &nodes, &access, || ());
     let context =
         DriftContext { secrets: &secrets, copies, now: options.now.unwrap_or_else(OffsetDateTime::now_utc) };
-    let reports = change::compare(&site.model, &observed, &context);
+    let reports = change::compare(&fleet.model, &observed, &context);
     reports
         .into_iter()
         .map(|report| (report.node.name(), report.outcome.map_err(|error| error.to_string())))
@@ -89,9 +89,9 @@ pub(crate) fn drift_with(
 }
 
 /// Every difference and error as a line, `NODE: WHAT`.
-pub(crate) fn differences(site: &Site, options: &DriftOptions) -> Vec<String> {
+pub(crate) fn differences(fleet: &Site, options: &DriftOptions) -> Vec<String> {
     let mut lines = Vec::new();
-    for (node, outcome) in drift(site, options) {
+    for (node, outcome) in drift(fleet, options) {
         match outcome {
             Ok(list) => lines.extend(list.iter().map(|change| {
                 let note = change.note.as_deref().map(|note| format!(" [{note}]")).unwrap_or_default();

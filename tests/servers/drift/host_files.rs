@@ -45,12 +45,12 @@ struct Host {
 }
 
 impl Host {
-    fn new(site: &Site) -> Self {
-        let deployment = &site.model.deployments[0];
+    fn new(fleet: &Site) -> Self {
+        let deployment = &fleet.model.deployments[0];
         let node = &deployment.nodes[0];
         let NodeId(id) = &node.id;
         let file = format!("{}.conf", deployment.target.engine.name());
-        let artifact = site.artifact("one", id, &file);
+        let artifact = fleet.artifact("one", id, &file);
         let text = String::from_utf8(artifact.bytes.to_vec()).unwrap();
         let path = PathBuf::from(text_setting(deployment, node, "dir").unwrap()).join(&file);
         std::fs::write(&path, working(&text)).unwrap();
@@ -68,9 +68,9 @@ impl Host {
         (path == self.working.0).then(|| std::fs::read(&self.working.1).unwrap())
     }
 
-    fn drift(&self, site: &Site) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
+    fn drift(&self, fleet: &Site) -> Vec<(String, ChangeClass, Option<DriftSource>)> {
         let copies = |host: &str, path: &str| self.copy(host, path);
-        let mut outcome = drift_with(site, &DriftOptions::default(), Some(&copies));
+        let mut outcome = drift_with(fleet, &DriftOptions::default(), Some(&copies));
         settings(&outcome.remove("one/a").unwrap().unwrap())
     }
 }
@@ -80,24 +80,24 @@ impl Host {
 fn the_state_of_files_is_reported() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&spec(server, port.number()));
-        let mut host = Host::new(&site);
-        let node = &site.model.deployments[0].nodes[0];
-        let instance = server.launch().file(&host.working.1).at(site.socket(node)).start();
-        assert_eq!(host.drift(&site), [], "{server}, fresh");
+        let fleet = render(&spec(server, port.number()));
+        let mut host = Host::new(&fleet);
+        let node = &fleet.model.deployments[0].nodes[0];
+        let instance = server.launch().file(&host.working.1).at(fleet.socket(node)).start();
+        assert_eq!(host.drift(&fleet), [], "{server}, fresh");
 
         let expected = |class, source| vec![("maxmemory".to_owned(), class, Some(source))];
-        // Only on the running server.
+        // The setting is changed only on the running server.
         instance.command(&["CONFIG", "SET", "maxmemory", "2gb"]);
-        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::RunningOnly), "{server}");
-        // And in the working file.
+        assert_eq!(host.drift(&fleet), expected(ChangeClass::Changed, DriftSource::RunningOnly), "{server}");
+        // `CONFIG REWRITE` also writes the change to the working file (the copy that the server was started with).
         instance.command(&["CONFIG", "REWRITE"]);
-        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::Rewritten), "{server}");
+        assert_eq!(host.drift(&fleet), expected(ChangeClass::Changed, DriftSource::Rewritten), "{server}");
         // Reverted on the running server, but its file still has it.
         instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
-        assert_eq!(host.drift(&site), expected(ChangeClass::AtRestart, DriftSource::Rewritten), "{server}");
+        assert_eq!(host.drift(&fleet), expected(ChangeClass::AtRestart, DriftSource::Rewritten), "{server}");
         instance.command(&["CONFIG", "REWRITE"]);
-        assert_eq!(host.drift(&site), [], "{server}, back");
+        assert_eq!(host.drift(&fleet), [], "{server}, back");
 
         // The spec was not rolled out.
         let new = host.rendered.1.clone();
@@ -106,23 +106,23 @@ fn the_state_of_files_is_reported() {
         host.rendered.1 = old.clone();
         std::fs::write(&host.working.1, working(&old)).unwrap();
         assert_eq!(
-            host.drift(&site),
+            host.drift(&fleet),
             expected(ChangeClass::AtRestart, DriftSource::NotRolledOut),
             "{server}"
         );
         instance.command(&["CONFIG", "SET", "maxmemory", "512mb"]);
-        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::NotRolledOut), "{server}");
+        assert_eq!(host.drift(&fleet), expected(ChangeClass::Changed, DriftSource::NotRolledOut), "{server}");
         // Rolled out, but not restarted.
         host.rendered.1 = new;
-        assert_eq!(host.drift(&site), expected(ChangeClass::Changed, DriftSource::Pending), "{server}");
+        assert_eq!(host.drift(&fleet), expected(ChangeClass::Changed, DriftSource::Pending), "{server}");
         instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
-        assert_eq!(host.drift(&site), expected(ChangeClass::Expected, DriftSource::Pending), "{server}");
+        assert_eq!(host.drift(&fleet), expected(ChangeClass::Expected, DriftSource::Pending), "{server}");
 
         // Only one of the two files was copied.
         instance.command(&["CONFIG", "SET", "maxmemory", "1gb"]);
         for path in [&host.rendered.0, &host.working.0] {
             let copies = |host_name: &str, asked: &str| host.copy(host_name, asked).filter(|_| asked == path);
-            let outcome = drift_with(&site, &DriftOptions::default(), Some(&copies)).remove("one/a");
+            let outcome = drift_with(&fleet, &DriftOptions::default(), Some(&copies)).remove("one/a");
             let reported = settings(&outcome.unwrap().unwrap());
             assert!(
                 reported.contains(&("files".to_owned(), ChangeClass::Unreadable, None)),
@@ -131,7 +131,7 @@ fn the_state_of_files_is_reported() {
         }
         // Nothing was copied.
         let nothing = |_: &str, _: &str| None;
-        let outcome = drift_with(&site, &DriftOptions::default(), Some(&nothing));
+        let outcome = drift_with(&fleet, &DriftOptions::default(), Some(&nothing));
         let reported: BTreeMap<String, Vec<_>> =
             outcome.into_iter().map(|(node, list)| (node, settings(&list.unwrap()))).collect();
         assert_eq!(reported["one/a"], [("files".to_owned(), ChangeClass::Unreadable, None)], "{server}");

@@ -24,18 +24,18 @@ const CONFIGS: [&str; 6] = [
 
 pub(crate) fn start(server: &'static Server, config: &str) -> (Site, RunningServer, Port) {
     let port = Port::reserve();
-    let site = render(&format!(
+    let fleet = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [memcached.one]\nversion = \"{}\"\nhosts = [\"a\"]\nport = {}\n[memcached.one.config]\n{config}",
         server.version,
         port.number()
     ));
-    let arguments = &site.artifact("one", "a", "memcached.argv").bytes;
+    let arguments = &fleet.artifact("one", "a", "memcached.argv").bytes;
     let arguments: Vec<String> =
         String::from_utf8(arguments.to_vec()).unwrap().lines().map(str::to_owned).collect();
-    let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-    let instance = server.launch().only_args(arguments).at(socket).start();
-    (site, instance, port)
+    let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
+    let instance = server.launch().only_args(arguments).at(socket_addr).start();
+    (fleet, instance, port)
 }
 
 pub(crate) fn without_napi_ids() -> DriftOptions {
@@ -47,8 +47,8 @@ pub(crate) fn without_napi_ids() -> DriftOptions {
 fn a_fresh_memcached_shows_no_drift() {
     for server in Servers::by_engine(Engine::Memcached) {
         for config in CONFIGS {
-            let (site, _instance, _port) = start(server, config);
-            assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {config}");
+            let (fleet, _instance, _port) = start(server, config);
+            assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {config}");
         }
         println!("{server}: {} sets of options, no drift", CONFIGS.len());
     }
@@ -72,7 +72,7 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
         ("slabs automove 2", "slab_automove", "slabs automove 1"),
         ("slabs automove ratio 0.7", "slab_automove_ratio", "slabs automove ratio 0.8"),
         ("stats detail on", "detail_enabled", "stats detail off"),
-        // Their response has no end marker, so wait for that of a second command.
+        // The replies to these commands have no end marker, so send `verbosity 0` too and wait for its reply.
         ("stats sizes_enable\r\nverbosity 0", "track_sizes", "stats sizes_disable\r\nverbosity 0"),
     ]
     .map(|(change, option, revert)| (change.to_owned(), option, revert.to_owned()))
@@ -84,9 +84,9 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
         let known = ["slabs automove window", "slabs automove freeratio"].contains(&command)
             || command.starts_with("extstore") && !matches!(stat.format, StatFormat::Fixed(_));
         if known {
-            let default = facts.default.unwrap();
-            let value = if default.contains('.') { "0.5" } else { "77" };
-            changes.push((format!("{command} {value}"), option.name, format!("{command} {default}")));
+            let default_value = facts.default.unwrap();
+            let value = if default_value.contains('.') { "0.5" } else { "77" };
+            changes.push((format!("{command} {value}"), option.name, format!("{command} {default_value}")));
         }
     }
     changes
@@ -96,7 +96,7 @@ fn changes(server: &Server) -> Vec<(String, &'static str, String)> {
 #[ignore = "needs servers: run scripts/test"]
 fn every_changed_setting_is_reported_alone() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, instance, _port) = start(server, "");
+        let (fleet, instance, _port) = start(server, "");
         let (mut tried, mut refused) = (0, Vec::new());
         for (change, option, revert) in changes(server) {
             let reply = instance.memcached(&change).concat();
@@ -106,22 +106,22 @@ fn every_changed_setting_is_reported_alone() {
             }
             // The crawler stops some time after the command.
             let differs =
-                || Some(differences(&site, &without_napi_ids())).filter(|reported| !reported.is_empty());
+                || Some(differences(&fleet, &without_napi_ids())).filter(|reported| !reported.is_empty());
             let reported = wait::try_until(wait::TIMEOUT, differs).unwrap_or_default();
             assert_eq!(reported.len(), 1, "{server}: {change}: {reported:?}");
             assert!(
                 reported[0].contains(&format!(" not-in-spec {option}: ")),
                 "{server}: {change}: {reported:?}"
             );
-            match fixes::suggested(&site, &["--without-napi-ids"]).as_slice() {
+            match fixes::suggested(&fleet, &["--without-napi-ids"]).as_slice() {
                 [line] => fixes::run(server, line),
-                // It would evict items if it used more memory.
+                // No command is suggested for `memory-limit`, because lowering it could evict items.
                 _ => {
                     assert_eq!(option, "memory-limit", "{server}: nothing is suggested");
                     instance.memcached(&revert);
                 }
             }
-            assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {revert}");
+            assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {revert}");
             tried += 1;
         }
         println!(
@@ -136,34 +136,35 @@ fn every_changed_setting_is_reported_alone() {
 #[ignore = "needs servers: run scripts/test"]
 fn declared_settings_can_be_changed() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, instance, _port) = start(server, CONFIGS[2]);
+        let (fleet, instance, _port) = start(server, CONFIGS[2]);
         for (change, wanted, revert) in [
             ("slabs automove 1", " changed slab_automove: 2 -> 1", "slabs automove 2"),
             ("lru temp_ttl -1", " changed temporary_ttl: 30 -> off", "lru temp_ttl 30"),
             ("lru tune 24 40 0.2 2.0", " changed hot_lru_pct: 25 -> 24", "lru tune 25 40 0.2 2.0"),
         ] {
             instance.memcached(change);
-            let reported = differences(&site, &without_napi_ids());
+            let reported = differences(&fleet, &without_napi_ids());
             assert!(reported.len() == 1 && reported[0].contains(wanted), "{server}: {change}: {reported:?}");
             instance.memcached(revert);
-            assert_eq!(differences(&site, &without_napi_ids()), [""; 0], "{server}: {revert}");
+            assert_eq!(differences(&fleet, &without_napi_ids()), [""; 0], "{server}: {revert}");
         }
     }
 }
 
-/// Asking for the settings crashes an old server with `-N`, which may not be in the spec.
+/// `stats settings` crashes an old memcached that was started with `-N`, and a server may use `-N` although the spec
+/// does not.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn an_old_memcached_is_not_asked_for_dangerous_settings() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, instance, port) = start(server, "");
+        let (fleet, instance, port) = start(server, "");
         drop(instance);
         let mut lines: Vec<String> =
             ["-l", "127.0.0.1", "-U", "0", "-N", "2", "-p"].map(str::to_owned).into();
         lines.push(port.number().to_string());
-        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let instance = server.launch().only_args(lines).at(socket).start();
-        let reported = differences(&site, &DriftOptions::default());
+        let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
+        let instance = server.launch().only_args(lines).at(socket_addr).start();
+        let reported = differences(&fleet, &DriftOptions::default());
         let old = server.catalog_version() < cachewright::live::memcached::SETTINGS_SAFE_SINCE;
         if old {
             assert!(
@@ -171,7 +172,7 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
                 "{server}: {reported:?}"
             );
             instance.memcached("cache_memlimit 100");
-            let reported = differences(&site, &DriftOptions::default());
+            let reported = differences(&fleet, &DriftOptions::default());
             assert!(
                 reported.len() == 2 && reported[1].contains("memory-limit: 64 -> 100"),
                 "{server}: {reported:?}"
@@ -190,16 +191,16 @@ fn an_old_memcached_is_not_asked_for_dangerous_settings() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_memcached_with_logins_is_reported() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, instance, port) = start(server, "");
+        let (fleet, instance, port) = start(server, "");
         drop(instance);
         let launch = server.launch();
         launch.write("auth", "user:password\n");
         let auth = launch.dir().join("auth").display().to_string();
         let mut arguments = ["-vv", "-l", "127.0.0.1", "-U", "0", "-Y"].map(str::to_owned).to_vec();
         arguments.extend([auth, "-p".to_owned(), port.number().to_string()]);
-        let socket = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
-        let _instance = launch.only_args(arguments).at(socket).ready_on_log("server listening").start();
-        let reported = differences(&site, &without_napi_ids());
+        let socket_addr = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port.number());
+        let _instance = launch.only_args(arguments).at(socket_addr).ready_on_log("server listening").start();
+        let reported = differences(&fleet, &without_napi_ids());
         assert!(reported.len() == 1 && reported[0].contains("it requires a login"), "{server}: {reported:?}");
     }
 }

@@ -1,5 +1,5 @@
-//! Drift on real servers: a new server has none, every change is reported without anything else, and after reverting
-//! it there is none again.
+//! Drift on real servers: a freshly started server has none, each change is reported as exactly that difference, and
+//! reverting the change removes it.
 
 mod cli;
 mod clusters;

@@ -15,7 +15,7 @@ use crate::support::wait;
 
 const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = \"OBSERVER\" } }\n";
 
-/// The permissions of the observer, each as a rule.
+/// The observer's ACL rules that grant a command, such as `+info`.
 fn permissions(users: &[cachewright::model::User]) -> Vec<String> {
     let observer = users.iter().find(|user| user.name.value == "cachewright").unwrap();
     let rules = observer.rules.iter().filter_map(|rule| write_rule(&rule.value).ok());
@@ -24,7 +24,7 @@ fn permissions(users: &[cachewright::model::User]) -> Vec<String> {
 }
 
 /// Revokes each permission in turn, and checks that drift then fails to read something.
-fn assert_each_is_required(site: &Site, instance: &RunningServer, node: &str, permissions: &[String]) {
+fn assert_each_is_required(fleet: &Site, instance: &RunningServer, node: &str, permissions: &[String]) {
     let server = instance.server();
     let all: Vec<&str> = permissions.iter().map(String::as_str).collect();
     let set = |rules: &[&str]| {
@@ -35,7 +35,7 @@ fn assert_each_is_required(site: &Site, instance: &RunningServer, node: &str, pe
     for permission in &all {
         let others: Vec<&str> = all.iter().filter(|other| *other != permission).copied().collect();
         set(&others);
-        let reported = differences(site, &DriftOptions::default());
+        let reported = differences(fleet, &DriftOptions::default());
         let is_unreadable = |line: &String| {
             line.starts_with(node)
                 && (line.contains(": unreadable ") || line.contains("the user lacks a permission"))
@@ -43,21 +43,21 @@ fn assert_each_is_required(site: &Site, instance: &RunningServer, node: &str, pe
         assert!(reported.iter().any(is_unreadable), "{server}: without {permission}: {reported:?}");
     }
     set(&all);
-    assert_eq!(differences(site, &DriftOptions::default()), [""; 0], "{server}");
+    assert_eq!(differences(fleet, &DriftOptions::default()), [""; 0], "{server}");
 }
 
-fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, RunningServer, Port) {
+fn start(server: &'static Server, engine: &str, extra_toml: &str) -> (Site, RunningServer, Port) {
     let port = Port::reserve();
-    let site = render(&format!(
+    let fleet = render(&format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
-         [{engine}.one]\nhosts = [\"a\"]\nport = {}\n{}{OBSERVER}{rest}",
+         [{engine}.one]\nhosts = [\"a\"]\nport = {}\n{}{OBSERVER}{extra_toml}",
         port.number(),
         version_and_build(server)
     ));
-    let deployment = &site.model.deployments[0];
-    let launch = site.launch(server, deployment, &deployment.nodes[0]);
+    let deployment = &fleet.model.deployments[0];
+    let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
     let instance = launch.login(None, "secret-of-env:P").start();
-    (site, instance, port)
+    (fleet, instance, port)
 }
 
 #[test]
@@ -65,16 +65,16 @@ fn start(server: &'static Server, engine: &str, rest: &str) -> (Site, RunningSer
 fn the_observer_can_compare_a_server() {
     for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
-        let rest =
+        let extra_toml =
             format!("topology = \"standalone\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n");
-        let (site, instance, _port) = start(server, engine, &rest);
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
+        let (fleet, instance, _port) = start(server, engine, &extra_toml);
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
         // Run suggested commands as a user with enough permissions.
         instance.command(&["CONFIG", "SET", "hz", "20"]);
-        fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
-        let permissions = permissions(&site.model.deployments[0].users);
-        assert_each_is_required(&site, &instance, "one/a", &permissions);
+        fixes::run(server, &fixes::suggested(&fleet, &[]).join("\n"));
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
+        let permissions = permissions(&fleet.model.deployments[0].users);
+        assert_each_is_required(&fleet, &instance, "one/a", &permissions);
         println!("{server}: {} rights, each needed", permissions.len());
     }
 }
@@ -83,8 +83,8 @@ fn the_observer_can_compare_a_server() {
 #[ignore = "needs servers: run scripts/test"]
 fn an_open_server_stays_open_with_an_observer() {
     for server in Servers::redis_and_valkey() {
-        let (site, instance, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
+        let (fleet, instance, _port) = start(server, server.engine.name(), "topology = \"standalone\"\n");
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
         let open = redis::Client::open(format!("redis://{}/", instance.socket())).unwrap();
         redis::cmd("SET").arg("k").arg("v").query::<()>(&mut open.get_connection().unwrap()).unwrap();
     }
@@ -96,25 +96,25 @@ fn the_observer_can_compare_a_cluster() {
     for server in Servers::redis_and_valkey() {
         let ports = Port::reserve_range(3, true);
         let engine = server.engine.name();
-        let site = render(&format!(
+        let fleet = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.one]\nhosts = [\"a\", \"a\", \"a\"]\nport = {}\ntopology = \"cluster\"\nshards = 3\n{}{OBSERVER}\
              survives = \"nothing\"\n[{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
             ports[0].number(),
             version_and_build(server)
         ));
-        let deployment = &site.model.deployments[0];
+        let deployment = &fleet.model.deployments[0];
         let start = |node| {
-            let launch = site.launch(server, deployment, node);
+            let launch = fleet.launch(server, deployment, node);
             launch.login(None, "secret-of-env:P").start()
         };
         let nodes: Vec<RunningServer> = deployment.nodes.iter().map(start).collect();
-        let (code, output) = site.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
+        let (code, output) = fleet.bootstrap(server, "one", Some(("default", "secret-of-env:P")));
         assert_eq!(code, Some(0), "{server}: {output}");
-        wait::until("nothing differs", || differences(&site, &DriftOptions::default()).is_empty());
+        wait::until("nothing differs", || differences(&fleet, &DriftOptions::default()).is_empty());
         let name = format!("one/{}", deployment.nodes[0].id);
         let permissions = permissions(&deployment.users);
-        assert_each_is_required(&site, &nodes[0], &name, &permissions);
+        assert_each_is_required(&fleet, &nodes[0], &name, &permissions);
         println!("{server}: {} rights in a cluster, each needed", permissions.len());
     }
 }
@@ -122,14 +122,14 @@ fn the_observer_can_compare_a_cluster() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_observer_can_compare_sentinels() {
-    let with_users = |server: &&Server| {
+    let supports_acl_users = |server: &&Server| {
         behaviour(server.catalog_engine(), server.catalog_version()).is_some_and(|behaviour| behaviour.users)
     };
-    for server in Servers::redis_and_valkey().filter(with_users) {
+    for server in Servers::redis_and_valkey().filter(supports_acl_users) {
         let (ports, sentinel_port) = (Port::reserve_range(2, false), Port::reserve());
         let engine = server.engine.name();
         let version_keys = version_and_build(server);
-        let site = render(&format!(
+        let fleet = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [sentinels.main]\nengine = \"{engine}\"\n{version_keys}hosts = [\"a\"]\nport = {}\n{OBSERVER}\
              [sentinels.main.config]\nrequirepass = {{ env = \"WATCH\" }}\n\
@@ -140,28 +140,28 @@ fn the_observer_can_compare_sentinels() {
             sentinel_port.number(),
             ports[0].number()
         ));
-        let deployment = &site.model.deployments[0];
-        let instances = start_all(&site, server, deployment);
-        let (code, output) = site.bootstrap(server, "one", None);
+        let deployment = &fleet.model.deployments[0];
+        let instances = start_all(&fleet, server, deployment);
+        let (code, output) = fleet.bootstrap(server, "one", None);
         assert_eq!(code, Some(0), "{server}: {output}");
         instances[1..].iter().for_each(wait_for_replica);
-        let set = &site.model.sentinels[0];
-        let launch = site.launch_sentinel(server, set, &set.nodes[0]);
+        let set = &fleet.model.sentinels[0];
+        let launch = fleet.launch_sentinel(server, set, &set.nodes[0]);
         let sentinel = launch.login(None, "secret-of-env:WATCH").start();
         wait_for_sentinel(&sentinel, "one", 1, 0);
-        wait::until("nothing differs", || differences(&site, &DriftOptions::default()).is_empty());
+        wait::until("nothing differs", || differences(&fleet, &DriftOptions::default()).is_empty());
         sentinel.command(&["SENTINEL", "SET", "one", "parallel-syncs", "3"]);
-        fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}");
+        fixes::run(server, &fixes::suggested(&fleet, &[]).join("\n"));
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}");
         let permissions = permissions(&set.users);
         assert_each_is_required(
-            &site,
+            &fleet,
             &sentinel,
             &format!("sentinels-main/{}", set.nodes[0].id),
             &permissions,
         );
         println!("{server}: {} rights at a sentinel, each needed", permissions.len());
-        // Without a password, nothing works.
+        // The sentinel rejects a client that does not authenticate.
         let plain = redis::Client::open(format!("redis://127.0.0.1:{}/", sentinel_port.number())).unwrap();
         let refused = plain
             .get_connection()
@@ -178,7 +178,7 @@ fn a_rejected_observer_is_not_replaced_by_the_admin() {
         let engine = server.engine.name();
         let port = Port::reserve();
         let number = port.number();
-        let site = render(&format!(
+        let fleet = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {number}\n{}{OBSERVER}\
              [{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\n",
@@ -189,7 +189,7 @@ fn a_rejected_observer_is_not_replaced_by_the_admin() {
         let _instance = launch.start();
         let (proxy_port, recorded) = recording_proxy(number);
         let via = [(format!("127.0.0.1:{number}"), format!("127.0.0.1:{proxy_port}").parse().unwrap())];
-        let reported = differences(&site, &DriftOptions { via: via.into(), ..DriftOptions::default() });
+        let reported = differences(&fleet, &DriftOptions { via: via.into(), ..DriftOptions::default() });
         assert!(
             reported.len() == 1 && reported[0].contains("it refuses the login: WRONGPASS"),
             "{server}: {reported:?}"

@@ -49,7 +49,7 @@ impl Spec {
         Spec::new(model)
     }
 
-    /// The changes on the server, without files.
+    /// The changes from this spec to `new`, except those to rendered files and stored data.
     fn changes(&self, new: &Spec) -> Vec<Change> {
         let [old, new] = [self, new].map(|spec| DiffSide { model: &spec.model, files: &spec.files });
         let nodes = diff(old, new).nodes.into_iter();
@@ -60,7 +60,7 @@ impl Spec {
     }
 }
 
-/// Runs the commands of a change, if it is a live one.
+/// Runs the commands of a change on the server. Returns `None` if the change has no commands.
 fn run(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> {
     let commands = match &change.action {
         Some(Action::Commands(commands) | Action::AfterCheck { commands, .. }) if !commands.is_empty() => {
@@ -79,11 +79,11 @@ fn run(instance: &RunningServer, change: &Change) -> Option<Result<(), String>> 
 fn diffs_are_correct() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let port = Port::reserve();
-        let mut site =
+        let mut fleet =
             render(&standalone(server, port.number(), "config = { maxmemory = \"1gb\", maxclients = 500 }"));
-        let node = &site.model.deployments[0].nodes[0];
-        let instance = site.launch(server, &site.model.deployments[0], node).start();
-        let old = Spec::new((*site.model).clone());
+        let node = &fleet.model.deployments[0].nodes[0];
+        let instance = fleet.launch(server, &fleet.model.deployments[0], node).start();
+        let old = Spec::new((*fleet.model).clone());
         let engine = old.model.deployments[0].target.engine;
         let (mut live, mut restarts, mut failures) = (Vec::new(), 0, Vec::new());
         for directive in directives(engine) {
@@ -106,15 +106,15 @@ fn diffs_are_correct() {
                 panic!("{server}, all at once: {reason}");
             }
         }
-        site.model = Checked::new((*new.model).clone(), &Diagnostics::default()).unwrap();
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, all at once");
+        fleet.model = Checked::new((*new.model).clone(), &Diagnostics::default()).unwrap();
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, all at once");
         let changed = instance.config_get_all();
         drop(instance);
         let file = format!("{}.conf", engine.name());
         let artifact = new.files.iter().find(|artifact| artifact.path.ends_with(&file)).unwrap();
-        std::fs::write(site.root().join("out").join(&artifact.path), &artifact.bytes[..]).unwrap();
-        let deployment = &site.model.deployments[0];
-        let restarted = site.launch(server, deployment, &deployment.nodes[0]).start().config_get_all();
+        std::fs::write(fleet.root().join("out").join(&artifact.path), &artifact.bytes[..]).unwrap();
+        let deployment = &fleet.model.deployments[0];
+        let restarted = fleet.launch(server, deployment, &deployment.nodes[0]).start().config_get_all();
         let differ = changed.iter().filter(|(name, value)| restarted.get(*name) != Some(value));
         assert_eq!(differ.collect::<Vec<_>>(), [], "{server}: changed live, and restarted");
     });
@@ -163,17 +163,17 @@ fn try_setting(
             [change, _] if facts.name == "cluster-enabled" => change,
             _ => return Some(Err(format!("{} = {candidate:?}: {changes:?}", facts.name))),
         };
-        let set = |value: &str| instance.try_command(&["CONFIG", "SET", facts.name, value]);
+        let config_set = |value: &str| instance.try_command(&["CONFIG", "SET", facts.name, value]);
         match run(instance, change) {
             Some(Ok(())) => {
-                set(&before).unwrap_or_else(|error| panic!("{server}: {} back: {error}", facts.name));
+                config_set(&before).unwrap_or_else(|error| panic!("{server}: {} back: {error}", facts.name));
                 return Some(Ok(Some(setting)));
             }
             // Another value may work: the valid range of this one depends on the machine.
             Some(Err(reason)) => refused = Some(reason),
-            None if set(&candidate).is_err() => return Some(Ok(None)),
+            None if config_set(&candidate).is_err() => return Some(Ok(None)),
             None => {
-                let _ = set(&before);
+                let _ = config_set(&before);
                 return Some(Err(format!(
                     "{} = {candidate:?} is taken live: {:?}",
                     facts.name, change.action

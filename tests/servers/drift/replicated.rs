@@ -1,4 +1,4 @@
-//! A primary and its replicas: the current roles, whatever the initial ones in the spec.
+//! A primary and its replicas: `drift` checks the current roles, which may differ from the spec's initial ones.
 
 use cachewright::change::{Action, ChangeClass};
 
@@ -23,9 +23,9 @@ fn spec(server: &Server, port: u16) -> String {
 }
 
 /// The differences that count as drift, one per line.
-fn counted_drift(site: &Site) -> Vec<String> {
+fn counted_drift(fleet: &Site) -> Vec<String> {
     let mut lines = Vec::new();
-    for (node, outcome) in drift(site, &DriftOptions::default()) {
+    for (node, outcome) in drift(fleet, &DriftOptions::default()) {
         let list = outcome.unwrap_or_else(|error| panic!("{node}: {error}"));
         let counted = list.iter().filter(|change| change.class != ChangeClass::Expected);
         lines.extend(counted.map(|change| {
@@ -52,26 +52,26 @@ fn replicate_from(replica: &RunningServer, primary: &RunningServer) {
 fn failovers_are_not_drift_but_lost_replicas_are() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let port = Port::reserve_range(3, false);
-        let site = render(&spec(server, port[0].number()));
-        let mut fleet = start_all(&site, server, &site.model.deployments[0]);
-        let (code, output) = site.bootstrap(server, "set", None);
+        let fleet = render(&spec(server, port[0].number()));
+        let mut nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
+        let (code, output) = fleet.bootstrap(server, "set", None);
         assert_eq!(code, Some(0), "{server}: {output}");
-        fleet[1..].iter().for_each(wait_for_replica);
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
+        nodes[1..].iter().for_each(wait_for_replica);
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         // After a manual failover, b is the primary.
-        fleet[1].command(&["REPLICAOF", "NO", "ONE"]);
-        replicate_from(&fleet[0], &fleet[1]);
-        replicate_from(&fleet[2], &fleet[1]);
-        assert_eq!(counted_drift(&site), [""; 0], "{server}, moved");
-        let moved = differences(&site, &DriftOptions::default());
+        nodes[1].command(&["REPLICAOF", "NO", "ONE"]);
+        replicate_from(&nodes[0], &nodes[1]);
+        replicate_from(&nodes[2], &nodes[1]);
+        assert_eq!(counted_drift(&fleet), [""; 0], "{server}, moved");
+        let moved = differences(&fleet, &DriftOptions::default());
         assert_eq!(moved.len(), 2, "{server}: {moved:?}");
         assert!(moved[0].contains("set/a: moved role: primary -> replica of 127.0.0.3"), "{moved:?}");
         assert!(moved[1].contains("set/b: moved role: replica of 127.0.0.2"), "{moved:?}");
 
         // Two primaries.
-        fleet[2].command(&["REPLICAOF", "NO", "ONE"]);
-        let reported = counted_drift(&site);
+        nodes[2].command(&["REPLICAOF", "NO", "ONE"]);
+        let reported = counted_drift(&fleet);
         assert_eq!(reported.len(), 1, "{server}: {reported:?}");
         assert!(
             reported[0].contains("set/c: changed role: replica of 127.0.0.3")
@@ -80,24 +80,24 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
         );
 
         // A replica of a replica.
-        replicate_from(&fleet[2], &fleet[0]);
-        let reported = counted_drift(&site);
+        replicate_from(&nodes[2], &nodes[0]);
+        let reported = counted_drift(&fleet);
         assert!(
             reported.len() == 1 && reported[0].contains("set/c: changed role: replica of 127.0.0.3"),
             "{reported:?}"
         );
 
         // A broken connection.
-        replicate_from(&fleet[2], &fleet[1]);
-        assert_eq!(counted_drift(&site), [""; 0], "{server}, back");
-        fleet[2].command(&["CONFIG", "SET", "masteruser", "missing"]);
-        fleet[2].command(&["CONFIG", "SET", "masterauth", "nothing"]);
-        fleet[1].command(&["CLIENT", "KILL", "TYPE", "slave"]);
+        replicate_from(&nodes[2], &nodes[1]);
+        assert_eq!(counted_drift(&fleet), [""; 0], "{server}, back");
+        nodes[2].command(&["CONFIG", "SET", "masteruser", "missing"]);
+        nodes[2].command(&["CONFIG", "SET", "masterauth", "nothing"]);
+        nodes[1].command(&["CLIENT", "KILL", "TYPE", "slave"]);
         wait::until("the connection is lost", || {
-            fleet[2].info("master_link_status").as_deref() == Some("down")
+            nodes[2].info("master_link_status").as_deref() == Some("down")
         });
-        wait_for_replica(&fleet[0]);
-        let reported = counted_drift(&site);
+        wait_for_replica(&nodes[0]);
+        let reported = counted_drift(&fleet);
         assert_eq!(reported.len(), 3, "{server}: {reported:?}");
         assert!(
             reported[0].starts_with("set/c: changed role: replica of 127.0.0.3")
@@ -105,32 +105,32 @@ fn failovers_are_not_drift_but_lost_replicas_are() {
             "{reported:?}"
         );
         assert!(reported[1].contains("auth: (none) -> (secret)"), "{reported:?}");
-        let link = drift(&site, &DriftOptions::default()).remove("set/c").unwrap().unwrap().remove(0);
+        let link = drift(&fleet, &DriftOptions::default()).remove("set/c").unwrap().unwrap().remove(0);
         let cause = matches!(&link.action, Some(Action::Manual(text)) if text.contains("auth` on c and `"));
         assert!(cause, "{link:?}");
 
         // The primary is down: one line for it, and none for its replicas.
-        fleet[2].command(&["CONFIG", "SET", "masterauth", ""]);
-        fleet[2].command(&["CONFIG", "SET", "masteruser", ""]);
-        fleet.remove(1).stop();
-        let lost = drift(&site, &DriftOptions::default());
-        assert!(lost["set/b"].as_ref().is_err_and(|reason| reason.contains("no connection")), "{lost:?}");
+        nodes[2].command(&["CONFIG", "SET", "masterauth", ""]);
+        nodes[2].command(&["CONFIG", "SET", "masteruser", ""]);
+        nodes.remove(1).stop();
+        let outcomes = drift(&fleet, &DriftOptions::default());
+        assert!(outcomes["set/b"].as_ref().is_err_and(|reason| reason.contains("no connection")), "{outcomes:?}");
         let others = ["set/a", "set/c"]
-            .map(|node| lost[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift()).count());
-        assert_eq!(others, [0, 0], "{server}: {lost:?}");
+            .map(|node| outcomes[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift()).count());
+        assert_eq!(others, [0, 0], "{server}: {outcomes:?}");
 
         // A primary without replicas may have been restarted empty. The replica of the missing primary has the data,
         // so it must not be changed.
-        fleet[0].command(&["REPLICAOF", "NO", "ONE"]);
-        let lost = drift(&site, &DriftOptions::default());
+        nodes[0].command(&["REPLICAOF", "NO", "ONE"]);
+        let outcomes = drift(&fleet, &DriftOptions::default());
         let roles = ["set/a", "set/c"].map(|node| {
-            let counted = lost[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift());
+            let counted = outcomes[node].as_ref().unwrap().iter().filter(|change| change.class.is_drift());
             counted.map(|change| change.wanted.to_string()).collect::<Vec<_>>()
         });
         assert!(
             roles[0].len() == 1 && roles[0][0].starts_with("replica of 127.0.0.3"),
             "{server}: {roles:?}"
         );
-        assert_eq!(roles[1], [""; 0], "{server}: {lost:?}");
+        assert_eq!(roles[1], [""; 0], "{server}: {outcomes:?}");
     });
 }

@@ -36,7 +36,7 @@ pub(crate) fn recording_proxy(server_port: u16) -> (u16, Arc<Mutex<Vec<u8>>>) {
     (port, recorded)
 }
 
-/// The commands that a client sent, as words.
+/// Parses recorded RESP traffic into commands, each a list of arguments.
 pub(crate) fn commands(bytes: &[u8]) -> Vec<Vec<String>> {
     let text = String::from_utf8_lossy(bytes);
     let mut lines = text.split("\r\n");
@@ -63,15 +63,15 @@ fn only_listed_commands_are_sent() {
         ] {
             let ports = Port::reserve_range(3, true);
             let port = &ports[0];
-            let site = render(&format!(
+            let fleet = render(&format!(
                 "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
                  [{engine}.one]\n{topology}\nport = {}\n{}\
                  [{engine}.one.config]\nrequirepass = {{ env = \"P\" }}\nmasterauth = {{ env = \"P\" }}\n",
                 port.number(),
                 version_and_build(server)
             ));
-            let deployment = &site.model.deployments[0];
-            let launch = site.launch(server, deployment, &deployment.nodes[0]);
+            let deployment = &fleet.model.deployments[0];
+            let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
             let _instance = launch.login(None, "secret-of-env:P").start();
             let (proxy_port, recorded) = recording_proxy(port.number());
             let address = format!("127.0.0.1:{}", port.number());
@@ -79,7 +79,7 @@ fn only_listed_commands_are_sent() {
                 via: [(address, format!("127.0.0.1:{proxy_port}").parse().unwrap())].into(),
                 ..DriftOptions::default()
             };
-            let reported = drift(&site, &options);
+            let reported = drift(&fleet, &options);
             // One node of a cluster is enough.
             let first = reported.values().next().unwrap();
             assert!(first.is_ok(), "{server}: {reported:?}");
@@ -99,17 +99,17 @@ fn only_listed_commands_are_sent() {
 fn sentinels_only_get_their_commands() {
     for server in Servers::redis_and_valkey() {
         let ports = [Port::reserve_range(3, false), Port::reserve_range(3, false)];
-        let site = render(&sentinels::spec(server, (ports[0][0].number(), ports[1][0].number())));
-        let set = &site.model.sentinels[0];
+        let fleet = render(&sentinels::spec(server, (ports[0][0].number(), ports[1][0].number())));
+        let set = &fleet.model.sentinels[0];
         let node = &set.nodes[0];
         let requires_password = set.setting(node, "requirepass").is_some();
-        let launch = site.launch_sentinel(server, set, node);
+        let launch = fleet.launch_sentinel(server, set, node);
         let launch = if requires_password { launch.login(None, "secret-of-env:WATCH") } else { launch };
         let _instance = launch.start();
-        let port = site.socket(node).port();
+        let port = fleet.socket(node).port();
         let (proxy_port, recorded) = recording_proxy(port);
         let via = [(format!("127.0.0.1:{port}"), format!("127.0.0.1:{proxy_port}").parse().unwrap())];
-        let reported = drift(&site, &DriftOptions { via: via.into(), ..DriftOptions::default() });
+        let reported = drift(&fleet, &DriftOptions { via: via.into(), ..DriftOptions::default() });
         assert!(reported.values().any(Result::is_ok), "{server}: {reported:?}");
         let name = || sentinels::MASTER_NAME.to_owned();
         let listed = [
@@ -135,13 +135,13 @@ fn sentinels_only_get_their_commands() {
 #[ignore = "needs servers: run scripts/test"]
 fn memcached_only_gets_its_commands() {
     for server in Servers::by_engine(Engine::Memcached) {
-        let (site, _instance, port) = memcached::start(server, "");
+        let (fleet, _instance, port) = memcached::start(server, "");
         let (proxy_port, recorded) = recording_proxy(port.number());
         let via = [(
             format!("127.0.0.1:{}", port.number()),
             format!("memcached://127.0.0.1:{proxy_port}").parse().unwrap(),
         )];
-        let reported = drift(&site, &DriftOptions { via: via.into(), ..memcached::without_napi_ids() });
+        let reported = drift(&fleet, &DriftOptions { via: via.into(), ..memcached::without_napi_ids() });
         assert!(reported.values().all(Result::is_ok), "{server}: {reported:?}");
         let sent = String::from_utf8(recorded.lock().unwrap().clone()).unwrap();
         assert_eq!(sent, "version\r\nstats\r\nstats settings\r\n", "{server}");

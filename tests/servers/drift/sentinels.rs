@@ -1,4 +1,4 @@
-//! Sentinels: a set that watches a primary and its replicas.
+//! Drift of a sentinel set that monitors a primary and its replicas.
 
 use cachewright::servers::catalog::Version;
 use cachewright::servers::catalog::sentinel::{SentinelScope, directives};
@@ -56,17 +56,17 @@ struct Fixture {
 }
 
 fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
-    let site = render(&spec(server, (ports[0].number(), ports[3].number())));
-    let deployment = &site.model.deployments[0];
-    let servers = start_all(&site, server, deployment);
+    let fleet = render(&spec(server, (ports[0].number(), ports[3].number())));
+    let deployment = &fleet.model.deployments[0];
+    let servers = start_all(&fleet, server, deployment);
     let password = "secret-of-env:ADMIN";
-    let (code, output) = site.bootstrap(server, "one", Some((ADMIN, password)));
+    let (code, output) = fleet.bootstrap(server, "one", Some((ADMIN, password)));
     assert_eq!(code, Some(0), "{server}: {output}");
     servers[1..].iter().for_each(wait_for_replica);
-    let set = &site.model.sentinels[0];
-    let sentinels = set.nodes.iter().map(|node| {
-        let launch = site.launch_sentinel(server, set, node);
-        match set.setting(node, "requirepass") {
+    let sentinel_set = &fleet.model.sentinels[0];
+    let sentinels = sentinel_set.nodes.iter().map(|node| {
+        let launch = fleet.launch_sentinel(server, sentinel_set, node);
+        match sentinel_set.setting(node, "requirepass") {
             Some(_) => launch.login(None, "secret-of-env:WATCH").start(),
             None => launch.start(),
         }
@@ -76,7 +76,7 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
         login: Some((Some(ADMIN.to_owned()), password.to_owned())),
         ..DriftOptions::default()
     };
-    let fixture = Fixture { site, servers, sentinels, options, _ports: ports };
+    let fixture = Fixture { site: fleet, servers, sentinels, options, _ports: ports };
     fixture.wait_for_discovery();
     fixture
 }
@@ -135,7 +135,7 @@ fn sentinels_are_compared() {
     });
 }
 
-/// Changes every visible option of a watched primary on one sentinel.
+/// Changes every visible option of a monitored primary on one sentinel.
 fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
     let sentinel = &fixture.sentinels[1];
     let node = format!("sentinels-main/{}", fixture.site.model.sentinels[0].nodes[1].id);
@@ -171,7 +171,7 @@ fn change_primary_options(fixture: &Fixture, server: &Server) -> usize {
     tried
 }
 
-/// Every visible setting of the whole sentinel.
+/// Changes each setting of `SENTINEL CONFIG GET *` and checks that it is reported. Returns the number of settings.
 fn change_global_settings(fixture: &Fixture) -> usize {
     let sentinel = &fixture.sentinels[2];
     let server = sentinel.server();
@@ -195,20 +195,20 @@ fn change_global_settings(fixture: &Fixture) -> usize {
         sentinel.command(&["SENTINEL", "CONFIG", "SET", name, value]);
         let reported = fixture.differences();
         // The announced address reaches the others within seconds.
-        let own: Vec<&String> = reported.iter().filter(|line| !line.contains(" watch ")).collect();
-        assert_eq!(own.len(), 1, "{server}: {name}: {reported:?}");
-        assert!(own[0].contains(&format!(" {name}: ")), "{server}: {reported:?}");
+        let global_differences: Vec<&String> = reported.iter().filter(|line| !line.contains(" watch ")).collect();
+        assert_eq!(global_differences.len(), 1, "{server}: {name}: {reported:?}");
+        assert!(global_differences[0].contains(&format!(" {name}: ")), "{server}: {reported:?}");
         assert!(!reported.concat().contains("not-to-be-shown"), "{server}: {reported:?}");
         sentinel.command(&["SENTINEL", "CONFIG", "SET", name, before]);
-        let own: Vec<String> =
+        let global_differences: Vec<String> =
             fixture.differences().into_iter().filter(|line| !line.contains(" watch ")).collect();
-        assert_eq!(own, [""; 0], "{server}: {name}, and back");
+        assert_eq!(global_differences, [""; 0], "{server}: {name}, and back");
     }
     fixture.wait_for_differences(&[]);
     rows.len()
 }
 
-/// A primary that should not be watched, and a missing one.
+/// Checks that drift reports a sentinel that monitors an extra primary, no primary, or the wrong server.
 fn change_monitored_primaries(fixture: &Fixture) {
     let sentinel = &fixture.sentinels[0];
     let port = fixture.servers[0].port().to_string();

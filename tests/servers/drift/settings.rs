@@ -65,7 +65,7 @@ fn spec(server: &Server, port: u16) -> String {
     )
 }
 
-/// A server and its site.
+/// A running server and the rendered spec that it was started from.
 struct Fixture {
     site: Site,
     instance: RunningServer,
@@ -74,18 +74,18 @@ struct Fixture {
 
 fn start(server: &'static Server) -> Fixture {
     let port = Port::reserve();
-    let site = render(&spec(server, port.number()));
-    let deployment = &site.model.deployments[0];
-    let launch = site.launch(server, deployment, &deployment.nodes[0]).login(None, "secret-of-env:P");
+    let fleet = render(&spec(server, port.number()));
+    let deployment = &fleet.model.deployments[0];
+    let launch = fleet.launch(server, deployment, &deployment.nodes[0]).login(None, "secret-of-env:P");
     let instance = launch.start();
-    Fixture { site, instance, port }
+    Fixture { site: fleet, instance, port }
 }
 
 fn try_all(server: &'static Server) -> Stats {
     let fixture = start(server);
     assert_eq!(differences(&fixture.site, &DriftOptions::default()), [""; 0], "{server}, fresh");
     let mut stats = Stats::default();
-    let mut all = Vec::new();
+    let mut changed_settings = Vec::new();
     let mut connection = fixture.instance.connect().unwrap();
     for directive in directives(fixture.site.model.deployments[0].target.engine) {
         let Some(facts) = directive.at(server.catalog_version()) else { continue };
@@ -94,13 +94,13 @@ fn try_all(server: &'static Server) -> Stats {
             continue;
         }
         let Some(before) = get(&mut connection, facts.name) else { continue };
-        let mut set = |name: &str, value: &str| {
+        let mut config_set = |name: &str, value: &str| {
             redis::cmd("CONFIG").arg("SET").arg(name).arg(value).query::<()>(&mut connection)
         };
         let mut changed = None;
         let mut errors = Vec::new();
         for candidate in other_values(directive, facts, &before) {
-            match set(facts.name, &candidate) {
+            match config_set(facts.name, &candidate) {
                 Err(error) => errors.push(error.to_string()),
                 Ok(()) => {
                     changed = Some(candidate);
@@ -124,14 +124,14 @@ fn try_all(server: &'static Server) -> Stats {
             drop(connection);
             connection = fixture.instance.connect().unwrap();
         } else {
-            set(facts.name, &before).unwrap_or_else(|error| panic!("{details}, and back: {error}"));
+            config_set(facts.name, &before).unwrap_or_else(|error| panic!("{details}, and back: {error}"));
         }
         for extra in differences(&fixture.site, &DriftOptions::default()) {
             stats.extra.push(format!("{details}, and back: {extra}"));
         }
-        all.push((facts.name, changed));
+        changed_settings.push((facts.name, changed));
     }
-    stats.fixed = fix_all(&fixture, &all);
+    stats.fixed = fix_all(&fixture, &changed_settings);
     stats
 }
 
@@ -139,10 +139,10 @@ fn try_all(server: &'static Server) -> Stats {
 const DISRUPTIVE: [&str; 6] = ["bind", "dbfilename", "dir", "port", "requirepass", "watchdog-period"];
 
 /// Changes all settings at once and runs every suggested command: each fixes one. Returns their number.
-fn fix_all(fixture: &Fixture, all: &[(&str, String)]) -> usize {
+fn fix_all(fixture: &Fixture, changed_settings: &[(&str, String)]) -> usize {
     let (server, differences) =
         (fixture.instance.server(), || differences(&fixture.site, &DriftOptions::default()));
-    for (name, value) in all.iter().filter(|(name, _)| !DISRUPTIVE.contains(name)) {
+    for (name, value) in changed_settings.iter().filter(|(name, _)| !DISRUPTIVE.contains(name)) {
         fixture.instance.command(&["CONFIG", "SET", name, value]);
     }
     let before = differences();

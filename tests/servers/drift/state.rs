@@ -14,11 +14,11 @@ use crate::support::wait;
 fn a_server_that_refuses_writes_is_reported() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&standalone(server, port.number(), ""));
-        let deployment = &site.model.deployments[0];
-        let instance = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let fleet = render(&standalone(server, port.number(), ""));
+        let deployment = &fleet.model.deployments[0];
+        let instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
         let state = || -> Vec<String> {
-            differences(&site, &DriftOptions::default())
+            differences(&fleet, &DriftOptions::default())
                 .into_iter()
                 .filter(|line| line.contains(" state: "))
                 .collect()
@@ -63,9 +63,9 @@ fn a_server_that_refuses_writes_is_reported() {
 fn a_loading_server_is_not_reported_as_clean() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&standalone(server, port.number(), ""));
-        let deployment = &site.model.deployments[0];
-        let launch = site.launch(server, deployment, &deployment.nodes[0]);
+        let fleet = render(&standalone(server, port.number(), ""));
+        let deployment = &fleet.model.deployments[0];
+        let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
         let launch =
             if server.version.0 == 6 { launch } else { launch.arg("--enable-debug-command").arg("yes") };
         let instance = launch.start();
@@ -77,7 +77,7 @@ fn a_loading_server_is_not_reported_as_clean() {
         let mut connection = instance.connect().unwrap();
         let loading = thread::spawn(move || redis::cmd("DEBUG").arg("RELOAD").query::<()>(&mut connection));
         wait::until("it loads", || instance.info("loading").as_deref() == Some("1"));
-        let reported = differences(&site, &DriftOptions::default());
+        let reported = differences(&fleet, &DriftOptions::default());
         assert!(
             reported.iter().any(
                 |line| line.contains("unreadable state") && line.contains("it is still loading its data")
@@ -94,7 +94,7 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
     for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         let port = Port::reserve_range(2, false);
-        let site = render(&format!(
+        let fleet = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.2\" }}\n\
              b = {{ address = \"127.0.0.3\" }}\n[{engine}.set]\ntopology = \"replicated\"\n\
              initial-primary = \"a\"\nreplicas = [\"b\"]\nport = {}\n{}\
@@ -102,14 +102,14 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
             port[0].number(),
             version_and_build(server)
         ));
-        let fleet = start_all(&site, server, &site.model.deployments[0]);
-        let (host, number) = (fleet[0].socket().ip().to_string(), fleet[0].port().to_string());
-        fleet[1].command(&["REPLICAOF", &host, &number]);
+        let nodes = start_all(&fleet, server, &fleet.model.deployments[0]);
+        let (host, number) = (nodes[0].socket().ip().to_string(), nodes[0].port().to_string());
+        nodes[1].command(&["REPLICAOF", &host, &number]);
         wait::until("the primary knows the replica", || {
-            fleet[0].info("slave0").is_some_and(|line| line.contains("state=wait_bgsave"))
+            nodes[0].info("slave0").is_some_and(|line| line.contains("state=wait_bgsave"))
         });
-        assert_eq!(fleet[1].info("master_sync_in_progress").as_deref(), Some("0"), "{server}");
-        let reported = differences(&site, &DriftOptions::default());
+        assert_eq!(nodes[1].info("master_sync_in_progress").as_deref(), Some("0"), "{server}");
+        let reported = differences(&fleet, &DriftOptions::default());
         let role: Vec<&String> = reported.iter().filter(|line| line.contains(" role: ")).collect();
         assert!(
             role.len() == 1

@@ -15,12 +15,12 @@ use crate::support::tls::Certificates;
 #[ignore = "needs servers: run scripts/test"]
 fn certificates_are_checked() {
     let certificates = Arc::new(Certificates::generate());
-    let others = Certificates::generate();
+    let other_certificates = Certificates::generate();
 
     for server in Servers::with_tls() {
         let engine = server.engine.name();
         let port = Port::reserve();
-        let site = render(&format!(
+        let fleet = render(&format!(
             "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
              [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\
              tls = {{ cert-file = \"{}\", key-file = \"{}\", ca-cert-file = \"{}\" }}\n",
@@ -31,19 +31,19 @@ fn certificates_are_checked() {
             certificates.ca_cert()
         ))
         .with_certificates(&certificates);
-        let deployment = &site.model.deployments[0];
-        let instance = site.launch(server, deployment, &deployment.nodes[0]).start();
+        let deployment = &fleet.model.deployments[0];
+        let instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
         // The files in the spec are on this machine; the certificate is valid for two days.
-        let soon = differences(&site, &DriftOptions::default());
+        let soon = differences(&fleet, &DriftOptions::default());
         assert_eq!(soon.len(), 1, "{server}: {soon:?}");
         assert!(soon[0].contains("one/a: moved certificate") && soon[0].contains("it expires"), "{soon:?}");
         let now = time::OffsetDateTime::now_utc();
         let month_ago =
             DriftOptions { now: Some(now - Duration::from_hours(24 * 30)), ..DriftOptions::default() };
-        assert_eq!(differences(&site, &month_ago), [""; 0], "{server}");
+        assert_eq!(differences(&fleet, &month_ago), [""; 0], "{server}");
         let next_month =
             DriftOptions { now: Some(now + Duration::from_hours(24 * 30)), ..DriftOptions::default() };
-        let reported = differences(&site, &next_month);
+        let reported = differences(&fleet, &next_month);
         assert!(
             reported.len() == 1
                 && reported[0].contains("changed certificate")
@@ -52,21 +52,21 @@ fn certificates_are_checked() {
         );
 
         // The file has another certificate than the server uses.
-        let copies = |_: &str, path: &str| {
-            (path == certificates.cert()).then(|| std::fs::read(others.cert()).unwrap())
+        let read_host_file = |_: &str, path: &str| {
+            (path == certificates.cert()).then(|| std::fs::read(other_certificates.cert()).unwrap())
         };
-        let outcome = drift_with(&site, &month_ago, Some(&copies)).remove("one/a").unwrap().unwrap();
+        let outcome = drift_with(&fleet, &month_ago, Some(&read_host_file)).remove("one/a").unwrap().unwrap();
         let text: Vec<String> = outcome.iter().filter_map(|change| change.note.clone()).collect();
         assert!(text.iter().any(|note| note.contains("it has not reloaded the file")), "{server}: {text:?}");
 
-        // The wrong authority, no check, and the wrong name. `tls_errors_suggest_options` covers a missing client
-        // certificate.
+        // Tests an untrusted CA, disabled verification and a wrong server name. `tls_errors_suggest_options` covers a
+        // missing client certificate.
         let read = |path: String| Some(std::fs::read(path).unwrap());
-        let wrong = DriftOptions {
-            tls: TlsSettings { ca_certs: read(others.ca_cert()), ..TlsSettings::default() },
+        let wrong_ca = DriftOptions {
+            tls: TlsSettings { ca_certs: read(other_certificates.ca_cert()), ..TlsSettings::default() },
             ..DriftOptions::default()
         };
-        let reported = differences(&site, &wrong);
+        let reported = differences(&fleet, &wrong_ca);
         assert!(
             reported.len() == 1 && reported[0].contains("its certificate authority is not trusted"),
             "{reported:?}"
@@ -76,12 +76,12 @@ fn certificates_are_checked() {
             now: month_ago.now,
             ..DriftOptions::default()
         };
-        assert_eq!(differences(&site, &insecure), [""; 0], "{server}");
-        let named = DriftOptions {
+        assert_eq!(differences(&fleet, &insecure), [""; 0], "{server}");
+        let wrong_name = DriftOptions {
             tls: TlsSettings { name: Some("cache.example.org".to_owned()), ..TlsSettings::default() },
             ..DriftOptions::default()
         };
-        let reported = differences(&site, &named);
+        let reported = differences(&fleet, &wrong_name);
         assert!(
             reported.len() == 1 && reported[0].contains("is not valid for cache.example.org"),
             "{reported:?}"

@@ -31,16 +31,16 @@ fn every_changed_user_is_reported_alone() {
     let mut tried = 0;
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&spec(server, port.number()));
-        let deployment = &site.model.deployments[0];
-        let launch = site.launch(server, deployment, &deployment.nodes[0]);
+        let fleet = render(&spec(server, port.number()));
+        let deployment = &fleet.model.deployments[0];
+        let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
         let instance = launch.login(Some("harness"), "secret-of-env:ADMIN").start();
         let options = DriftOptions {
             login: Some((Some("harness".to_owned()), "secret-of-env:ADMIN".to_owned())),
             ..DriftOptions::default()
         };
-        assert_eq!(differences(&site, &options), [""; 0], "{server}, fresh");
-        let with_channels = server.catalog_version()
+        assert_eq!(differences(&fleet, &options), [""; 0], "{server}, fresh");
+        let supports_channels = server.catalog_version()
             >= "6.2".parse::<cachewright::servers::catalog::VersionRange>().unwrap().first;
         // The last field is whether it can be reverted without affecting clients. Otherwise, they must be checked
         // first.
@@ -61,7 +61,7 @@ fn every_changed_user_is_reported_alone() {
             ("gone", &[">another"], "1 accepted password is not in the spec", true),
             ("more", &["on"], "", false),
         ];
-        if with_channels {
+        if supports_channels {
             changes.push((
                 "app",
                 &["resetchannels", "&news"],
@@ -74,14 +74,14 @@ fn every_changed_user_is_reported_alone() {
             changes.push(("split", &["clearselectors"], "its selectors differ", true));
             changes.push(("split", &["%W~in:*"], "its keys, channels or databases differ", false));
         }
-        let suggested = || fixes::suggested(&site, &["--user", "harness"]);
-        let checked = || fixes::after_check(&site, &["--user", "harness"]);
+        let suggested = || fixes::suggested(&fleet, &["--user", "harness"]);
+        let risky_fixes = || fixes::after_check(&fleet, &["--user", "harness"]);
         for (user, rules, note, is_harmless) in changes {
             let line = acl_line(&instance, user);
             let mut command = vec!["ACL", "SETUSER", user];
             command.extend(rules);
             instance.command(&command);
-            let reported = differences(&site, &options);
+            let reported = differences(&fleet, &options);
             assert_eq!(reported.len(), 1, "{server}: {user} {rules:?}: {reported:?}");
             assert!(
                 reported[0].contains(&format!("user {user}:")),
@@ -91,11 +91,11 @@ fn every_changed_user_is_reported_alone() {
             let mut lines = suggested();
             assert_eq!(!lines.is_empty(), is_harmless, "{server}: {user} {rules:?}: {lines:?}");
             if !is_harmless {
-                lines = checked();
+                lines = risky_fixes();
                 assert!(lines[0].ends_with(&format!("CLIENT LIST | grep -F 'user={user}'")), "{lines:?}");
             }
             fixes::run(server, &lines.join("\n"));
-            assert_eq!(differences(&site, &options), [""; 0], "{server}: {lines:?}");
+            assert_eq!(differences(&fleet, &options), [""; 0], "{server}: {lines:?}");
             match line {
                 None => drop(instance.command(&["ACL", "DELUSER", user])),
                 Some(line) => {
@@ -105,7 +105,7 @@ fn every_changed_user_is_reported_alone() {
                     instance.command(&command);
                 }
             }
-            assert_eq!(differences(&site, &options), [""; 0], "{server}: {user} {rules:?}, and back");
+            assert_eq!(differences(&fleet, &options), [""; 0], "{server}: {user} {rules:?}, and back");
             tried += 1;
         }
         // Adding a password disconnects no one, but removing passwords or permissions may.
@@ -113,23 +113,23 @@ fn every_changed_user_is_reported_alone() {
             [(">another", "(none) -> 1 other password"), ("+flushall", "[it may also run flushall]")]
         {
             instance.command(&["ACL", "SETUSER", "app", "<secret-of-env:OLD", extra]);
-            assert_eq!(differences(&site, &options).len(), 2, "{server}");
+            assert_eq!(differences(&fleet, &options).len(), 2, "{server}");
             fixes::run(server, &suggested().join("\n"));
-            let reported = differences(&site, &options);
+            let reported = differences(&fleet, &options);
             assert!(reported.len() == 1 && reported[0].contains(left), "{server}: {reported:?}");
-            fixes::run(server, &checked().join("\n"));
-            assert_eq!(differences(&site, &options), [""; 0], "{server}");
+            fixes::run(server, &risky_fixes().join("\n"));
+            assert_eq!(differences(&fleet, &options), [""; 0], "{server}");
         }
 
         instance.command(&["ACL", "DELUSER", "gone"]);
-        let reported = differences(&site, &options);
+        let reported = differences(&fleet, &options);
         assert_eq!(reported.len(), 1, "{server}: {reported:?}");
         assert!(
             reported[0].contains("user gone: ") && reported[0].ends_with("(none)"),
             "{server}: {reported:?}"
         );
         fixes::run(server, &suggested().join("\n"));
-        assert_eq!(differences(&site, &options), [""; 0], "{server}, created again");
+        assert_eq!(differences(&fleet, &options), [""; 0], "{server}, created again");
         tried += 1;
     }
     println!("{tried} changes of users, each reported alone and fixed by suggested commands");
@@ -163,29 +163,29 @@ fn split(line: &str) -> Vec<String> {
 fn missing_and_changed_passwords_are_reported() {
     for server in Servers::redis_and_valkey() {
         let port = Port::reserve();
-        let site = render(&standalone(server, port.number(), "config.requirepass.env = \"P\""));
-        let deployment = &site.model.deployments[0];
-        let launch = site.launch(server, deployment, &deployment.nodes[0]);
+        let fleet = render(&standalone(server, port.number(), "config.requirepass.env = \"P\""));
+        let deployment = &fleet.model.deployments[0];
+        let launch = fleet.launch(server, deployment, &deployment.nodes[0]);
         let instance = launch.login(None, "secret-of-env:P").start();
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, fresh");
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, fresh");
 
         instance.command(&["CONFIG", "SET", "hz", "20"]);
         instance.command(&["CONFIG", "SET", "requirepass", ""]);
-        let reported = differences(&site, &DriftOptions::default());
+        let reported = differences(&fleet, &DriftOptions::default());
         let open = "requirepass: (secret) -> (none) [anyone who reaches the port can use the server]";
         assert!(reported.len() == 2 && reported[0].ends_with(open), "{server}: {reported:?}");
-        fixes::run(server, &fixes::after_check(&site, &[]).join("\n"));
-        fixes::run(server, &fixes::suggested(&site, &[]).join("\n"));
-        assert_eq!(differences(&site, &DriftOptions::default()), [""; 0], "{server}, closed again");
+        fixes::run(server, &fixes::after_check(&fleet, &[]).join("\n"));
+        fixes::run(server, &fixes::suggested(&fleet, &[]).join("\n"));
+        assert_eq!(differences(&fleet, &DriftOptions::default()), [""; 0], "{server}, closed again");
 
         instance.command(&["ACL", "SETUSER", "default", "resetpass", ">other"]);
         let options = DriftOptions { login: Some((None, "other".to_owned())), ..DriftOptions::default() };
-        let reported = differences(&site, &options);
+        let reported = differences(&fleet, &options);
         assert!(
             reported.len() == 2 && reported[0].contains("user default: (secret) -> (secret)"),
             "{server}: {reported:?}"
         );
-        let reported = differences(&site, &DriftOptions::default());
+        let reported = differences(&fleet, &DriftOptions::default());
         assert!(
             reported.len() == 1 && reported[0].contains("it refuses the login"),
             "{server}: {reported:?}"

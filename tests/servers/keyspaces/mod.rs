@@ -55,27 +55,27 @@ fn scenarios(engine: Engine, minor: &str, topology: &str, with_tls: bool) {
     let (mut python, server) = (python(), Servers::get(engine, minor));
     let (ports, file) = (Port::reserve_range(6, true), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, format!("{PASSWORD}\n")).unwrap();
-    let (files, mut tls) = (Arc::new(Certificates::generate()), String::new());
+    let (certificates, mut tls) = (Arc::new(Certificates::generate()), String::new());
     if with_tls {
-        let (cert, key, ca_cert) = (files.cert(), files.key(), files.ca_cert());
+        let (cert, key, ca_cert) = (certificates.cert(), certificates.key(), certificates.ca_cert());
         tls = format!(
             "tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca_cert:?}, server-name = \"127.0.0.2\" }}"
         );
         python.env("CACHE_TLS_CERT", cert).env("CACHE_TLS_KEY", key);
     }
-    let site = site(engine, &server.version.to_string(), topology, ports[0].number(), &tls, file.path());
-    let site = if with_tls { site.with_certificates(&files) } else { site };
-    let mut instances = start_all(&site, server, &site.model.deployments[0]);
+    let fleet = site(engine, &server.version.to_string(), topology, ports[0].number(), &tls, file.path());
+    let fleet = if with_tls { fleet.with_certificates(&certificates) } else { fleet };
+    let mut instances = start_all(&fleet, server, &fleet.model.deployments[0]);
     if topology != "standalone" {
-        let (code, printed) = site.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
+        let (code, printed) = fleet.bootstrap(server, "main", Some((ADMIN, PASSWORD)));
         assert_eq!(code, Some(0), "{printed}");
         instances.iter().skip(1).step_by(2).for_each(wait_for_replica);
     }
-    for set in &site.model.sentinels {
-        instances.push(site.launch_sentinel(server, set, &set.nodes[0]).login(None, PASSWORD).start());
+    for sentinel_set in &fleet.model.sentinels {
+        instances.push(fleet.launch_sentinel(server, sentinel_set, &sentinel_set.nodes[0]).login(None, PASSWORD).start());
         wait_for_sentinel(&instances[2], "main", 1, 0);
     }
-    let dir = site.root().join("out/clients/python");
+    let dir = fleet.root().join("out/clients/python");
     fs::write(dir.join("scenarios.py"), include_str!("scenarios.py")).unwrap();
     eprint!(
         "{server}, {topology}\n{}",
@@ -123,8 +123,8 @@ fn valkey_cluster_with_tls() {
 #[ignore = "needs tools: run scripts/test"]
 fn clients_pass_mypy_and_ruff_and_their_names_are_reserved() {
     let ruff = tool_path("python/bin/ruff");
-    let site = site(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
-    let dir = site.root().join("out/clients/python");
+    let fleet = site(Engine::Redis, "7.2", "sentinel", 6379, "", Path::new("/run/secrets/cache"));
+    let dir = fleet.root().join("out/clients/python");
     let client = fs::read_to_string(dir.join("app.py")).unwrap();
     insta::assert_snapshot!("declarations", client[client.find("deployments[\"main\"] =").unwrap()..]);
     succeed(Command::new(ruff).arg("check").current_dir(&dir));

@@ -114,14 +114,14 @@ impl Cluster {
         shell.output().unwrap()
     }
 
-    /// Adds new nodes and moves slots, with this exit code. Returns the output of move-slots.sh.
+    /// Adds new nodes and runs move-slots.sh, which must exit with `code`. Returns its output.
     #[track_caller]
     fn converge(&self, code: i32) -> String {
         let output = self.run("out/catalog/bootstrap.sh --user admin");
         let printed = combined(&output);
         assert_eq!(output.status.code(), Some(1), "{}: {printed}", self.server);
         let line = printed.lines().find(|line| line.contains("move-slots.sh")).expect("what to do next");
-        // It can be stopped at any point.
+        // Kill move-slots.sh at several points, to check that it can resume.
         for changes in [2, 4, 6] {
             let (script, client) = (self.path("out/catalog/move-slots.sh"), self.server.client.as_ref());
             let mut command = interrupt::killed_after(changes, &script, client.unwrap());
@@ -222,7 +222,7 @@ fn a_cluster_is_restarted_under_writes() {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_cluster_grows_and_shrinks_under_writes() {
-    // Key by key, and as whole slots with the commands of each engine.
+    // Redis 6.0 migrates key by key. Redis 8 and Valkey 9.1 each have their own commands to migrate whole slots.
     with_clusters(
         &[(Engine::Redis, "6.0"), (Engine::Redis, "8"), (Engine::Valkey, "9.1")],
         1,

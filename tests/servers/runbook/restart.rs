@@ -26,7 +26,7 @@ enum Topology {
 }
 
 impl Topology {
-    fn spec(self, saves: bool) -> String {
+    fn spec(self, persists_data: bool) -> String {
         // `down-after-milliseconds` must exceed the time for which the failover keeps clients paused.
         let sentinel = sentinel_spec("", "").replace("= 3000", "= 5000");
         let spec = match self {
@@ -40,7 +40,7 @@ impl Topology {
                 format!("[ENGINE.cache]{servers}\n")
             }
         };
-        if saves { spec.replace("save = []", "appendonly = true") } else { spec }
+        if persists_data { spec.replace("save = []", "appendonly = true") } else { spec }
     }
 
     fn heading(self) -> &'static str {
@@ -71,7 +71,8 @@ fn run(testbed: &Testbed, commands: &str) {
     run_with(testbed.server, "hunter2", &replacements, commands);
 }
 
-/// Runs commands of the page, after those at its beginning, with replaced example values.
+/// Runs the setup commands under "Restarting a set" in docs/rollout.md and then `commands`, with the example addresses
+/// and ports replaced.
 #[track_caller]
 pub(crate) fn run_with(server: &Server, password: &str, replacements: &[(&str, String)], commands: &str) {
     let text = format!("{}\n{commands}", block("## Restarting a set"));
@@ -88,7 +89,7 @@ pub(crate) fn run_with(server: &Server, password: &str, replacements: &[(&str, S
     assert!(output.status.success(), "{server}: {commands}: {printed}");
 }
 
-/// Writes keys to any server that accepts them until it must stop. Returns the acknowledged keys.
+/// Writes keys to any server that accepts them until `stop` is set, and records them in `acknowledged`.
 fn write(port: u16, stop: &AtomicBool, acknowledged: &Mutex<Vec<String>>) {
     let mut hosts = HOSTS.iter().cycle();
     let mut number = 0;
@@ -153,12 +154,12 @@ fn start(server: &'static Server, topology: Topology, spec: &str) -> Testbed {
     testbed
 }
 
-/// Restarts all servers as described on the page.
+/// Restarts all servers as described in docs/rollout.md.
 #[track_caller]
-fn restart_all(testbed: &mut Testbed, topology: Topology, saves: bool) {
+fn restart_all(testbed: &mut Testbed, topology: Topology, persists_data: bool) {
     for host in HOSTS {
         let warns = testbed.check(SERVERS, host).contains("after a restart this server would have no data");
-        assert_eq!(warns, !saves && host == "a", "{}: {host}", testbed.server);
+        assert_eq!(warns, !persists_data && host == "a", "{}: {host}", testbed.server);
     }
     for host in ["b", "c"] {
         testbed.start(SERVERS, host);
@@ -202,18 +203,18 @@ fn lose_primary(testbed: &mut Testbed, topology: Topology) {
     }
 }
 
-fn assert_no_write_is_lost(topology: Topology, saves: impl Fn(&Server) -> bool + Sync) {
+fn assert_no_write_is_lost(topology: Topology, persists_data: impl Fn(&Server) -> bool + Sync) {
     let servers = Servers::get_each(&[(Engine::Redis, "7.0"), (Engine::Valkey, "9.1")]);
     in_parallel(servers, |server| {
-        let saves = saves(server);
-        let mut testbed = start(server, topology, &topology.spec(saves));
+        let persists_data = persists_data(server);
+        let mut testbed = start(server, topology, &topology.spec(persists_data));
         let (stop, acknowledged, port) = (AtomicBool::new(false), Mutex::new(Vec::new()), testbed.port());
         std::thread::scope(|scope| {
             let writer = scope.spawn(|| write(port, &stop, &acknowledged));
             let written = || acknowledged.lock().unwrap().len();
             wait::until("something is written", || written() > 100);
             let restarted = catch_unwind(AssertUnwindSafe(|| {
-                restart_all(&mut testbed, topology, saves);
+                restart_all(&mut testbed, topology, persists_data);
                 let before = written();
                 wait::until("writes go on", || written() > before + 100);
             }));
@@ -225,7 +226,7 @@ fn assert_no_write_is_lost(topology: Topology, saves: impl Fn(&Server) -> bool +
         assert_has_keys(&testbed, &keys);
         lose_primary(&mut testbed, topology);
         assert_has_keys(&testbed, &keys);
-        println!("{server}, {topology:?}, saves: {saves}: {} writes, none lost", keys.len());
+        println!("{server}, {topology:?}, saves: {persists_data}: {} writes, none lost", keys.len());
     });
 }
 

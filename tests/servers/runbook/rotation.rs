@@ -13,7 +13,7 @@ const DEPLOYMENT: &str = "[ENGINE.cache]\nversion = \"VERSION\"\nbuild = { tls =
 
 const CONFIG: &str = "[ENGINE.cache.config]\nrepl-diskless-sync-delay = 0\nsave = []\n";
 
-/// The login of the test, in sets with users.
+/// The ACL user that the test authenticates as, in deployments that have users.
 const ADMIN: &str =
     "[ENGINE.cache.users.admin]\npasswords = [{ env = \"ADMIN_PASSWORD\" }]\nrules = \"~* +@all\"\n";
 
@@ -33,7 +33,7 @@ fn can_log_in(instance: &RunningServer, user: &str, password: &str) -> bool {
     instance.try_command(&["AUTH", user, password]).is_ok()
 }
 
-/// Installs secrets on the hosts, including that of the test.
+/// Installs secrets on the hosts, together with the password of the test's admin user.
 fn install_secrets(testbed: &Testbed, secrets: &[(&str, &str)]) {
     testbed.write_secrets(&[&[("ADMIN_PASSWORD", "hunter2")], secrets].concat());
 }
@@ -61,8 +61,8 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
                  {ADMIN}[ENGINE.cache.users.app]\npasswords = [{passwords}]\nrules = \"~app:* +@read\"\n"
             )
         };
-        let single = spec("{ env = \"APP_PASSWORD\" }");
-        let two = spec("{ env = \"APP_PASSWORD\" }, { env = \"APP_PASSWORD_NEXT\" }");
+        let one_password = spec("{ env = \"APP_PASSWORD\" }");
+        let two_passwords = spec("{ env = \"APP_PASSWORD\" }, { env = \"APP_PASSWORD_NEXT\" }");
         let mut testbed = with_admin(server);
         let replica = ("REPLICA_PASSWORD", "its own");
         let accepts = |expected: [bool; 2]| {
@@ -74,13 +74,13 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         let (only_old, both, only_new) =
             (accepts([true, false]), accepts([true, true]), accepts([false, true]));
 
-        testbed.roll_out(&single);
+        testbed.roll_out(&one_password);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD)]);
         testbed.start_all(SERVERS, &HOSTS);
         testbed.servers().for_each(|(_, instance)| only_old(instance));
 
         // Steps 1 and 2. The old one always works on every server.
-        testbed.roll_out(&two);
+        testbed.roll_out(&two_passwords);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", OLD), ("APP_PASSWORD_NEXT", NEW)]);
         testbed.servers().for_each(|(_, instance)| only_old(instance));
         restart_each(
@@ -90,7 +90,7 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
         restart_each(&mut testbed, |_, instance| both(instance));
 
         // Step 3 is for clients. Step 4: the new one always works on every server.
-        testbed.roll_out(&single);
+        testbed.roll_out(&one_password);
         install_secrets(&testbed, &[replica, ("APP_PASSWORD", NEW)]);
         restart_each(
             &mut testbed,
@@ -101,7 +101,7 @@ fn a_user_has_two_passwords_while_one_is_rotated() {
     });
 }
 
-/// A set whose replicas log in with this password, and with more users.
+/// A deployment whose replicas take their password from the environment variable `password`. `users` is extra TOML.
 fn replication_spec(password: &str, users: &str) -> String {
     format!(
         "{DEPLOYMENT}replication = {{ user = \"replica\", password = {{ env = \"{password}\" }} }}\n{CONFIG}{ADMIN}{users}"
@@ -208,11 +208,11 @@ fn one_password_for_all_is_rotated_through_the_default_user() {
         let spec = |password: &str, users: &str| {
             format!("{DEPLOYMENT}replication = {{ password = {{ env = \"{password}\" }} }}\n{CONFIG}{users}")
         };
-        let two = "[ENGINE.cache.users.default]\npasswords = [{ env = \"SHARED\" }, { env = \"SHARED_NEXT\" }]\n\
+        let two_passwords = "[ENGINE.cache.users.default]\npasswords = [{ env = \"SHARED\" }, { env = \"SHARED_NEXT\" }]\n\
                    rules = \"~* CHANNELS+@all\"\n";
         // Redis 6.0 has no rules for channels.
         let channels = if server.version.0 == 6 && server.version.1 == 0 { "" } else { "&* " };
-        let two = two.replace("CHANNELS", channels);
+        let two_passwords = two_passwords.replace("CHANNELS", channels);
         let mut testbed = Testbed::new(server);
         let as_default = |password: &str| Some(Login { user: None, password: password.to_owned() });
         testbed.login = as_default(OLD);
@@ -228,12 +228,12 @@ fn one_password_for_all_is_rotated_through_the_default_user() {
             );
         };
 
-        testbed.roll_out(&spec("SHARED", &two));
+        testbed.roll_out(&spec("SHARED", &two_passwords));
         testbed.write_secrets(&[("SHARED", OLD), ("SHARED_NEXT", NEW)]);
         restart_each(&mut testbed, |restarted, instance| passwords(instance, [true, restarted]));
         // Clients and replicas switch to the new password.
         testbed.login = as_default(NEW);
-        testbed.roll_out(&spec("SHARED_NEXT", &two));
+        testbed.roll_out(&spec("SHARED_NEXT", &two_passwords));
         restart_each(&mut testbed, |_, instance| passwords(instance, [true, true]));
         // The user is removed, and `requirepass` sets the password again.
         testbed.roll_out(&spec("SHARED", ""));

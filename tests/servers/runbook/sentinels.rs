@@ -28,7 +28,7 @@ fn servers() -> Vec<&'static Server> {
     Servers::get_each(&[(Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")])
 }
 
-/// A running set whose members know each other.
+/// Running servers and sentinels that have discovered each other.
 struct SentinelFleet {
     testbed: Testbed,
 }
@@ -39,19 +39,19 @@ impl SentinelFleet {
         Self::start_on(server, spec, &HOSTS)
     }
 
-    /// The same, with servers on only some of the hosts.
+    /// Like [`Self::start`], but with servers on only some of the hosts.
     #[track_caller]
     fn start_on(server: &'static Server, spec: &str, hosts: &[&'static str]) -> Self {
         let mut testbed = Testbed::new(server);
         testbed.login = Some(Login { user: Some("admin"), password: "hunter2".to_owned() });
         testbed.roll_out(spec);
         testbed.write_secrets(&SECRETS);
-        let mut set = SentinelFleet { testbed };
-        set.testbed.start_all(SERVERS, hosts);
-        replication::wait_for_replicas(set.testbed.node(SERVERS, "a"), hosts.len() - 1);
-        set.testbed.start_all(SENTINELS, &HOSTS);
-        assert_eq!(set.wait_until_stable(), "a");
-        set
+        let mut fleet = SentinelFleet { testbed };
+        fleet.testbed.start_all(SERVERS, hosts);
+        replication::wait_for_replicas(fleet.testbed.node(SERVERS, "a"), hosts.len() - 1);
+        fleet.testbed.start_all(SENTINELS, &HOSTS);
+        assert_eq!(fleet.wait_until_stable(), "a");
+        fleet
     }
 
     /// Restarts one server after the other, and waits for replication each time.
@@ -126,7 +126,7 @@ impl SentinelFleet {
     }
 }
 
-/// A set with these lines for sentinels and servers in place of `KEYS`.
+/// The spec with these lines for sentinels and servers in place of `KEYS`.
 pub(crate) fn sentinel_spec(sentinels: &str, servers: &str) -> String {
     let (head, rest) = SPEC.split_once("KEYS").unwrap();
     format!("{head}{sentinels}{}", rest.replace("KEYS", servers))
@@ -143,37 +143,37 @@ fn a_set_moves_to_tls_and_back() {
             format!("tls = {{ cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca_cert:?}{extra} }}")
         };
         let plain = sentinel_spec("", "");
-        let mut set = SentinelFleet::start(server, &plain);
+        let mut fleet = SentinelFleet::start(server, &plain);
         // The primary is not the initial one.
-        let primary = set.fail_over();
-        set.testbed.stop_all(SENTINELS);
+        let primary = fleet.fail_over();
+        fleet.testbed.stop_all(SENTINELS);
         // First a second port that is not used yet, then replication uses it. No one is disconnected for longer than
         // a restart.
-        set.testbed.roll_out(&sentinel_spec("", &tls(", port = TLS_PORT, replication = false")));
-        set.restart_each(primary);
-        set.testbed.roll_out(&sentinel_spec(&tls(""), &tls(", port = TLS_PORT")));
-        set.restart_each(primary);
-        set.testbed.tls = Some(certificates.client());
-        set.testbed.start_all(SENTINELS, &HOSTS);
-        set.testbed.tls = None;
-        assert_eq!(set.wait_until_stable(), primary, "{server}");
-        for sentinel in set.sentinels() {
+        fleet.testbed.roll_out(&sentinel_spec("", &tls(", port = TLS_PORT, replication = false")));
+        fleet.restart_each(primary);
+        fleet.testbed.roll_out(&sentinel_spec(&tls(""), &tls(", port = TLS_PORT")));
+        fleet.restart_each(primary);
+        fleet.testbed.tls = Some(certificates.client());
+        fleet.testbed.start_all(SENTINELS, &HOSTS);
+        fleet.testbed.tls = None;
+        assert_eq!(fleet.wait_until_stable(), primary, "{server}");
+        for sentinel in fleet.sentinels() {
             let port = sentinel_field(sentinel, SERVERS, "port");
-            assert_eq!(port, Some(set.testbed.tls_port().to_string()), "{server}");
+            assert_eq!(port, Some(fleet.testbed.tls_port().to_string()), "{server}");
         }
-        let primary = set.fail_over();
+        let primary = fleet.fail_over();
         println!("{server}: moved to TLS, and failed over to {primary}");
 
-        set.testbed.stop_all(SENTINELS);
-        set.testbed.roll_out(&sentinel_spec("", &tls(", port = TLS_PORT, replication = false")));
-        set.restart_each(primary);
-        set.testbed.start_all(SENTINELS, &HOSTS);
-        assert_eq!(set.wait_until_stable(), primary, "{server}");
-        set.testbed.roll_out(&plain);
-        set.testbed.stop_all(SENTINELS);
-        set.restart_each(primary);
-        set.testbed.start_all(SENTINELS, &HOSTS);
-        assert_eq!(set.wait_until_stable(), primary, "{server}");
+        fleet.testbed.stop_all(SENTINELS);
+        fleet.testbed.roll_out(&sentinel_spec("", &tls(", port = TLS_PORT, replication = false")));
+        fleet.restart_each(primary);
+        fleet.testbed.start_all(SENTINELS, &HOSTS);
+        assert_eq!(fleet.wait_until_stable(), primary, "{server}");
+        fleet.testbed.roll_out(&plain);
+        fleet.testbed.stop_all(SENTINELS);
+        fleet.restart_each(primary);
+        fleet.testbed.start_all(SENTINELS, &HOSTS);
+        assert_eq!(fleet.wait_until_stable(), primary, "{server}");
         println!("{server}: moved back");
     });
 }
@@ -184,29 +184,29 @@ fn a_set_moves_to_tls_and_back() {
 fn a_node_is_added_after_a_failover() {
     in_parallel(servers(), |server| {
         let two = sentinel_spec("", "").replace("replicas = [\"b\", \"c\"]", "replicas = [\"b\"]");
-        let mut set = SentinelFleet::start_on(server, &two, &HOSTS[..2]);
-        assert_eq!(set.fail_over(), "b", "{server}");
-        set.testbed.roll_out(&sentinel_spec("", ""));
-        set.testbed.start(SERVERS, "c");
-        assert_eq!(set.wait_until_stable(), "b", "{server}");
-        // So does the new host of the initial primary.
-        set.testbed.stop(SERVERS, "a");
-        std::fs::remove_dir_all(set.testbed.data(SERVERS, "a")).unwrap();
-        set.testbed.start(SERVERS, "a");
-        assert_eq!(set.wait_until_stable(), "b", "{server}");
-        let printed = set.testbed.bootstrap("admin", "hunter2");
+        let mut fleet = SentinelFleet::start_on(server, &two, &HOSTS[..2]);
+        assert_eq!(fleet.fail_over(), "b", "{server}");
+        fleet.testbed.roll_out(&sentinel_spec("", ""));
+        fleet.testbed.start(SERVERS, "c");
+        assert_eq!(fleet.wait_until_stable(), "b", "{server}");
+        // The initial primary also becomes a replica of the current one when it starts with an empty directory.
+        fleet.testbed.stop(SERVERS, "a");
+        std::fs::remove_dir_all(fleet.testbed.data(SERVERS, "a")).unwrap();
+        fleet.testbed.start(SERVERS, "a");
+        assert_eq!(fleet.wait_until_stable(), "b", "{server}");
+        let printed = fleet.testbed.bootstrap("admin", "hunter2");
         assert!(printed.contains("nothing was changed"), "{server}: {printed}");
         // Sentinels learn about it from the primary, and it can take over. It keeps its role after a restart.
-        set.testbed.start(SERVERS, "c");
-        assert_eq!(set.wait_until_stable(), "b", "{server}");
-        set.testbed.node(SERVERS, "a").command(&["CONFIG", "SET", "replica-priority", "0"]);
-        for sentinel in set.sentinels() {
+        fleet.testbed.start(SERVERS, "c");
+        assert_eq!(fleet.wait_until_stable(), "b", "{server}");
+        fleet.testbed.node(SERVERS, "a").command(&["CONFIG", "SET", "replica-priority", "0"]);
+        for sentinel in fleet.sentinels() {
             wait::until("the sentinel knows which replicas cannot take over", || {
                 let reply = sentinel.try_command(&["SENTINEL", "SLAVES", SERVERS]);
                 reply.is_ok_and(|printed| priorities(printed).contains(&"0".to_owned()))
             });
         }
-        assert_eq!(set.fail_over(), "c", "{server}");
+        assert_eq!(fleet.fail_over(), "c", "{server}");
         println!("{server}: a node added after a failover leads after the next");
     });
 }
@@ -225,64 +225,64 @@ fn priorities(printed: redis::Value) -> Vec<String> {
 #[ignore = "needs servers: run scripts/test"]
 fn a_sentinel_is_removed_from_a_set() {
     in_parallel(servers(), |server| {
-        let mut set = SentinelFleet::start(server, &sentinel_spec("", ""));
+        let mut fleet = SentinelFleet::start(server, &sentinel_spec("", ""));
         // A failover needs both of two sentinels, so no host may fail.
         let two =
             sentinel_spec("", "").replacen("hosts = [\"a\", \"b\", \"c\"]", "hosts = [\"a\", \"b\"]", 1);
-        set.testbed.roll_out(&two.replace("survives = \"host\"", "survives = \"nothing\""));
-        set.testbed.stop(SENTINELS, "c");
+        fleet.testbed.roll_out(&two.replace("survives = \"host\"", "survives = \"nothing\""));
+        fleet.testbed.stop(SENTINELS, "c");
         for host in ["a", "b"] {
             assert_eq!(
-                sentinel_field(set.testbed.node(SENTINELS, host), SERVERS, "num-other-sentinels").as_deref(),
+                sentinel_field(fleet.testbed.node(SENTINELS, host), SERVERS, "num-other-sentinels").as_deref(),
                 Some("2")
             );
         }
         for host in ["a", "b"] {
-            set.testbed.node(SENTINELS, host).command(&["SENTINEL", "RESET", "*"]);
-            set.wait_until_forgotten(host);
+            fleet.testbed.node(SENTINELS, host).command(&["SENTINEL", "RESET", "*"]);
+            fleet.wait_until_forgotten(host);
         }
-        set.wait_until_stable();
+        fleet.wait_until_stable();
         // It stays like this after a restart.
         for host in ["a", "b"] {
-            set.testbed.start(SENTINELS, host);
+            fleet.testbed.start(SENTINELS, host);
         }
-        set.wait_until_stable();
-        set.fail_over();
+        fleet.wait_until_stable();
+        fleet.fail_over();
         println!("{server}: two of three sentinels failed over");
     });
 }
 
-/// New sentinels only ask the server in the spec.
+/// A sentinel without saved state only contacts the spec's `initial-primary`, so that must be the current primary.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn new_sentinels_find_the_set_through_the_primary() {
     in_parallel(servers(), |server| {
-        let mut set = SentinelFleet::start(server, &sentinel_spec("", ""));
-        let primary = set.fail_over();
+        let mut fleet = SentinelFleet::start(server, &sentinel_spec("", ""));
+        let primary = fleet.fail_over();
         let others: Vec<String> =
             HOSTS.iter().filter(|host| **host != primary).map(|host| format!("{host:?}")).collect();
         let new_roles = format!("initial-primary = {primary:?}\nreplicas = [{}]", others.join(", "));
-        set.testbed.roll_out(
+        fleet.testbed.roll_out(
             &sentinel_spec("", "").replace("initial-primary = \"a\"\nreplicas = [\"b\", \"c\"]", &new_roles),
         );
-        set.testbed.stop_all(SENTINELS);
+        fleet.testbed.stop_all(SENTINELS);
         for host in HOSTS {
-            std::fs::remove_file(set.testbed.data(SENTINELS, host).join("sentinel.conf")).unwrap();
-            set.testbed.start(SENTINELS, host);
+            std::fs::remove_file(fleet.testbed.data(SENTINELS, host).join("sentinel.conf")).unwrap();
+            fleet.testbed.start(SENTINELS, host);
         }
-        assert_eq!(set.wait_until_stable(), primary, "{server}");
-        set.fail_over();
+        assert_eq!(fleet.wait_until_stable(), primary, "{server}");
+        fleet.fail_over();
         println!("{server}: fresh sentinels failed over");
     });
 }
 
 /// Disconnects all sentinels from every server, and waits until each has both of its connections again.
 #[track_caller]
-fn reconnect_sentinels(set: &SentinelFleet) {
-    let expected = 2 * set.sentinels().count();
+fn reconnect_sentinels(fleet: &SentinelFleet) {
+    let expected = 2 * fleet.sentinels().count();
     let connections =
         |server: &RunningServer| server.text(&["CLIENT", "LIST"]).matches(" user=sentinel ").count();
-    for (_, server) in set.testbed.servers() {
+    for (_, server) in fleet.testbed.servers() {
         wait::until("all sentinels are logged in", || connections(server) == expected);
         server.command(&["CLIENT", "KILL", "USER", "sentinel"]);
         wait::until("all sentinels are logged in again", || connections(server) == expected);
@@ -300,30 +300,30 @@ fn sentinels_can_always_log_in_while_their_password_is_rotated() {
         };
         let two = "[ENGINE.cache.users.sentinel]\n\
                    passwords = [{ env = \"SENTINEL_PASSWORD\" }, { env = \"SENTINEL_PASSWORD_NEXT\" }]\n";
-        let mut set = SentinelFleet::start(server, &spec("SENTINEL_PASSWORD", ""));
-        reconnect_sentinels(&set);
+        let mut fleet = SentinelFleet::start(server, &spec("SENTINEL_PASSWORD", ""));
+        reconnect_sentinels(&fleet);
         let [admin, replica, (name, _)] = SECRETS;
-        let restart_all = |set: &mut SentinelFleet, dir: &'static str| {
+        let restart_all = |fleet: &mut SentinelFleet, dir: &'static str| {
             for host in ["b", "c", "a"] {
-                set.testbed.start(dir, host);
-                reconnect_sentinels(set);
+                fleet.testbed.start(dir, host);
+                reconnect_sentinels(fleet);
             }
         };
-        set.testbed.roll_out(&spec(name, two));
-        set.testbed.write_secrets(&[admin, replica, SECRETS[2], ("SENTINEL_PASSWORD_NEXT", "new")]);
-        restart_all(&mut set, SERVERS);
-        set.testbed.roll_out(&spec("SENTINEL_PASSWORD_NEXT", two));
-        restart_all(&mut set, SENTINELS);
-        set.testbed.roll_out(&spec(name, ""));
-        set.testbed.write_secrets(&[admin, replica, (name, "new")]);
-        restart_all(&mut set, SERVERS);
+        fleet.testbed.roll_out(&spec(name, two));
+        fleet.testbed.write_secrets(&[admin, replica, SECRETS[2], ("SENTINEL_PASSWORD_NEXT", "new")]);
+        restart_all(&mut fleet, SERVERS);
+        fleet.testbed.roll_out(&spec("SENTINEL_PASSWORD_NEXT", two));
+        restart_all(&mut fleet, SENTINELS);
+        fleet.testbed.roll_out(&spec(name, ""));
+        fleet.testbed.write_secrets(&[admin, replica, (name, "new")]);
+        restart_all(&mut fleet, SERVERS);
         // The sentinels' own files stay the same, but get the value from another variable.
-        restart_all(&mut set, SENTINELS);
-        for (_, instance) in set.testbed.servers() {
+        restart_all(&mut fleet, SENTINELS);
+        for (_, instance) in fleet.testbed.servers() {
             let works = |password: &str| instance.try_command(&["AUTH", "sentinel", password]).is_ok();
             assert_eq!([SECRETS[2].1, "new"].map(works), [false, true], "{server}");
         }
-        assert_eq!(set.wait_until_stable(), "a", "{server}");
+        assert_eq!(fleet.wait_until_stable(), "a", "{server}");
         println!("{server}: sentinels logged in after each of twelve restarts");
     });
 }

@@ -24,7 +24,7 @@ pub(crate) const SERVERS: &str = "cache";
 /// The directory with the files of the sentinels.
 pub(crate) const SENTINELS: &str = "sentinels-main";
 
-/// The login of the test on servers.
+/// The credentials that the test uses to connect to servers.
 #[derive(Debug, Clone)]
 pub(crate) struct Login {
     pub(crate) user: Option<&'static str>,
@@ -105,14 +105,14 @@ impl Testbed {
             }
         }
         let version = self.server.version;
-        let words = [
+        let placeholders = [
             ("ENGINE", engine.to_owned()),
             ("VERSION", format!("{}.{}", version.0, version.1)),
             ("SENTINEL_PORT", self.ports[1].number().to_string()),
             ("TLS_PORT", self.tls_port().to_string()),
             ("PORT", self.port().to_string()),
         ];
-        let text = words.iter().fold(text, |text, (word, value)| text.replace(word, value));
+        let text = placeholders.iter().fold(text, |text, (word, value)| text.replace(word, value));
         let _ = std::fs::remove_dir_all(self.root.path().join("etc"));
         for artifact in render(&text) {
             write(&self.rendered().join(&artifact.path), &artifact.bytes, artifact.mode);

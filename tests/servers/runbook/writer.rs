@@ -39,11 +39,11 @@ impl ClusterWriter {
     /// Writes increasing values until it must stop. Panics if a key has lost an acknowledged value.
     pub(crate) fn write(mut self, stop: &AtomicBool) -> Self {
         for value in 1.. {
-            let number = value % KEYS;
-            match self.query::<Option<usize>>(number, redis::cmd("GETSET").arg(key(number)).arg(value)) {
+            let key_index = value % KEYS;
+            match self.query::<Option<usize>>(key_index, redis::cmd("GETSET").arg(key(key_index)).arg(value)) {
                 Ok(found) => {
-                    self.check(number, found);
-                    self.acknowledged[number] = value;
+                    self.check(key_index, found);
+                    self.acknowledged[key_index] = value;
                 }
                 // It may have been written anyway.
                 Err(_) => std::thread::sleep(Duration::from_millis(1)),
@@ -58,22 +58,22 @@ impl ClusterWriter {
     /// The number of written keys. Panics if one has lost an acknowledged value.
     #[track_caller]
     pub(crate) fn verify(mut self) -> usize {
-        for number in 0..KEYS {
-            let found: Option<usize> = self.query(number, redis::cmd("GET").arg(key(number))).unwrap();
-            self.check(number, found);
+        for key_index in 0..KEYS {
+            let found: Option<usize> = self.query(key_index, redis::cmd("GET").arg(key(key_index))).unwrap();
+            self.check(key_index, found);
         }
         self.acknowledged.iter().filter(|value| **value > 0).count()
     }
 
     #[track_caller]
-    fn check(&self, number: usize, found: Option<usize>) {
-        let acknowledged = self.acknowledged[number];
-        assert!(found.unwrap_or(0) >= acknowledged, "key {number}: {found:?}, not {acknowledged}");
+    fn check(&self, key_index: usize, found: Option<usize>) {
+        let acknowledged = self.acknowledged[key_index];
+        assert!(found.unwrap_or(0) >= acknowledged, "key {key_index}: {found:?}, not {acknowledged}");
     }
 
     /// Sends a command to the node that has the key, following redirections.
-    fn query<T: redis::FromRedisValue>(&mut self, number: usize, command: &Cmd) -> RedisResult<T> {
-        let (mut address, mut asking) = (self.key_owners[number].clone(), false);
+    fn query<T: redis::FromRedisValue>(&mut self, key_index: usize, command: &Cmd) -> RedisResult<T> {
+        let (mut address, mut asking) = (self.key_owners[key_index].clone(), false);
         for _ in 0..MAX_REDIRECTS {
             let reply = self.connection(&address).and_then(|connection| {
                 if asking {
@@ -86,13 +86,13 @@ impl ClusterWriter {
             };
             let Some((to, _)) = error.redirect_node() else {
                 self.connections.remove(&address);
-                self.key_owners[number].clone_from(&self.seed_node);
+                self.key_owners[key_index].clone_from(&self.seed_node);
                 return Err(error);
             };
             to.clone_into(&mut address);
             asking = error.kind() == ErrorKind::Server(ServerErrorKind::Ask);
             if !asking {
-                self.key_owners[number].clone_from(&address);
+                self.key_owners[key_index].clone_from(&address);
             }
         }
         Err((ErrorKind::Client, "too many redirections").into())
@@ -112,6 +112,6 @@ impl ClusterWriter {
 }
 
 /// Keys contain all characters that are difficult for shells and clients.
-fn key(number: usize) -> Vec<u8> {
-    [format!("key \"{number}'\n $HOME % ").as_bytes(), &[0, 255, b'\\']].concat()
+fn key(key_index: usize) -> Vec<u8> {
+    [format!("key \"{key_index}'\n $HOME % ").as_bytes(), &[0, 255, b'\\']].concat()
 }

@@ -161,19 +161,19 @@ fn secret_sources_have_a_fixed_precedence() {
         let own = unit.script.data.join("secrets.env");
         write(&own, b"TWO=own\n", 0o600);
         chown(&own, unit.user, unit.user).unwrap();
-        let users_have = |unit: &Unit, secret: &str| {
+        let assert_acl_has_password = |unit: &Unit, secret: &str| {
             unit.prepare().unwrap_or_else(|reason| panic!("{shell:?}: {reason}"));
             assert!(unit.script.text("users.acl").contains(&sha256(secret)), "{shell:?}: {secret}");
         };
-        users_have(&unit, "own");
+        assert_acl_has_password(&unit, "own");
         unit.load("secrets.env", "TWO=handed over\n");
-        users_have(&unit, "handed over");
+        assert_acl_has_password(&unit, "handed over");
         let named = unit.script.root.path().join("named.env");
         write(&named, b"TWO=named\n", 0o600);
         chown(&named, unit.user, unit.user).unwrap();
         unit.script.set("CACHEWRIGHT_SECRETS", &named.display().to_string());
-        users_have(&unit, "named");
+        assert_acl_has_password(&unit, "named");
         unit.script.set("TWO", "set");
-        users_have(&unit, "set");
+        assert_acl_has_password(&unit, "set");
     }
 }

@@ -158,7 +158,7 @@ fn keys_survive_changes_of_data_files() {
     }
 }
 
-/// Every file below a directory except the working file.
+/// Every file below a directory except redis.conf, with its content.
 fn files(dir: &Path) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for entry in std::fs::read_dir(dir).unwrap() {
@@ -186,7 +186,7 @@ fn data_files_get_their_new_names() {
         ("", "dbfilename = \"it's new\"", &["dump.rdb"], Ok(&["it's new"])),
         ("", "dbfilename = \"new\"", &["dump.rdb", "new"], Err("exists: move that file away")),
         ("appendonly = true", NAMES, &["appendonlydir/appendonly.aof.manifest"], Ok(&["y/x.manifest"])),
-        // Interrupted in between.
+        // An earlier run was interrupted while it renamed the files.
         ("appendonly = true", NAMES, &["appendonlydir/x.manifest"], Ok(&["y/x.manifest"])),
         ("appendonly = true", NAMES, &["y/x.manifest"], Ok(&["y/x.manifest"])),
         ("", "cluster-config-file = \"new.conf\"", &["nodes.conf"], Ok(&["new.conf"])),

@@ -11,9 +11,9 @@ use crate::support::running_server::RunningServer;
 /// The expected state of a server after its next start.
 #[derive(Debug, Clone)]
 enum Expected<T> {
-    /// The state from its rendering.
+    /// The state that the rendered files describe.
     Rendered,
-    /// The state when it wrote its files.
+    /// The state that the server saved with `CONFIG REWRITE` or `ACL SAVE`.
     Kept(T),
 }
 
@@ -27,9 +27,9 @@ struct ExpectedNode {
 
 pub(crate) struct Fleet<'s> {
     testbed: &'s mut Testbed,
-    /// The state on the host.
+    /// The variant of the spec that is installed on the host.
     state: SpecState,
-    /// The generation of the passwords on the host.
+    /// How many times the passwords on the host have been rotated.
     generation: u32,
     /// The index of the primary.
     primary: usize,
@@ -39,7 +39,7 @@ pub(crate) struct Fleet<'s> {
 type Outcome = Result<(), String>;
 
 impl<'s> Fleet<'s> {
-    /// A first start on an empty host.
+    /// Clears the host, installs the initial spec, and starts both servers.
     pub(crate) fn new(testbed: &'s mut Testbed) -> Result<Self, String> {
         let (state, generation, server) = (SpecState::FIRST, 0, testbed.server);
         testbed.clear();

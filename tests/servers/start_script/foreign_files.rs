@@ -1,4 +1,4 @@
-//! start.sh must not use or damage foreign files and environment variables.
+//! start.sh must not use or damage files and environment variables that are not its own.
 
 use std::path::Path;
 
@@ -69,17 +69,17 @@ fn an_unchanged_start_does_not_touch_the_root() {
 fn a_foreign_acl_file_is_backed_up() {
     for shell in shells() {
         let mut script = replica(shell);
-        let theirs = "user default on nopass ~* +@all\nuser app on #00 ~app:* +@read\n";
-        write(&script.data.join("users.acl"), theirs.as_bytes(), 0o600);
+        let existing_acl = "user default on nopass ~* +@all\nuser app on #00 ~app:* +@read\n";
+        write(&script.data.join("users.acl"), existing_acl.as_bytes(), 0o600);
         script.prepare();
-        assert_eq!(script.text("users.acl.before"), theirs, "{shell:?}");
-        assert_ne!(script.text("users.acl"), theirs);
+        assert_eq!(script.text("users.acl.before"), existing_acl, "{shell:?}");
+        assert_ne!(script.text("users.acl"), existing_acl);
         // An ACL file that start.sh wrote is not backed up, even if it was interrupted before writing the stamp.
         script.set("PASSWORD", "two");
         script.prepare();
         std::fs::remove_file(script.data.join("users.acl.stamp")).unwrap();
         script.prepare();
-        assert_eq!(script.text("users.acl.before"), theirs, "{shell:?}");
+        assert_eq!(script.text("users.acl.before"), existing_acl, "{shell:?}");
     }
 }
 
@@ -156,7 +156,7 @@ fn replicaof_switches_between_the_plain_and_tls_port() {
         script.roll_out(&spec(&tls(false)), "cache", "b");
         script.prepare();
         assert_eq!(replicaof(&script), "10.0.0.1 6379", "{shell:?}");
-        // So does the role in an adopted file.
+        // The port also switches when the role comes from the file in `CACHEWRIGHT_ADOPT`.
         let old = script.root.path().join("old.conf");
         write(&old, b"slaveof 10.0.0.1 6379\n", 0o600);
         let mut adopting = StartScript::new(shell, &spec(&tls(true)), "cache", "b");
@@ -172,7 +172,7 @@ fn replicaof_switches_between_the_plain_and_tls_port() {
     }
 }
 
-/// The result of REPLICAOF and CONFIG REWRITE.
+/// Appends a `replicaof` line to redis.conf, to simulate `REPLICAOF` followed by `CONFIG REWRITE`.
 fn write_role(data: &Path, role: &str) {
     let path = data.join("redis.conf");
     let text = std::fs::read_to_string(&path).unwrap();

@@ -52,7 +52,7 @@ fn renew_undoes_what_the_server_saved() {
         assert!(output.status.success(), "{shell:?}");
         assert_renewed(&script);
 
-        // A unit uses no options: the next start gets them from the last run.
+        // A systemd unit passes no options, so `--renew` without a program is saved for the next start.
         let script = changed(shell);
         let before = contents(&script.data);
         assert!(script.command(&["--renew"]).output().unwrap().status.success(), "{shell:?}");

@@ -1,4 +1,4 @@
-//! When start.sh keeps the role, when it uses the initial one, and when it asks.
+//! When start.sh keeps the role, when it uses the initial one, and when the operator must specify it.
 
 use super::script::{StartScript, shells};
 use super::testbed::write;
@@ -94,7 +94,7 @@ fn existing_data_requires_an_explicit_role() {
             script.set("CACHEWRIGHT_ROLE", "primary");
             script.prepare();
             assert!(role(&script).is_empty());
-            // After the first use, it is ignored.
+            // `CACHEWRIGHT_ROLE` is ignored once redis.conf exists in the data directory.
             script.set("CACHEWRIGHT_ROLE", "replica");
             change(&script, 9);
             assert!(role(&script).is_empty());
@@ -220,7 +220,7 @@ impl Orphan {
         std::fs::copy("/bin/sleep", &program).unwrap();
         let mut command = std::process::Command::new(&program);
         command.arg("60").current_dir(&script.data);
-        // It can only run when no newly forked process has it open any more.
+        // Retry, because spawning fails with `ETXTBSY` while a forked process still has the copy open.
         Orphan(wait::try_until(wait::TIMEOUT, || command.spawn().ok()).unwrap())
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn shells() -> &'static [Vec<&'static str>] {
     })
 }
 
-/// A new rendered directory and data directory of a node.
+/// One node's start.sh, with temporary directories for its rendered files and its data.
 pub(crate) struct StartScript {
     pub(crate) root: TempDir,
     /// The directory with the node's rendered files.

@@ -15,7 +15,7 @@ use crate::support::servers::{Engine, Server, Servers, in_parallel};
 use crate::support::tools::tool;
 use crate::support::wait;
 
-/// A watched deployment in the spec.
+/// A monitored deployment in the spec.
 #[derive(Debug, Clone)]
 struct Watch {
     /// The port of the initial primary.
@@ -25,8 +25,8 @@ struct Watch {
     settings: &'static str,
 }
 
-/// A sentinel that watches deployments with these names.
-fn spec(server: &Server, port: u16, data: &Path, watches: &[(&str, Watch)]) -> String {
+/// The spec of a sentinel set that monitors deployments with these names.
+fn spec(server: &Server, port: u16, data: &Path, monitors: &[(&str, Watch)]) -> String {
     let (engine, version) = (server.engine.name(), server.version);
     // 6.0 has no ACL users.
     let observer = if has_users(server) {
@@ -40,14 +40,14 @@ fn spec(server: &Server, port: u16, data: &Path, watches: &[(&str, Watch)]) -> S
          auth = {{ password = {{ env = \"AUTH\" }} }}\n{observer}",
         data.display()
     );
-    for (name, watch) in watches {
+    for (name, monitor) in monitors {
         write!(
             text,
             "[{engine}.{name}]\nversion = \"{version}\"\ntopology = \"sentinel\"\ninitial-primary = \"here\"\n\
              replicas = [\"here\"]\nport = {}\nsurvives = \"nothing\"\ndata-dir = \"/nowhere/{name}\"\n\
              replication = {{ password = {{ env = \"AUTH\" }} }}\n\
              [{engine}.{name}.sentinel]\nset = \"main\"\nquorum = {}\n{}\n",
-            watch.port, watch.quorum, watch.settings
+            monitor.port, monitor.quorum, monitor.settings
         )
         .unwrap();
     }
@@ -66,10 +66,10 @@ struct SentinelHost {
 }
 
 impl SentinelHost {
-    fn roll_out(&self, server: &Server, watches: &[(&str, Watch)], password: &str) {
+    fn roll_out(&self, server: &Server, monitors: &[(&str, Watch)], password: &str) {
         let port = self.ports[0].number();
         let data = self.root.path().join("data");
-        for artifact in render(&spec(server, port, &data, watches)) {
+        for artifact in render(&spec(server, port, &data, monitors)) {
             if let Some(file) = artifact.path.strip_prefix(&format!("sentinels-main/here-{port}/")) {
                 write(&self.root.path().join("etc").join(file), &artifact.bytes, artifact.mode);
             }
@@ -190,7 +190,7 @@ fn assert_state_survives(server: &'static Server) {
         assert_eq!(reply, redis::Value::Okay, "{server}");
         assert!(host.sentinel().try_command(&["AUTH", "cachewright", "first"]).is_err(), "{server}");
     }
-    // The same again changes nothing.
+    // Another restart with the same files changes nothing.
     host.start(server);
     assert_eq!(host.id(), id, "{server}");
     assert_eq!(host.field("one", "config-epoch"), epoch, "{server}");
@@ -202,9 +202,9 @@ fn assert_state_survives(server: &'static Server) {
 #[ignore = "needs servers: run scripts/test"]
 fn files_are_merged_by_every_awk() {
     let server = Servers::get(Engine::Redis, "6.0");
-    let watch = Watch { port: 7000, quorum: 2, settings: "down-after-milliseconds = 900" };
+    let monitor = Watch { port: 7000, quorum: 2, settings: "down-after-milliseconds = 900" };
     let text =
-        spec(server, 26379, Path::new("DATA"), &[("b", Watch { port: 7010, ..watch.clone() }), ("a", watch)]);
+        spec(server, 26379, Path::new("DATA"), &[("b", Watch { port: 7010, ..monitor.clone() }), ("a", monitor)]);
     let bin = TempDir::new().unwrap();
 
     for shell in shells() {

@@ -60,7 +60,7 @@ pub(crate) fn batches(server: u64) -> Vec<Batch> {
     batches
 }
 
-/// This number of different operations in every order.
+/// Every ordered selection of `length` distinct operations.
 fn permutations(length: usize) -> Vec<Vec<Operation>> {
     let mut found = vec![Vec::new()];
     for _ in 0..length {

@@ -35,7 +35,8 @@ pub(crate) fn users(instance: &RunningServer) -> Users {
     users
 }
 
-/// The state of a new server for a state of the spec, with the directories and passwords of `testbed`.
+/// What a server reports after its first start with this variant of the spec, with the directories and passwords of
+/// `testbed`.
 pub(crate) fn fresh(testbed: &Testbed, state: SpecState, generation: u32, index: usize) -> Observed {
     type Key = (String, AuthMode, SpecState);
     type Cell = Arc<OnceLock<[Observed; 2]>>;
@@ -111,7 +112,7 @@ pub(crate) fn same_settings(
     if errors.is_empty() { Ok(()) } else { Err(errors.join(", ")) }
 }
 
-/// It is a replica of this port, or a primary.
+/// Checks that the server replicates from `primary_port`, or is a primary if that is `None`.
 pub(crate) fn role(instance: &RunningServer, primary_port: Option<u16>) -> Outcome {
     let is_replica = instance.info("role").as_deref() == Some("slave");
     let port = instance.info("master_port").and_then(|port| port.parse().ok());

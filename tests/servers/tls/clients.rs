@@ -43,27 +43,27 @@ fn clients_are_accepted_as_declared() {
     for server in Servers::with_tls() {
         let mut spec = TlsSpec::new(server, &certificates);
         let port = spec.ports(6);
-        let at =
+        let standalone_keys =
             |number: u16| format!("topology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n", port + number);
         let dir = certificates.ca_dir();
-        spec.deployment("silent", &(at(0) + &spec.tls("")));
-        spec.deployment("required", &(at(1) + &spec.tls(", auth-clients = \"required\"")));
+        spec.deployment("silent", &(standalone_keys(0) + &spec.tls("")));
+        spec.deployment("required", &(standalone_keys(1) + &spec.tls(", auth-clients = \"required\"")));
         let table = spec.tls_without_ca(&format!("auth-clients = \"optional\", ca-cert-dir = {dir:?}"));
         // Redis 6.0 only has yes and no.
         let supports_optional = server.version >= Version(6, 2, 0);
         if supports_optional {
-            spec.deployment("optional", &(at(2) + &table));
+            spec.deployment("optional", &(standalone_keys(2) + &table));
         } else {
             let mut refused = TlsSpec::new(server, &certificates);
-            refused.deployment("optional", &(at(2) + &table));
+            refused.deployment("optional", &(standalone_keys(2) + &table));
             let reason = refused.render_error();
             assert!(reason.contains("`tls-auth-clients` would be `optional`"), "{server}: {reason}");
         }
-        spec.deployment("none", &(at(3) + &spec.tls_without_ca("auth-clients = \"no\"")));
-        spec.deployment("beside", &(at(4) + &spec.tls(&format!(", port = {}", port + 5))));
-        let site = spec.render();
-        for deployment in &site.model.deployments {
-            let instance = start(&site, server, deployment);
+        spec.deployment("none", &(standalone_keys(3) + &spec.tls_without_ca("auth-clients = \"no\"")));
+        spec.deployment("beside", &(standalone_keys(4) + &spec.tls(&format!(", port = {}", port + 5))));
+        let fleet = spec.render();
+        for deployment in &fleet.model.deployments {
+            let instance = start(&fleet, server, deployment);
             let (tls_port, served) = match deployment.name.value.as_str() {
                 "beside" => (port + 5, [true, false, false]),
                 "optional" => (instance.port(), [true, true, false]),
@@ -74,8 +74,8 @@ fn clients_are_accepted_as_declared() {
             assert_eq!(clients.served(&instance, tls_port), served, "{server}, {name}");
             assert_eq!(accepts_plaintext(&instance), name == "beside", "{server}, {name}");
         }
-        assert_eq!(site.model.deployments.len(), if supports_optional { 5 } else { 4 });
-        println!("{server}: {} ways to let clients in", site.model.deployments.len());
+        assert_eq!(fleet.model.deployments.len(), if supports_optional { 5 } else { 4 });
+        println!("{server}: {} ways to let clients in", fleet.model.deployments.len());
     }
 }
 
@@ -101,8 +101,8 @@ fn keys_can_have_a_password() {
             println!("{server}: check refuses a key with a password");
             continue;
         }
-        let site = spec.render();
-        let instance = start(&site, server, &site.model.deployments[0]);
+        let fleet = spec.render();
+        let instance = start(&fleet, server, &fleet.model.deployments[0]);
         assert!(instance.try_command(&["PING"]).is_ok(), "{server}");
         println!("{server}: a key with a password is used");
     }
@@ -114,10 +114,10 @@ fn key_password() -> cachewright::spec::SecretRef {
 
 /// Starts the only node of a deployment, and compares it with the model.
 #[track_caller]
-fn start(site: &Site, server: &Server, deployment: &Deployment) -> RunningServer {
+fn start(fleet: &Site, server: &Server, deployment: &Deployment) -> RunningServer {
     let node: &Node = &deployment.nodes[0];
-    let instances = [site.launch(server, deployment, node).start()];
-    compare_all(site, deployment, &instances);
+    let instances = [fleet.launch(server, deployment, node).start()];
+    compare_all(fleet, deployment, &instances);
     let [instance] = instances;
     instance
 }

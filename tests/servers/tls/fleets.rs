@@ -32,11 +32,11 @@ fn replication_works_over_tls() {
                 "topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\", \"c\"]\nport = {port}\n"
             );
             spec.deployment("copies", &(placement + &spec.tls(&extra)));
-            let site = spec.render();
-            let deployment = &site.model.deployments[0];
-            let instances = start_all(&site, server, deployment);
-            compare_all(&site, deployment, &instances);
-            bootstrap(&site, server, "copies", "all others follow one primary:");
+            let fleet = spec.render();
+            let deployment = &fleet.model.deployments[0];
+            let instances = start_all(&fleet, server, deployment);
+            compare_all(&fleet, deployment, &instances);
+            bootstrap(&fleet, server, "copies", "all others follow one primary:");
             instances[0].command(&["SET", "key", "value"]);
             for replica in &instances[1..] {
                 wait_for_replica(replica);
@@ -44,7 +44,7 @@ fn replication_works_over_tls() {
                 assert_eq!(replica.info("master_port"), Some(link.to_string()), "{server}: the TLS port");
                 wait::until("the key exists", || replica.command(&["EXISTS", "key"]) == redis::Value::Int(1));
             }
-            bootstrap(&site, server, "copies", "nothing was changed");
+            bootstrap(&fleet, server, "copies", "nothing was changed");
             println!("{server}: replicas follow over TLS, a plain port beside it: {has_plain_port}");
         }
     });
@@ -91,18 +91,18 @@ fn form_cluster(server: &Server, certificates: &Arc<Certificates>, users: bool, 
     if users {
         spec.users("catalog");
     }
-    let site = spec.render();
-    let deployment = &site.model.deployments[0];
-    let instances = start_all(&site, server, deployment);
-    compare_all(&site, deployment, &instances);
-    bootstrap(&site, server, "catalog", "the cluster is formed");
+    let fleet = spec.render();
+    let deployment = &fleet.model.deployments[0];
+    let instances = start_all(&fleet, server, deployment);
+    compare_all(&fleet, deployment, &instances);
+    bootstrap(&fleet, server, "catalog", "the cluster is formed");
     wait_for_cluster(&instances);
     let replicas: Vec<&RunningServer> =
         instances.iter().filter(|node| node.info("role").as_deref() == Some("slave")).collect();
     assert_eq!(replicas.len(), 3, "{server}");
     replicas.into_iter().for_each(wait_for_replica);
     assert_eq!(count_accepted_keys(&instances), 30, "{server}: each key is somewhere");
-    bootstrap(&site, server, "catalog", "nothing was changed");
+    bootstrap(&fleet, server, "catalog", "nothing was changed");
     println!("{server}: a cluster over TLS, users: {users}, a plain port beside it: {has_plain_port}");
 }
 
@@ -123,11 +123,11 @@ fn count_accepted_keys(instances: &[RunningServer]) -> usize {
 
 /// Runs the script of a deployment, as the user of the harness if there are users. It must succeed and print this.
 #[track_caller]
-fn bootstrap(site: &Site, server: &Server, name: &str, expected: &str) {
-    let deployment = &site.model.deployments[0];
+fn bootstrap(fleet: &Site, server: &Server, name: &str, expected: &str) {
+    let deployment = &fleet.model.deployments[0];
     let password = Passwords::default().value(&SecretRef::Env("ADMIN".to_owned()));
     let login = (!deployment.users.is_empty()).then_some((ADMIN, password.as_str()));
-    let (code, text) = site.bootstrap(server, name, login);
+    let (code, text) = fleet.bootstrap(server, name, login);
     assert_eq!(code, Some(0), "{server}: {text}");
     assert!(text.contains(expected), "{server}: {expected:?} is not in {text}");
 }

@@ -28,9 +28,9 @@ fn three_servers_with_tls() -> Vec<&'static Server> {
 
 /// CONFIG GET * of every node matches the model.
 #[track_caller]
-fn compare_all(site: &Site, deployment: &Deployment, instances: &[RunningServer]) {
+fn compare_all(fleet: &Site, deployment: &Deployment, instances: &[RunningServer]) {
     for (node, instance) in deployment.nodes.iter().zip(instances) {
-        let compared = compare::config(instance, deployment, node, site.passwords.as_ref());
+        let compared = compare::config(instance, deployment, node, fleet.passwords.as_ref());
         assert_eq!(
             compared.mismatches,
             [""; 0],

@@ -63,7 +63,7 @@ impl<'s> TlsSpec<'s> {
         .unwrap();
     }
 
-    /// Adds the sentinels `main`.
+    /// Adds the sentinel set `main`.
     pub(crate) fn sentinels(&mut self, tls: &str) {
         let (engine, version, port) = (self.server.engine.name(), self.server.minor(), self.ports(1));
         writeln!(
@@ -90,8 +90,8 @@ impl<'s> TlsSpec<'s> {
     fn try_render(&self) -> Result<Site, SiteError> {
         let path = Path::new("tls.toml");
         let spec_files = SpecFiles::default().with(path, self.text.clone());
-        let site = Site::render(&spec_files, path, Some(Passwords::default()))?;
-        Ok(site.with_certificates(&self.certificates))
+        let fleet = Site::render(&spec_files, path, Some(Passwords::default()))?;
+        Ok(fleet.with_certificates(&self.certificates))
     }
 
     /// Like [`Self::try_render`], but panics on errors.

@@ -98,9 +98,9 @@ fn placement(topology: &str, hosts: usize, random: &mut Random) -> String {
             format!("hosts = [{}]\nshards = 3\nreplicas = {replicas}", names.join(", "))
         }
         _ => {
-            let watch =
+            let sentinel_key =
                 if topology == "sentinel" { "\nsentinel = { set = \"main\", quorum = 2 }" } else { "" };
-            format!("initial-primary = {}\nreplicas = [{}]{watch}", names[0], names[1..].join(", "))
+            format!("initial-primary = {}\nreplicas = [{}]{sentinel_key}", names[0], names[1..].join(", "))
         }
     }
 }

@@ -135,8 +135,8 @@ fn heading(record: &Record) -> String {
 
 /// A record's name without its article.
 fn bare_name(record: &Record) -> &str {
-    let what = record.what;
-    what.strip_prefix("a ").or_else(|| what.strip_prefix("an ")).unwrap_or(what)
+    let name = record.what;
+    name.strip_prefix("a ").or_else(|| name.strip_prefix("an ")).unwrap_or(name)
 }
 
 fn link(record: &Record) -> String {

@@ -38,8 +38,8 @@ pub(super) fn verify(server: &mut RedisClient, report: &mut CatalogComparison) -
             compare(name, exists(facts.config_set && has_config), exists(found.is_some()));
             if let Some(value) = found {
                 compare(name, facts.default.unwrap_or(&value), &value);
-                let set = is_known_option(server, &["SENTINEL", "CONFIG", "SET", name, &value])?;
-                compare(name, exists(true), exists(set));
+                let is_settable = is_known_option(server, &["SENTINEL", "CONFIG", "SET", name, &value])?;
+                compare(name, exists(true), exists(is_settable));
             }
             continue;
         }

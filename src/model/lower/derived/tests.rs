@@ -84,9 +84,9 @@ fn replication_uses_tls_if_there_are_replicas() {
     let explicit = TLS_TABLE.replace(" }", ", replication = true }");
     assert_eq!(values(standalone, &explicit, "tls-replication"), [on.clone(), on]);
     // Without certificate checks, no CA is needed.
-    let open = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }";
-    assert_eq!(rule_names(&spec("7.2", standalone, open)), NONE);
-    assert_eq!(rule_names(&spec("7.2", REPLICATED, open)), ["incomplete-tls"]);
+    let no_client_auth = "tls = { cert-file = \"/c\", key-file = \"/k\", auth-clients = \"no\" }";
+    assert_eq!(rule_names(&spec("7.2", standalone, no_client_auth)), NONE);
+    assert_eq!(rule_names(&spec("7.2", REPLICATED, no_client_auth)), ["incomplete-tls"]);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn missing_tls_settings_or_build_support_are_reported() {
         rule_names(&spec("7.2", REPLICATED, &format!("tls = 3\n{FILES}config.tls-replication = true"))),
         ["wrong-type"]
     );
-    let without = "build = { tls = false }\nconfig.tls-replication = true";
-    assert!(!rule_names(&spec("7.2", REPLICATED, without)).contains(&"derived-by-hand"));
-    assert!(rule_names(&spec("7.2", REPLICATED, without)).contains(&"contradictory-settings"));
+    let build_without_tls = "build = { tls = false }\nconfig.tls-replication = true";
+    assert!(!rule_names(&spec("7.2", REPLICATED, build_without_tls)).contains(&"derived-by-hand"));
+    assert!(rule_names(&spec("7.2", REPLICATED, build_without_tls)).contains(&"contradictory-settings"));
 }

@@ -72,26 +72,26 @@ fn deployment_settings_depend_on_the_version_of_the_sentinels() {
 
 #[test]
 fn each_mistake_is_reported_once() {
-    let watch = |text| rule_names(&spec("7.0", "", text));
-    assert_eq!(watch("down-after-milliseconds = \"30s\""), ["reinterpreted-value"]);
-    assert_eq!(watch("down-after-milliseconds = 0"), ["invalid-value"]);
-    assert_eq!(watch("down-after-miliseconds = 5"), ["unknown-directive"]);
-    assert_eq!(watch("resolve-hostnames = true"), ["misplaced-key"]);
-    assert_eq!(watch("loglevel = \"verbose\""), ["misplaced-key"]);
-    assert_eq!(watch("auth-pass = \"x\""), ["literal-secret"]);
-    assert_eq!(watch("auth-user = \"my app\""), ["unrepresentable"]);
-    assert_eq!(watch("monitor = \"x\""), ["derived-by-hand"]);
-    assert_eq!(watch("rename-command = [\"CONFIG a\", \"config b\"]"), ["contradictory-settings"]);
+    let monitor_errors = |text| rule_names(&spec("7.0", "", text));
+    assert_eq!(monitor_errors("down-after-milliseconds = \"30s\""), ["reinterpreted-value"]);
+    assert_eq!(monitor_errors("down-after-milliseconds = 0"), ["invalid-value"]);
+    assert_eq!(monitor_errors("down-after-miliseconds = 5"), ["unknown-directive"]);
+    assert_eq!(monitor_errors("resolve-hostnames = true"), ["misplaced-key"]);
+    assert_eq!(monitor_errors("loglevel = \"verbose\""), ["misplaced-key"]);
+    assert_eq!(monitor_errors("auth-pass = \"x\""), ["literal-secret"]);
+    assert_eq!(monitor_errors("auth-user = \"my app\""), ["unrepresentable"]);
+    assert_eq!(monitor_errors("monitor = \"x\""), ["derived-by-hand"]);
+    assert_eq!(monitor_errors("rename-command = [\"CONFIG a\", \"config b\"]"), ["contradictory-settings"]);
     assert_eq!(
         rule_names(&spec("6.2", "", "master-reboot-down-after-period = 5")),
         ["unavailable-directive"]
     );
-    let set = |text: &str| rule_names(&spec("7.0", &format!("[sentinels.main.config]\n{text}"), ""));
-    assert_eq!(set("resolve-hostname = true"), ["unknown-directive"]);
-    assert_eq!(set("parallel-syncs = 2"), ["misplaced-key"]);
-    assert_eq!(set("port = 26380"), ["derived-by-hand"]);
-    assert_eq!(set("announce-hostnames = \"on\""), ["invalid-value"]);
-    assert_eq!(set("myid = \"abc\""), ["derived-by-hand"]);
+    let sentinel_set_errors = |text: &str| rule_names(&spec("7.0", &format!("[sentinels.main.config]\n{text}"), ""));
+    assert_eq!(sentinel_set_errors("resolve-hostname = true"), ["unknown-directive"]);
+    assert_eq!(sentinel_set_errors("parallel-syncs = 2"), ["misplaced-key"]);
+    assert_eq!(sentinel_set_errors("port = 26380"), ["derived-by-hand"]);
+    assert_eq!(sentinel_set_errors("announce-hostnames = \"on\""), ["invalid-value"]);
+    assert_eq!(sentinel_set_errors("myid = \"abc\""), ["derived-by-hand"]);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn host_names_need_resolve_hostnames() {
 #[test]
 fn an_observer_creates_an_acl_file() {
     let observer = "observer = { user = \"o\", password = { env = \"O\" } }";
-    let with = |version: &str, rest: &str| {
+    let users_and_has_aclfile = |version: &str, rest: &str| {
         let model = model(version, &format!("{observer}\n{rest}"), "");
         let set = model.sentinels[0].clone();
         let users: Vec<_> =
@@ -118,9 +118,9 @@ fn an_observer_creates_an_acl_file() {
         let file = set.setting(&set.nodes[0], "aclfile").is_some();
         (users, file)
     };
-    let expected = |default: usize| vec![("default".to_owned(), default), ("o".to_owned(), 1)];
-    assert_eq!(with("6.2", ""), (expected(0), true));
-    assert_eq!(with("7.2", "config.requirepass = { env = \"P\" }"), (expected(1), true));
+    let expected = |default_user_passwords: usize| vec![("default".to_owned(), default_user_passwords), ("o".to_owned(), 1)];
+    assert_eq!(users_and_has_aclfile("6.2", ""), (expected(0), true));
+    assert_eq!(users_and_has_aclfile("7.2", "config.requirepass = { env = \"P\" }"), (expected(1), true));
     for (version, rest) in [
         ("6.0", ""),
         ("7.2", "nodes.a.config.requirepass = { env = \"P\" }"),

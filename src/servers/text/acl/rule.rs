@@ -34,7 +34,7 @@ pub enum AclRule {
     AddHash(Sensitive<String>),
     /// `!hash`
     RemoveHash(Sensitive<String>),
-    /// `~pattern`, `%R~pattern`, `%W~pattern`; at least one of the two is true. `%` needs 7.0.
+    /// `~pattern`, `%R~pattern`, `%W~pattern`; at least one of `read` and `write` is true. `%` needs Redis 7.0.
     KeyPattern {
         read: bool,
         write: bool,
@@ -55,7 +55,7 @@ pub enum AclRule {
         allow: bool,
         /// The command, without its subcommand.
         name: String,
-        /// After the first `|`: a subcommand, or a first argument.
+        /// After the first `|`: a subcommand (`+config|get`), or an allowed first argument (`+select|0`).
         sub: Option<String>,
     },
     /// `+@category`, `-@category`

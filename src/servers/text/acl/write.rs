@@ -119,7 +119,7 @@ fn prefixed(prefix: &str, rest: &[u8]) -> Vec<u8> {
 
 fn write_keys(read: bool, write: bool, pattern: &[u8]) -> Result<Vec<u8>, Unrepresentable> {
     match (read, write) {
-        // `~*` would be the keyword, and servers reject further patterns after it.
+        // `~*` would mean `allkeys`, and servers reject further patterns after it.
         (true, true) if pattern == b"*" => write_pattern("%RW~", pattern),
         (true, true) => write_pattern("~", pattern),
         (true, false) => write_pattern("%R~", pattern),

@@ -148,7 +148,7 @@ fn tls_errors_suggest_options() {
     };
     let [cert, key, ca] = [own.cert(), own.key(), own.ca_cert()];
     let local_files = format!("cert-file = {cert:?}, key-file = {key:?}, ca-cert-file = {ca:?}");
-    // This machine does not need the files of the servers.
+    // The certificate paths in the spec need not exist on the machine that runs `drift`.
     let remote_files =
         "cert-file = \"/srv/cert.pem\", key-file = \"/srv/key.pem\", ca-cert-file = \"/srv/ca.pem\"";
     let number = port.number();
@@ -167,9 +167,9 @@ fn tls_errors_suggest_options() {
         let run = capture(cli.arg("drift").arg(&spec).args(args));
         (run.code, run.out.split_whitespace().collect::<Vec<_>>().join(" "))
     };
-    let pair = ["--cert", cert.as_str(), "--key", key.as_str()];
-    let with = |ca_cert: &str| [&pair[..], &["--cacert", ca_cert]].concat().join("\n");
-    // Suggested commands connect in the same way.
+    let client_cert_args = ["--cert", cert.as_str(), "--key", key.as_str()];
+    let args_with_ca_cert = |ca_cert: &str| [&client_cert_args[..], &["--cacert", ca_cert]].concat().join("\n");
+    // The suggested `redis-cli` commands use the same TLS options as `drift` did.
     instance.command(&["CONFIG", "SET", "hz", "20"]);
     let (_, out) = drift(&local_files, &["--format", "json"]);
     let lines = fixes::commands(&out).unwrap();
@@ -177,13 +177,13 @@ fn tls_errors_suggest_options() {
     assert!(!lines.is_empty() && lines.iter().all(|line| line.contains(&tls)), "{lines:?}");
     fixes::run(server, lines.iter().find(|line| line.ends_with("hz 10")).unwrap());
     assert_eq!(instance.config_get_all()["hz"], "10");
-    for args in [String::new(), with(&ca), [&pair[..], &["--insecure"]].concat().join("\n")] {
+    for args in [String::new(), args_with_ca_cert(&ca), [&client_cert_args[..], &["--insecure"]].concat().join("\n")] {
         let args: Vec<&str> = args.lines().collect();
         let files = if args.is_empty() { local_files.as_str() } else { remote_files };
         let (code, out) = drift(files, &args);
         assert!(matches!(code, Some(0 | 1)) && !out.is_empty(), "{args:?}: {code:?} {out}");
     }
-    let foreign = with(&other.ca_cert());
+    let foreign = args_with_ca_cert(&other.ca_cert());
     let (code, out) = drift(remote_files, &foreign.lines().collect::<Vec<_>>());
     assert_eq!(code, Some(3), "{out}");
     assert!(
@@ -195,9 +195,9 @@ fn tls_errors_suggest_options() {
     assert!(out.contains("it requires a client certificate"), "{out}");
     // The certificate must be for the server in the spec, whatever address is used.
     let named = format!("{remote_files}, server-name = \"elsewhere.example.org\"");
-    let ours = [&["--cacert", &ca], &pair[..]].concat();
+    let valid_tls_args = [&["--cacert", &ca], &client_cert_args[..]].concat();
     let with_args =
-        |extra: &[&'static str]| -> Vec<&str> { ours.iter().copied().chain(extra.iter().copied()).collect() };
+        |extra: &[&'static str]| -> Vec<&str> { valid_tls_args.iter().copied().chain(extra.iter().copied()).collect() };
     for (files, args) in
         [(remote_files, with_args(&["--sni", "elsewhere.example.org"])), (&named, with_args(&[]))]
     {
@@ -219,7 +219,7 @@ fn tls_errors_suggest_options() {
         "{out}"
     );
     let via = format!("127.0.0.1:{number}=localhost:{number}");
-    let (code, out) = drift(remote_files, &[&ours[..], &["--via", &via]].concat());
+    let (code, out) = drift(remote_files, &[&valid_tls_args[..], &["--via", &via]].concat());
     assert!(matches!(code, Some(0 | 1)), "{out}");
     drop(instance);
 }

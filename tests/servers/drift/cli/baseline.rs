@@ -1,4 +1,4 @@
-//! Baselines.
+//! `drift --baseline` and `--write-baseline`: files that list known, accepted differences.
 
 use super::{Fixture, server};
 
@@ -16,7 +16,7 @@ fn a_baseline_only_accepts_known_drift() {
     let run = fixture.drift(&["--write-baseline", path]);
     assert_eq!((run.code, run.out.as_str()), (Some(0), ""), "{}", run.err);
     assert!(run.err.contains("accepts 3 differences; 2 entries need a reason"), "{}", run.err);
-    // Without reasons, it is not valid yet, and the errors show where.
+    // The baseline is invalid until every entry has a reason. Each missing reason is an error.
     let run = fixture.drift(&["--baseline", path]);
     assert_eq!((run.code, run.out.as_str()), (Some(2), ""), "{}", run.err);
     assert_eq!(run.err.matches("the reason is missing").count(), 2, "{}", run.err);
@@ -38,7 +38,7 @@ fn a_baseline_only_accepts_known_drift() {
         "{}",
         run.err
     );
-    // Nodes that were not asked are not reported.
+    // Stale baseline entries are not reported for nodes that were not selected.
     let run = fixture.drift(&["--baseline", path, &fixture.node(1)]);
     assert_eq!((run.code, run.err.as_str()), (Some(0), ""), "{}", run.out);
     // Updating it keeps the reasons of existing differences.

@@ -17,7 +17,7 @@ use crate::support::port::Port;
 use crate::support::running_server::RunningServer;
 use crate::support::servers::{Engine, Server, Servers};
 
-/// Secrets that must never appear.
+/// The servers' password, which must never appear in the output.
 const CANARY: &str = "c4n4ry-right-p4ssword";
 
 /// Two servers of one deployment with a password, and their spec.
@@ -37,7 +37,7 @@ impl Fixture {
         Fixture::start_with(server, "requirepass = { env = \"PASSWORD\" }\n")
     }
 
-    /// The same with other settings and tables.
+    /// Like `start`, but appends `extra` to the `config` table instead of `requirepass`.
     fn start_with(server: &'static Server, extra: &str) -> Self {
         let ports = Port::reserve_range(2, false);
         let [first, second] = <[Port; 2]>::try_from(ports).unwrap();
@@ -163,7 +163,7 @@ fn no_dangerous_commands_are_suggested() {
         "{}",
         run.out
     );
-    // The only command before the check shows which clients would be disconnected.
+    // The only command before "then run:" is the one that lists the clients that would be disconnected.
     let (before, after) = run.out.split_once("then run:").unwrap();
     assert_eq!(before.matches("redis-cli").count(), 1, "{before}");
     assert!(

@@ -33,7 +33,7 @@ fn passwords_are_not_in_any_report() {
         for secret in secrets.iter().copied().chain(hashes.iter().map(String::as_str)) {
             let all = format!("{}{}", run.out, run.err);
             assert!(!all.contains(secret), "{what}: {all}");
-            // Nor does a useful part of it.
+            // The first eight characters of a password must not appear either.
             assert!(!all.contains(&secret[..8]) || secret.len() == 64, "{what}: {all}");
         }
     };
@@ -143,7 +143,7 @@ fn the_password_does_not_leak_if_auth_is_renamed() {
     let run = drift();
     assert_eq!(run.code, Some(3), "{}", run.out);
     assert!(run.out.contains("unknown command 'AUTH'") && !run.out.contains(&CANARY[..4]), "{}", run.out);
-    // If the spec has the other name, it is used to log in.
+    // If the spec declares the `rename-command`, `drift` authenticates with the new command name.
     std::fs::write(&spec, text("rename-command = [[\"AUTH\", \"ENTER\"]]\n")).unwrap();
     let run = drift();
     assert!(run.code != Some(3), "{}{}", run.out, run.err);
